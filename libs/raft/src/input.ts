@@ -56,7 +56,12 @@ export type RaftInput =
    */
   | { readonly kind: "snapshot-wanted" }
   /** The state up to `index` survives a power loss, so a restart doesn't need the log before it. */
-  | { readonly kind: "applied-durably"; readonly index: LogIndex }
+  | {
+      readonly kind: "applied-durably";
+      readonly index: LogIndex;
+      /** The size of the state, and so of a snapshot. Default: 0. */
+      readonly stateBytes?: number;
+    }
   /**
    * The log store has removed everything up to `at`, as a `compact` effect asked. One `compact` may be reported in
    * several steps.

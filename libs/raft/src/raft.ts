@@ -107,7 +107,7 @@ export class Raft {
         this.#incoming.request();
         break;
       case "applied-durably":
-        this.#compaction.appliedDurably(input.index, this.#role.compactionHold);
+        this.#compaction.appliedDurably(input.index, this.#role.compactionHold, input.stateBytes ?? 0);
         break;
       case "compacted":
         this.#member.log.compactTo(input.at, input.chain);

@@ -179,7 +179,7 @@ const parse = defineOptions({
     logKeepBytes: {
       schema: integer(1, 2 ** 50),
       description:
-        "Largest total size of the entries that --log-keep-entries keeps; four times as much during a snapshot",
+        "Largest total size of the entries that --log-keep-entries keeps; four times as much during a snapshot, and up to half of the size of the store for a member that is catching up",
       unit: "bytes",
       default: 256 * 1024 * 1024,
     },

@@ -30,6 +30,25 @@ describe("Compacting the log (§7)", () => {
     ]);
   });
 
+  it.each([
+    { stateBytes: 0, upTo: 19 },
+    { stateBytes: 2_100_000, upTo: 11 },
+    { stateBytes: 1e9, upTo: 5 },
+  ])(
+    "a member that catches up keeps its entries within half of a state of $stateBytes bytes",
+    ({ stateBytes, upTo }) => {
+      const one = new LoneMember({ logKeepBytesMax: 250_000 });
+      one.elect(2);
+      for (let count = 0; count < 20; count += 1) one.propose("x".repeat(100_000));
+      one.tick();
+      const { round } = one.sent("heartbeat").at(-1)!.message;
+      one.acknowledge(2, 21, round);
+      one.acknowledge(3, 5, round);
+      one.step({ kind: "applied-durably", index: at(21), stateBytes });
+      expect(one.did("compact")).toMatchObject([{ upTo }]);
+    },
+  );
+
   function bigLog(count: number) {
     return logOf(Array.from({ length: count }, () => 1));
   }

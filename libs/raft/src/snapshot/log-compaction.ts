@@ -15,6 +15,11 @@ export const NO_HOLD: CompactionHold = { index: Infinity as LogIndex, bySnapshot
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
+/**
+ * Entries that a reachable member needs are kept up to this part of the state's size. A large snapshot takes minutes, so
+ * with a fixed limit the writes of that time would be gone, and the member would need one snapshot after another.
+ */
+const NEEDED_PART_OF_STATE = 0.5;
 
 /**
  * Decides how much of the log may be removed. All removed entries are applied durably. A number of entries is kept
@@ -30,7 +35,7 @@ export class LogCompaction {
     this.#member = dependencies.member;
   }
 
-  appliedDurably(index: LogIndex, hold: CompactionHold): void {
+  appliedDurably(index: LogIndex, hold: CompactionHold, stateBytes: number): void {
     const { log, options, configuration } = this.#member;
     invariant(index >= this.#durablyApplied, "the durably applied index never moves back", {
       index,
@@ -39,7 +44,8 @@ export class LogCompaction {
     this.#durablyApplied = index;
     const byEntries = Math.min(index, hold.index) - options.logKeepEntries;
     const bytesMax = options.logKeepBytesMax * (hold.bySnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
-    const byBytes = log.firstWithin(bytesMax) - 1;
+    const byNeed = Math.max(hold.index, log.firstWithin(stateBytes * NEEDED_PART_OF_STATE) - 1);
+    const byBytes = Math.min(log.firstWithin(bytesMax) - 1, byNeed);
     // In repair mode the applied index may be ahead of the log and of its durable part.
     const upTo = Math.min(index, log.commit, log.durable, Math.max(byEntries, byBytes)) as LogIndex;
     if (upTo <= Math.max(this.#requested, log.compacted.index)) return;

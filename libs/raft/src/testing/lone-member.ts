@@ -28,6 +28,7 @@ export interface LoneMemberOptions {
   readonly repairUntil?: EntryId | undefined;
   readonly seed?: number;
   readonly uncommittedBytesMax?: number;
+  readonly logKeepBytesMax?: number;
 }
 
 export const member = (id: number): MemberId => parseHexId(id.toString(16)) as MemberId;
@@ -63,6 +64,7 @@ export class LoneMember {
       {
         ...RAFT_DEFAULTS,
         memberId: member(1),
+        logKeepBytesMax: options.logKeepBytesMax ?? RAFT_DEFAULTS.logKeepBytesMax,
         uncommittedBytesMax: options.uncommittedBytesMax ?? RAFT_DEFAULTS.uncommittedBytesMax,
       },
       {

@@ -146,12 +146,13 @@ export class RaftActor implements Actor<RaftMessage> {
       case "campaign":
       case "fetched":
       case "compacted":
-      case "applied-durably":
       case "snapshot-closed":
       case "snapshot-staged":
       case "snapshot-failed":
       case "snapshot-wanted":
         return raft.step(message);
+      case "applied-durably":
+        return raft.step({ ...message, stateBytes: this.#condition.storedBytes });
       case "snapshot-opened":
         return this.#snapshotOpened(message);
       case "snapshot-installed":
