@@ -7,7 +7,7 @@ import { FileApplyDeaths } from "../apply/apply-crashes";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../metrics/thread-meters";
-import { openAppliedState } from "../snapshots/open-applied-state";
+import { memtableBytesFor, openAppliedState } from "../snapshots/open-applied-state";
 import { SnapshotHandler, type SnapshotLaneOptions } from "../snapshots/snapshot-handler";
 import { packApplierReport, unpackApplierMessage } from "./applier-port";
 import { runThread } from "./thread-main";
@@ -20,6 +20,7 @@ export interface ApplierThreadData {
   readonly compacted: LogIndex;
   /** The last index of the log. */
   readonly logEnd: LogIndex;
+  readonly quotaBytes: number;
   /** The memory through which the reader thread gets access to the state. */
   readonly share: SharedArrayBuffer;
   /** See {@link ThreadMeters.memory}. */
@@ -33,7 +34,10 @@ void runThread("applier", unpackApplierMessage, packApplierReport, async (report
   const share = new DatabaseShare(memory);
   // Ends the access of the reader thread before this thread ends, also after an error.
   process.on("exit", () => share.close());
-  const state = await openAppliedState(directory, compacted, share);
+  const state = await openAppliedState(directory, compacted, {
+    share,
+    memtableBytes: memtableBytesFor(data.quotaBytes),
+  });
   const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock });
   const actor = new ApplierActor(
     { ...options, mayHaveAppliedUpTo: mayHaveAppliedUpTo(directory, logEnd) },

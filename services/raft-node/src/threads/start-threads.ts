@@ -119,6 +119,7 @@ export function startApplier(
     directory: dataDir,
     compacted: start.compacted.index,
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
+    quotaBytes: options.quotaBytes,
     share: share.memory,
     meters: meters.memory,
     options: {
