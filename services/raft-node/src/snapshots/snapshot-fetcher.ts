@@ -56,6 +56,8 @@ interface Transfer {
   progressAt: number;
   /** No chunk is requested before this time. */
   notBefore: number;
+  /** The size of the last chunk. The next one is expected to have as much. */
+  chunkBytes: number;
   timer: Timer | undefined;
 }
 
@@ -87,6 +89,7 @@ export class SnapshotFetcher {
       bytes: 0,
       progressAt: now,
       notBefore: now,
+      chunkBytes: 0,
       timer: undefined,
     };
     this.#transfer = begun;
@@ -140,11 +143,17 @@ export class SnapshotFetcher {
       }
       const sequence = transfer.asked;
       transfer.asked += 1;
-      this.#request(transfer, sequence);
+      // A request counts at once. Otherwise a whole window would be asked for together, and hold up the sender's writes.
+      transfer.notBefore = now + this.#msFor(transfer.chunkBytes);
+      this.#request(transfer, sequence, transfer.chunkBytes);
     }
   }
 
-  #request(transfer: Transfer, sequence: number): void {
+  #msFor(bytes: number): number {
+    return (bytes * 1000) / this.options.bytesPerSecondMax;
+  }
+
+  #request(transfer: Transfer, sequence: number, expectedBytes: number): void {
     const { transport, subjects, clock } = this.dependencies;
     const { clusterId, memberId, answerMs } = this.options;
     const { from, transfer: number } = transfer.fetch;
@@ -152,12 +161,15 @@ export class SnapshotFetcher {
     const askedAt = clock.now();
     transport.request(subjects.snapshot(memberId, from), request, { timeoutMs: answerMs }, (result) => {
       if (transfer !== this.#transfer || sequence >= transfer.total) return;
-      if (result.kind === "answer") return this.#answered(transfer, sequence, result);
+      if (result.kind === "answer") {
+        transfer.notBefore += this.#msFor(result.payload.length - expectedBytes);
+        return this.#answered(transfer, sequence, result);
+      }
       if (clock.now() - transfer.progressAt >= this.options.giveUpMs)
         return this.#fail(transfer, `no answer (${result.kind})`);
       // Waits as long as a timeout takes. An immediate error would otherwise cause a loop of requests.
       clock.setTimer(Math.max(0, askedAt + answerMs - clock.now()), () => {
-        if (transfer === this.#transfer) this.#request(transfer, sequence);
+        if (transfer === this.#transfer) this.#request(transfer, sequence, expectedBytes);
       });
     });
   }
@@ -175,11 +187,9 @@ export class SnapshotFetcher {
         chunk === "gone" ? "its sender does not hold it any more" : "a malformed chunk",
       );
     const { clock, applier } = this.dependencies;
-    const now = clock.now();
-    transfer.progressAt = now;
+    transfer.progressAt = clock.now();
     transfer.bytes += bytes.length;
-    transfer.notBefore =
-      Math.max(transfer.notBefore, now) + (bytes.length * 1000) / this.options.bytesPerSecondMax;
+    transfer.chunkBytes = bytes.length;
     if (chunk.summary !== undefined) transfer.total = sequence + 1;
     transfer.early.set(sequence, bytes);
     for (let next = transfer.early.get(transfer.next); next !== undefined;) {

@@ -158,6 +158,22 @@ describe("a snapshot on its way", () => {
     expect(receiver.state.stateMachine.position).toMatchObject({ index: 1, revision: 201 });
   });
 
+  it("is asked for chunk by chunk after its first window, so the sender can write in between", () => {
+    const sentAt: number[] = [];
+    const { time, fetch, outcomes } = build({
+      rows: 200,
+      tamper: (chunk) => {
+        sentAt.push(time.now());
+        return chunk;
+      },
+    });
+    fetch();
+    time.advance(5000);
+    expect(outcomes).toEqual(["snapshot-staged"]);
+    const gaps = sentAt.slice(9).map((at, before) => at - sentAt[before + 8]!);
+    expect(gaps.sort((a, b) => a - b)[gaps.length >> 1]).toBeGreaterThan(1);
+  });
+
   it.each([
     ["keys", 1, 0],
     ["values", 0, 1],
