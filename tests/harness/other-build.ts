@@ -12,10 +12,14 @@ import type { QuorateCluster } from "./quorate-cluster";
 export class OtherBuild implements AsyncDisposable {
   readonly #children = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
-  /** @param root A workspace with compiled services. */
+  /**
+   * @param root A workspace with compiled services.
+   * @param flagsOf Returns further flags of a process.
+   */
   constructor(
     private readonly root: string,
     private readonly cluster: QuorateCluster,
+    private readonly flagsOf: (name: string) => readonly string[] = () => [],
   ) {}
 
   start(name: string): void {
@@ -46,6 +50,8 @@ export class OtherBuild implements AsyncDisposable {
   #command(name: string): string[] {
     const { service, command } = this.cluster.process(name);
     const main = join("services", service, "dist", "main.js");
-    return command.map((word) => (word.endsWith(main) ? join(this.root, main) : word));
+    return [...command, ...this.flagsOf(name)].map((word) =>
+      word.endsWith(main) ? join(this.root, main) : word,
+    );
   }
 }
