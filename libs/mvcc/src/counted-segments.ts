@@ -1,11 +1,16 @@
 import { compareBytes, EMPTY_BYTES, equalBytes, pushAll } from "@quorate/base";
 import { isBefore } from "./key-range";
 
-/** The number of keys from `from` (included) to `to` (excluded; `undefined`: no upper end). */
-export interface Segment {
+/** A number of keys, and the bytes of these keys and their values. */
+export interface Amount {
+  count: number;
+  bytes: number;
+}
+
+/** The keys from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+export interface Segment extends Amount {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  count: number;
 }
 
 /** A segment, or a part of the key space that isn't counted yet. */
@@ -53,15 +58,15 @@ export class CountedSegments {
     return this.#segments[this.#indexAfter(key)]?.from;
   }
 
-  /** The number of keys in a range; `undefined` unless segments cover exactly this range. */
-  sum(from: Uint8Array, to: Uint8Array | undefined): number | undefined {
+  /** The keys in a range; `undefined` unless segments cover exactly this range. */
+  sum(from: Uint8Array, to: Uint8Array | undefined): Amount | undefined {
     const segments = this.#segments;
     const first = this.#indexAfter(from) - 1;
     const end = to === undefined ? segments.length : this.#indexAt(to);
     const [head, last] = [segments[first], segments[end - 1]];
     if (head === undefined || last === undefined || first >= end) return undefined;
     if (!equalBytes(head.from, from) || !isSameBorder(last.to, to)) return undefined;
-    let count = head.count;
+    let { count, bytes } = head;
     for (let index = first + 1; index < end; index += 1) {
       const segment = segments[index]!;
       const border = segments[index - 1]!.to!;
@@ -70,8 +75,20 @@ export class CountedSegments {
         segment.from = border; // so that the next call needs no comparison
       }
       count += segment.count;
+      bytes += segment.bytes;
     }
-    return count;
+    return { count, bytes };
+  }
+
+  /** Passes the whole segments from the border `from` on that fit into `bytes`. @returns The next border, and the bytes left. */
+  skip(from: Uint8Array, bytes: number): { readonly from: Uint8Array; readonly bytes: number } {
+    for (let index = this.#indexAt(from); ; index += 1) {
+      const segment = this.#segments[index];
+      if (segment?.to === undefined || segment.bytes > bytes || !isSameBorder(segment.from, from))
+        return { from, bytes };
+      from = segment.to;
+      bytes -= segment.bytes;
+    }
   }
 
   /** Adds neighbours in key order. They must not overlap other segments. */
@@ -85,12 +102,15 @@ export class CountedSegments {
     this.#insert(this.#indexAfter(segment.from) - 1, 1, segments);
   }
 
-  /** @returns The segment in which `key` was created or deleted; `undefined` if that part isn't counted. */
-  change(key: Uint8Array, difference: number): Segment | undefined {
+  /** @returns The segment in which `key` has changed; `undefined` if that part isn't counted. */
+  change(key: Uint8Array, difference: number, grownBytes: number): Segment | undefined {
     const last = this.#changed;
     const isSame = last !== undefined && compareBytes(last.from, key) <= 0 && isBefore(key, last.to);
     const segment = isSame ? last : this.at(key);
-    if (segment !== undefined) segment.count += difference;
+    if (segment !== undefined) {
+      segment.count += difference;
+      segment.bytes += grownBytes;
+    }
     this.#changed = segment;
     return segment;
   }
@@ -130,7 +150,12 @@ export class CountedSegments {
     for (const segment of this.#segments) {
       const fits = last !== undefined && last.count + segment.count <= this.#segmentKeys;
       if (fits && last!.to !== undefined && isSameBorder(last!.to, segment.from)) {
-        last = { from: last!.from, to: segment.to, count: last!.count + segment.count };
+        last = {
+          from: last!.from,
+          to: segment.to,
+          count: last!.count + segment.count,
+          bytes: last!.bytes + segment.bytes,
+        };
         joined[joined.length - 1] = last;
       } else joined.push((last = segment));
     }

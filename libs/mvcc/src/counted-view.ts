@@ -1,4 +1,5 @@
-import { KeyCounts, type KeyCount, type KeyCountsOptions, type KeyReader } from "./key-counts";
+import { KeyCounts, type KeyCount, type KeyCountsOptions, type KeyReader, type KeySize } from "./key-counts";
+import { liveBytesOf } from "./latest-row";
 import { differenceOf, type ChangedLatestRow } from "./sorted-rows";
 import type { Revision } from "./types";
 import { PastVersions } from "./versions";
@@ -29,9 +30,7 @@ export class CountedView implements ReadView {
     { bytesMax = 4 << 20, ...options }: CountedViewOptions = {},
   ) {
     this.#options = { bytesMax, ...options };
-    const open = (from: Uint8Array, to: Uint8Array | undefined): KeyReader =>
-      view.scan("latest", from, to, { keysOnly: true });
-    this.#present = new KeyCounts(open, this.#options);
+    this.#present = new KeyCounts((from, to) => this.#presentKeys(from, to), this.#options);
   }
 
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
@@ -51,11 +50,22 @@ export class CountedView implements ReadView {
     return counts.count(from, to, readMax);
   }
 
+  /** Counts the current keys of a range, with their bytes. Stops after about `readMax` read keys. */
+  measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
+    return this.#present.measure(from, to, readMax);
+  }
+
+  /** See {@link KeyCounts.keyAtByte}. */
+  keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
+    return this.#present.keyAtByte(from, to, bytes);
+  }
+
   /** Must be called for every change of `latest` before the next count. */
   changed(rows: Iterable<ChangedLatestRow>): void {
     for (const row of rows) {
       const difference = differenceOf(row);
-      if (difference !== 0) this.#present.change(row.key, difference);
+      const grownBytes = liveBytesOf(row.key, row.row) - row.liveBytesBefore;
+      if (difference !== 0 || grownBytes !== 0) this.#present.change(row.key, difference, grownBytes);
     }
   }
 
@@ -84,6 +94,17 @@ export class CountedView implements ReadView {
     const [oldest] = this.#past.keys();
     if (this.#past.size > PAST_REVISIONS_MAX) this.#past.delete(oldest!);
     return counts;
+  }
+
+  #presentKeys(from: Uint8Array, to: Uint8Array | undefined): KeyReader {
+    const rows = this.view.scan("latest", from, to);
+    return {
+      next: () => {
+        const row = rows.next();
+        return row && { key: row.key, bytes: liveBytesOf(row.key, row.value) };
+      },
+      [Symbol.dispose]: () => rows[Symbol.dispose](),
+    };
   }
 
   #keysAt(at: Revision, from: Uint8Array, to: Uint8Array | undefined): KeyReader {

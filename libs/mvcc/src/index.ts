@@ -23,6 +23,7 @@ export { KeyValueHash, workOf, type HashRun } from "./hash-kv";
 export { leaseOfLatest } from "./latest-row";
 export { LoadingSession } from "./loading-session";
 export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./key-range";
+export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./range";
 export type { RangeBudget } from "./range-budget";
 export { changesAfter, KeptInHistory, keptInLatest, valueBefore } from "./readable-history";

@@ -1,10 +1,10 @@
 import { compareBytes, EMPTY_BYTES } from "@quorate/base";
-import { CountedSegments, type Segment } from "./counted-segments";
+import { CountedSegments, type Amount, type Segment } from "./counted-segments";
 import { isBefore } from "./key-range";
 
-/** Reads keys in order. */
+/** Reads keys in order. `bytes` is the size of a key with its value, if sizes are wanted. */
 export interface KeyReader extends Disposable {
-  next(): { readonly key: Uint8Array } | undefined;
+  next(): { readonly key: Uint8Array; readonly bytes?: number } | undefined;
 }
 
 /** @param to `undefined`: no upper end. */
@@ -17,6 +17,11 @@ export interface KeyCount {
   readonly read: number;
   /** Where the uncounted rest begins. */
   readonly next: Uint8Array | undefined;
+}
+
+/** Also has the bytes of the counted keys and their values. */
+export interface KeySize extends KeyCount {
+  readonly bytes: number;
 }
 
 export interface KeyCountsOptions {
@@ -62,9 +67,15 @@ export class KeyCounts {
 
   /** @param readMax Stops after about this many read keys. 1 or more. */
   count(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): KeyCount {
-    if (!isBefore(from, to)) return { count: 0, read: 0, next: undefined };
+    const { count, read, next } = this.measure(from, to, readMax);
+    return { count, read, next };
+  }
+
+  /** Like `count`, with the bytes. */
+  measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
+    if (!isBefore(from, to)) return { count: 0, bytes: 0, read: 0, next: undefined };
     const known = this.#segments.sum(from, to);
-    if (known !== undefined) return { count: known, read: 0, next: undefined };
+    if (known !== undefined) return { ...known, read: 0, next: undefined };
     const hasBorders = from.length <= BORDER_BYTES_MAX && (to?.length ?? 0) <= BORDER_BYTES_MAX;
     const first = this.#countByReading(
       from,
@@ -77,10 +88,22 @@ export class KeyCounts {
     return counted;
   }
 
-  /** Must be called for each created (1) or deleted (-1) key. */
-  change(key: Uint8Array, difference: 1 | -1): void {
+  /** Returns the key with which a range that was measured exceeds `bytes`; `undefined` if that would take many reads. */
+  keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
+    const near = this.#segments.skip(from, bytes);
+    using keys = this.#open(near.from, to);
+    for (let read = 0, left = near.bytes; read <= GROWTH_MAX * this.#segments.segmentKeys; read += 1) {
+      const row = keys.next();
+      left -= row?.bytes ?? 0;
+      if (row === undefined || left < 0) return row?.key;
+    }
+    return undefined;
+  }
+
+  /** Must be called for each key that is created (1) or deleted (-1), or whose size changes (0). */
+  change(key: Uint8Array, difference: 1 | 0 | -1, grownBytes = 0): void {
     if (this.#total !== undefined) this.#total += difference;
-    const segment = this.#segments.change(key, difference);
+    const segment = this.#segments.change(key, difference, grownBytes);
     if (segment !== undefined && this.#hasGrown(segment)) this.#isRefined = false;
   }
 
@@ -88,7 +111,7 @@ export class KeyCounts {
   refine(readMax: number): void {
     const place = this.#segments.firstPlace((segment) => this.#hasGrown(segment));
     this.#isRefined = place === undefined;
-    if (place === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
+    if (place === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined)?.count;
     if (place === undefined) return;
     const read = this.#read(place.from, place.to, readMax);
     if (place.segment === undefined) this.#segments.add(read);
@@ -100,18 +123,19 @@ export class KeyCounts {
     return count > GROWTH_MAX * this.#segments.segmentKeys;
   }
 
-  #countByReading(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeyCount {
+  #countByReading(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
     using keys = this.#open(from, to);
-    for (let count = 0; ; count += 1) {
+    for (let count = 0, bytes = 0; ; count += 1) {
       const row = keys.next();
-      if (row === undefined) return { count, read: count, next: undefined };
-      if (count >= readMax) return { count, read: count, next: row.key };
+      if (row === undefined) return { count, bytes, read: count, next: undefined };
+      if (count >= readMax) return { count, bytes, read: count, next: row.key };
+      bytes += row.bytes ?? 0;
     }
   }
 
-  #countSegments(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeyCount {
+  #countSegments(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
     let read = this.#cutAt(from) + (to === undefined ? 0 : this.#cutAt(to));
-    let count = 0;
+    let [count, bytes] = [0, 0];
     for (let position = from; ;) {
       const segment = this.#segments.at(position);
       if (segment === undefined) {
@@ -123,10 +147,12 @@ export class KeyCounts {
         continue;
       }
       count += segment.count;
-      if (segment.to === undefined || !isBefore(segment.to, to)) return { count, read, next: undefined };
+      bytes += segment.bytes;
+      if (segment.to === undefined || !isBefore(segment.to, to))
+        return { count, bytes, read, next: undefined };
       position = segment.to;
       if (read >= readMax && this.#segments.at(position) === undefined)
-        return { count, read, next: position };
+        return { count, bytes, read, next: position };
     }
   }
 
@@ -135,11 +161,12 @@ export class KeyCounts {
     const segment = this.#segments.at(border);
     if (segment === undefined || compareBytes(segment.from, border) === 0) return 0;
     const behind =
-      segment.count === 0 ? [{ from: border, to: segment.to, count: 0 }] : this.#read(border, segment.to);
-    const read = sumOf(behind);
-    const before = { from: segment.from, to: border, count: segment.count - read };
+      segment.count === 0
+        ? [{ from: border, to: segment.to, count: 0, bytes: 0 }]
+        : this.#read(border, segment.to);
+    const before = { from: segment.from, to: border, ...restOf(segment, behind) };
     this.#segments.replace(segment, [before, ...behind]);
-    return read;
+    return segment.count - before.count;
   }
 
   /** Reads keys and sets a border after every `segmentKeys`. Stops at the first border after `readMax` keys. */
@@ -147,20 +174,20 @@ export class KeyCounts {
     using keys = this.#open(from, to);
     const segments: Segment[] = [];
     let start = from;
-    let count = 0;
-    let read = 0;
+    let [count, bytes, read] = [0, 0, 0];
     for (let row = keys.next(); row !== undefined; row = keys.next()) {
       if (count >= this.#segments.segmentKeys && row.key.length <= BORDER_BYTES_MAX) {
         const border = Uint8Array.from(row.key);
-        segments.push({ from: start, to: border, count });
+        segments.push({ from: start, to: border, count, bytes });
         if (read >= readMax) return segments;
         start = border;
-        count = 0;
+        count = bytes = 0;
       }
       count += 1;
+      bytes += row.bytes ?? 0;
       read += 1;
     }
-    segments.push({ from: start, to, count });
+    segments.push({ from: start, to, count, bytes });
     return segments;
   }
 }
@@ -168,11 +195,12 @@ export class KeyCounts {
 /** The parts of `segment`: those that were read, and the rest. */
 function withRest(segment: Segment, read: readonly Segment[]): readonly Segment[] {
   const { to } = read.at(-1)!;
-  return to === segment.to
-    ? read
-    : [...read, { from: to!, to: segment.to, count: segment.count - sumOf(read) }];
+  return to === segment.to ? read : [...read, { from: to!, to: segment.to, ...restOf(segment, read) }];
 }
 
-function sumOf(segments: readonly Segment[]): number {
-  return segments.reduce((sum, { count }) => sum + count, 0);
+function restOf(whole: Amount, parts: readonly Amount[]): Amount {
+  return {
+    count: parts.reduce((rest, { count }) => rest - count, whole.count),
+    bytes: parts.reduce((rest, { bytes }) => rest - bytes, whole.bytes),
+  };
 }

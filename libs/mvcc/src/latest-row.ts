@@ -123,6 +123,11 @@ export function valueBytesOfLatest(row: Uint8Array): number {
   }
 }
 
+/** The bytes of a key and its current value; 0 without a row. */
+export function liveBytesOf(key: Uint8Array, row: Uint8Array | undefined): number {
+  return row === undefined ? 0 : key.length + valueBytesOfLatest(row);
+}
+
 export function createOfLatest(row: Uint8Array): Revision {
   return readUint64(row, 0) as Revision;
 }

@@ -23,6 +23,7 @@ import {
   encodeSeparateLatest,
   isReferring,
   isSeparate,
+  liveBytesOf,
   modOfLatest,
   referenceOf,
   valueBytesOfLatest,
@@ -61,6 +62,7 @@ export class LatestEntry implements ChangedLatestRow {
   row: Uint8Array | undefined;
   /** Bytes of the row in the store, key included; 0 if the store has none. */
   storedBytes = 0;
+  liveBytesBefore = 0;
   changed = false;
   /** The last main revision that changed the key; 0 if this batch hasn't changed it. */
   changedIn = 0 as Revision;
@@ -96,6 +98,7 @@ export class LatestEntry implements ChangedLatestRow {
   loaded(row: Uint8Array | undefined): void {
     this.row = row;
     this.storedBytes = row === undefined ? 0 : this.key.length + row.length;
+    this.liveBytesBefore = liveBytesOf(this.key, row);
   }
 }
 
@@ -357,7 +360,7 @@ export class OverlayView implements ReadView {
     batch.del("latest", key);
     const superseded = new SupersededRow(key, row, main, this.#passing, true);
     this.#earlyGrowth += this.#writeSuperseded(superseded, batch) - key.length - row.length;
-    removed.add(key);
+    removed.add(key, liveBytesOf(key, row));
     this.#firstMain ??= main;
     stored(key, row);
   }

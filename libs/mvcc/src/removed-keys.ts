@@ -11,6 +11,8 @@ export class RemovedKeys {
   readonly #bytes = new ByteWriter(1 << 16);
   /** Where each key ends. */
   readonly #ends: number[] = [];
+  /** The bytes of each key with its value. */
+  readonly #liveBytes: number[] = [];
   /** Positions of keys that have an entry of their own by now. */
   readonly #recalled = new Set<number>();
 
@@ -18,7 +20,8 @@ export class RemovedKeys {
   constructor(readonly main: Revision) {}
 
   /** Copies the key. It must come after all others. */
-  add(key: Uint8Array): void {
+  add(key: Uint8Array, liveBytes: number): void {
+    this.#liveBytes.push(liveBytes);
     this.#bytes.raw(key);
     this.#ends.push(this.#bytes.length);
   }
@@ -54,7 +57,8 @@ export class RemovedKeys {
   /** The deleted rows of all keys that were not recalled. */
   *changes(): Generator<ChangedLatestRow, void, undefined> {
     for (let at = 0; at < this.#ends.length; at += 1)
-      if (!this.#recalled.has(at)) yield { key: this.#at(at), row: undefined, stored: true };
+      if (!this.#recalled.has(at))
+        yield { key: this.#at(at), row: undefined, stored: true, liveBytesBefore: this.#liveBytes[at]! };
   }
 
   #at(index: number): Uint8Array {

@@ -9,6 +9,8 @@ export interface ChangedRow {
 /** A changed row of `latest`. `stored` is true if the store had a row for the key before. */
 export interface ChangedLatestRow extends ChangedRow {
   readonly stored: boolean;
+  /** The bytes of the key and its value before the change; 0 if the key was missing. */
+  readonly liveBytesBefore: number;
 }
 
 /** By how many keys a range of `latest` grows through the changes; may be negative. */

@@ -17,6 +17,7 @@ import {
   isReadOnlyTxn,
   isTxnTooLarge,
   KeyValueHash,
+  prefixSizes,
   range,
   rangeSlice,
   RecentRows,
@@ -38,6 +39,8 @@ import {
   type TxnStore,
   ValueCache,
   type ValueLayout,
+  type PrefixSizes,
+  type Steps,
 } from "@quorate/mvcc";
 import { Alarms } from "./alarms";
 import { ANSWER_LIMITS } from "./answer-limits";
@@ -395,6 +398,11 @@ export class StateMachine {
   /** Reads about `readMax` uncounted keys, so that later commands needn't. */
   countAhead(readMax: number): void {
     this.#counted.countAhead(readMax);
+  }
+
+  /** Begins to measure a prefix and its parts; see {@link prefixSizes}. */
+  prefixSizes(prefix: Uint8Array, from: Uint8Array): Steps<PrefixSizes> {
+    return prefixSizes(this.#counted, prefix, from);
   }
 
   #valueLayout({ clusterVersion }: Membership): ValueLayout {
