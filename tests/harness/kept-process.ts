@@ -30,6 +30,8 @@ export class KeptProcess {
   #plan: ProcessPlan;
   #child: ChildProcess | undefined;
   #shouldRun = false;
+  /** The last process that `kill` has ended. `start` may be called before it is gone. */
+  #killed: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
   #exitCode: number | undefined;
   #isPaused = false;
@@ -73,7 +75,7 @@ export class KeptProcess {
   async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     this.#shouldRun = false;
     clearTimeout(this.#timer);
-    const child = this.#child;
+    const child = (this.#killed = this.#child);
     if (child !== undefined) await killAndWait(child, signal);
   }
 
@@ -105,7 +107,7 @@ export class KeptProcess {
       this.#child = undefined;
       this.#isPaused = false;
       if (!this.#shouldRun) return;
-      this.ownExits.push(code);
+      if (child !== this.#killed) this.ownExits.push(code);
       if (code !== null && LASTING_EXIT_CODES.includes(code)) this.#exitCode = code;
       else this.#timer = setTimeout(() => this.#spawn(), RESTART_AFTER_MS);
     });
