@@ -11,6 +11,8 @@ export interface Amount {
 export interface Segment extends Amount {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
+  /** The number of its keys when they were read. It is high if they are too long to be borders. */
+  readonly readCount?: number;
 }
 
 /** A segment, or a part of the key space that isn't counted yet. */

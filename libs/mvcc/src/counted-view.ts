@@ -55,6 +55,11 @@ export class CountedView implements ReadView {
     return this.#present.measure(from, to, readMax);
   }
 
+  /** See {@link KeyCounts.refineAround}. */
+  countAround(border: Uint8Array, readMax: number): boolean {
+    return this.#present.refineAround(border, readMax);
+  }
+
   /** See {@link KeyCounts.keyAtByte}. */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
     return this.#present.keyAtByte(from, to, bytes);

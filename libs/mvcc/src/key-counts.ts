@@ -1,5 +1,5 @@
 import { compareBytes, EMPTY_BYTES } from "@quorate/base";
-import { CountedSegments, type Amount, type Segment } from "./counted-segments";
+import { CountedSegments, type Amount, type Place, type Segment } from "./counted-segments";
 import { isBefore } from "./key-range";
 
 /** Reads keys in order. `bytes` is the size of a key with its value, if sizes are wanted. */
@@ -112,15 +112,31 @@ export class KeyCounts {
     const place = this.#segments.firstPlace((segment) => this.#hasGrown(segment));
     this.#isRefined = place === undefined;
     if (place === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined)?.count;
-    if (place === undefined) return;
+    else this.#refine(place, readMax);
+  }
+
+  /**
+   * Does a step of `refine` in the segment around `border`. Otherwise a new border there could take any number of reads.
+   *
+   * @returns False if there was nothing to do.
+   */
+  refineAround(border: Uint8Array, readMax: number): boolean {
+    const segment = this.#segments.at(border);
+    if (segment === undefined || !this.#hasGrown(segment) || compareBytes(segment.from, border) === 0)
+      return false;
+    this.#refine({ from: segment.from, to: segment.to, segment }, readMax);
+    return true;
+  }
+
+  #refine(place: Place, readMax: number): void {
     const read = this.#read(place.from, place.to, readMax);
     if (place.segment === undefined) this.#segments.add(read);
     else this.#segments.replace(place.segment, withRest(place.segment, read));
     this.#segments.makeRoom();
   }
 
-  #hasGrown({ count }: Segment): boolean {
-    return count > GROWTH_MAX * this.#segments.segmentKeys;
+  #hasGrown({ count, readCount = 0 }: Segment): boolean {
+    return count > GROWTH_MAX * Math.max(this.#segments.segmentKeys, readCount);
   }
 
   #countByReading(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
@@ -178,7 +194,7 @@ export class KeyCounts {
     for (let row = keys.next(); row !== undefined; row = keys.next()) {
       if (count >= this.#segments.segmentKeys && row.key.length <= BORDER_BYTES_MAX) {
         const border = Uint8Array.from(row.key);
-        segments.push({ from: start, to: border, count, bytes });
+        segments.push({ from: start, to: border, count, bytes, readCount: count });
         if (read >= readMax) return segments;
         start = border;
         count = bytes = 0;
@@ -187,7 +203,7 @@ export class KeyCounts {
       bytes += row.bytes ?? 0;
       read += 1;
     }
-    segments.push({ from: start, to, count, bytes });
+    segments.push({ from: start, to, count, bytes, readCount: count });
     return segments;
   }
 }

@@ -73,6 +73,21 @@ describe("the sizes of a prefix", () => {
     expect(rows).toBeLessThan(15_000);
   });
 
+  it("are measured in small steps right after a large import", () => {
+    const fixture = new StateFixture();
+    countAll(fixture);
+    put(fixture, numbered("k/", 20_000), 1);
+    expect(Math.max(...fixture.machine.prefixSizes(utf8("k/"), EMPTY_BYTES))).toBeLessThan(5000);
+  });
+
+  it("are counted once, also if all keys are too long to be borders", () => {
+    const fixture = new StateFixture();
+    put(fixture, numbered("k".repeat(1100), 3000), 0);
+    for (let step = 0; step < 10; step += 1) fixture.machine.countAhead(1000);
+    expect(fixture.machine.isCounted).toBe(true);
+    expect(lineOf(measure(fixture, "k").total)).toBe("k 3000 3315000");
+  });
+
   it.each([1, 2, 3])("follow every change in state format %d", (format) => {
     fc.assert(
       fc.property(logs, (log) => {
