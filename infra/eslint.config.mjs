@@ -19,6 +19,7 @@ const cores = {
 const ports = {
   storage: ["raft", "mvcc"],
   transport: [],
+  inspection: [],
   wire: ["raft", "auth", "lease", "mvcc", "state-machine", "watch"],
 };
 const adapters = {
@@ -29,7 +30,8 @@ const adapters = {
   backup: [],
   "state-source": ["mvcc", "raft", "state-machine", "storage", "transport", "wire"],
   restore: ["mvcc", "raft", "state-machine", "storage", "storage-rocksdb", "wire"],
-  client: ["mvcc", "transport", "transport-nats", "watch", "wire"],
+  page: ["inspection"],
+  client: ["inspection", "mvcc", "transport", "transport-nats", "watch", "wire"],
   testcontainers: ["client"],
 };
 const everyLibrary = [
@@ -91,7 +93,7 @@ const boundaries = [
   })),
 ].flatMap(({ name, path, allowed }) => [
   {
-    files: [`${path}/src/**/*.ts`],
+    files: [`${path}/src/**/*.{ts,tsx}`],
     ignores: testFiles,
     rules: { "no-restricted-imports": forbidden(allowed, name) },
   },
@@ -152,7 +154,7 @@ export default tseslint.config(
     ],
   },
   {
-    files: ["**/*.ts"],
+    files: ["**/*.{ts,tsx}"],
     extends: [tseslint.configs.strictTypeChecked],
     languageOptions: { parserOptions: { projectService: true } },
     linterOptions: { reportUnusedDisableDirectives: "error" },
@@ -202,7 +204,7 @@ export default tseslint.config(
   },
   ...boundaries,
   {
-    files: ["libs/*/src/**/*.ts", "services/*/src/**/*.ts"],
+    files: ["libs/*/src/**/*.{ts,tsx}", "services/*/src/**/*.ts"],
     // The one place with timers of any length.
     ignores: [...testFiles, "libs/base/src/timers.ts"],
     rules: { "no-restricted-syntax": ["error", ...failsWhenLarge] },

@@ -31,11 +31,35 @@ const sources = {
     }),
 };
 
+/** The code that browsers run. Gateways carry it as text, so a program stays one file. */
+async function bundlePage() {
+  const { outputFiles } = await build({
+    absWorkingDir: root,
+    entryPoints: ["libs/page/src/main.tsx", "libs/page/src/page.css"],
+    outdir: "page",
+    write: false,
+    bundle: true,
+    minify: true,
+    target: "es2023",
+    // The rest of libs/base needs Node.
+    alias: {
+      "@quorate/base": "./libs/base/src/bytes.ts",
+      "@quorate/inspection": "./libs/inspection/src/index.ts",
+    },
+    logLevel: "warning",
+  });
+  const textOf = (suffix) => outputFiles.find(({ path }) => path.endsWith(suffix)).text;
+  return { script: textOf(".js"), style: textOf(".css") };
+}
+
+let page;
+
 /**
  * @param entryPoints Files of the workspace by their path in `outdir`, without the suffix.
  * @param options More options for esbuild. These plugins come first.
  */
 export async function bundle(entryPoints, outdir, { plugins = [], ...options }) {
+  const { script, style } = await (page ??= bundlePage());
   await build({
     absWorkingDir: root,
     entryPoints,
@@ -45,6 +69,7 @@ export async function bundle(entryPoints, outdir, { plugins = [], ...options }) 
     target: "node24",
     format: "cjs",
     mainFields: ["module", "main"],
+    define: { PAGE_SCRIPT: JSON.stringify(script), PAGE_STYLE: JSON.stringify(style) },
     plugins: [...plugins, sources],
     logLevel: "warning",
     ...options,

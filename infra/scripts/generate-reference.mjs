@@ -21,12 +21,17 @@ import { LimitCounters } from "../../services/kv-gateway/dist/limits/limit-count
 import { registerAuditMetrics } from "../../services/kv-gateway/dist/metrics/audit-metrics.js";
 import { CallMeters } from "../../services/kv-gateway/dist/metrics/call-meters.js";
 import { GatewayMetrics } from "../../services/kv-gateway/dist/metrics/gateway-metrics.js";
+import {
+  registerCertificateMetrics,
+  registerNamedMetrics,
+} from "../../services/kv-gateway/dist/metrics/inspection-metrics.js";
 import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
 import { parseGatewayOptions } from "../../services/kv-gateway/dist/options.js";
 import { memberId } from "../../services/kv-gateway/dist/testing/bench.js";
 import { testGateway } from "../../services/kv-gateway/dist/testing/test-gateway.js";
 import { parseMemberOptions } from "../../services/quorate/dist/member/member-options.js";
 import { PeerTraffic } from "../../services/raft-node/dist/consensus/peer-traffic.js";
+import { waitHistograms } from "../../services/raft-node/dist/inspection/request-waits.js";
 import { registerNodeMetrics } from "../../services/raft-node/dist/metrics/node-metrics.js";
 import { RoundTrips } from "../../services/raft-node/dist/metrics/round-trips.js";
 import { ThreadMeters } from "../../services/raft-node/dist/metrics/thread-meters.js";
@@ -72,7 +77,8 @@ function apiPage() {
 
 # API
 
-The operations are etcd's, with etcd's messages. gRPC and HTTP share the client addresses of a gateway. To call an operation, use:
+The operations are etcd's, with etcd's messages, except for those of [Inspection](../../proto/api/v1/inspection.proto).
+gRPC and HTTP share the client addresses of a gateway. To call an operation, use:
 
 - **gRPC**: its gRPC name, such as \`etcdserverpb.KV/Range\`.
 - **HTTP**: \`POST\` on its path, with the request as JSON. A stream takes one JSON object for each request, and answers one for each
@@ -235,6 +241,8 @@ async function gatewayMetrics() {
   nodes[0].alarms = ["no-space", "corrupt"].map((type) => ({ type, memberId: homeMember }));
   new LimitCounters().register(registry, () => 0);
   registerAuditMetrics(registry, { counters: { entries: 0, lost: 0 }, isBehind: false });
+  registerCertificateMetrics(registry, { expiries: [{ flag: "--cert-file", expiresAt: 1 }] });
+  registerNamedMetrics(registry, gateway.activity, { rows: [{ name: "a/", depth: 1, keys: 1, bytes: 1 }] });
   const metrics = new GatewayMetrics({ homeMember, answerMs: 10_000 }, { gateway, registry });
   const meters = new CallMeters({ registry, clock: systemClock });
   meters.ofRpc("etcdserverpb.KV/Put");
@@ -267,7 +275,11 @@ function nodeMetrics() {
     },
   );
   const counts = () => ({ traffic, directPeers: [peer], reads: 0, slow: 0, failed: 0, leaders: 0 });
-  registerNodeMetrics(registry, { memberId: self }, { meters, counts, roundTrips });
+  registerNodeMetrics(
+    registry,
+    { memberId: self, dataDir: root },
+    { meters, counts, roundTrips, waits: waitHistograms() },
+  );
   clock.advance(1);
   roundTrips[Symbol.dispose]();
   return registry.rows();

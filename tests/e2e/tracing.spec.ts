@@ -1,4 +1,5 @@
 import { Client, credentials } from "@grpc/grpc-js";
+import { QuorateClient } from "@quorate/client";
 import { TraceCollector, type ExportedSpan } from "@quorate/testing";
 import { etcdserverpb } from "@quorate/wire";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
@@ -33,6 +34,38 @@ describe("the trace of a request", () => {
       "kv.range > raft-node read",
       "kv.range > raft-node read > confirm",
       "kv.range > raft-node read > read",
+    ]);
+  });
+
+  it("goes from the call of an application to the sync and the apply of each follower", async () => {
+    await using collector = await TraceCollector.start();
+    await using cluster = await tracedCluster(collector, 3);
+    const [traceId, spanId] = ["1".repeat(32), "2".repeat(16)];
+    let traceparent: string | undefined = `00-${traceId}-${spanId}-01`;
+    await using client = await QuorateClient.connect({
+      servers: cluster.brokerUrl,
+      cluster: cluster.name,
+      traceparent: () => traceparent,
+    });
+    const traced = client.put("traced", "");
+    traceparent = undefined;
+    await Promise.all([traced, client.put("of another trace", "")]);
+    const follower = ["", " > apply", " > fsync"].map((step) => ` > raft-node follow${step}`);
+    const steps = ["", " > apply", " > fsync", " > replicate", ...follower, ...follower];
+    const spans = await eventually("the spans of all members", { withinMs: 30_000 }, () => {
+      const found = collector.spans.filter((span) => span.traceId === traceId);
+      return found.length > steps.length && found;
+    });
+    expect(pathsOf(spans)).toEqual([
+      "kv.put",
+      ...steps.map((step) => `kv.put > raft-node propose${step}`).sort(),
+    ]);
+    expect(spans.find(({ name }) => name === "kv.put")?.parentId).toBe(spanId);
+
+    await Promise.all(["a", "b"].map((key) => client.put(key, "")));
+    expect(pathsOf(await theTrace(collector, "kv.put", "shared batch"))).toEqual([
+      "kv.put",
+      "kv.put > shared batch",
     ]);
   });
 
@@ -116,9 +149,9 @@ describe("the trace of a request", () => {
   });
 });
 
-function tracedCluster(collector: TraceCollector): Promise<QuorateCluster> {
+function tracedCluster(collector: TraceCollector, members = 1): Promise<QuorateCluster> {
   return QuorateCluster.start({
-    members: 1,
+    members,
     // With event subjects the fan-out would keep all events in memory and never read history.
     eventSubjects: "off",
     environment: { OTEL_EXPORTER_OTLP_ENDPOINT: collector.url, OTEL_BSP_SCHEDULE_DELAY: "100" },

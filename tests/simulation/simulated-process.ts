@@ -16,6 +16,7 @@ import {
 } from "../../services/raft-node/src/consensus/log-writer-actor";
 import { AnchorKeeper } from "../../services/raft-node/src/consensus/anchor/anchor-keeper";
 import { NO_DEATHS } from "../../services/raft-node/src/apply/apply-crashes";
+import { waitHistograms } from "../../services/raft-node/src/inspection/request-waits";
 import { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { AppliedState } from "../../services/raft-node/src/snapshots/applied-state";
 import { SnapshotHandler } from "../../services/raft-node/src/snapshots/snapshot-handler";
@@ -299,6 +300,8 @@ export class SimulatedProcess {
         logger: observer.logger,
         tracer: NO_TRACER,
         metrics: () => "",
+        machine: () => ({ memoryBytes: 0, settings: {} }),
+        waits: waitHistograms(),
         logWriter: [observer, this.#leases, this.#commitIndex, durability, this.#proposals].reduce<
           ActorRef<LogWriterMessage>
         >((lane, watch) => watch.logWriter(lane), this.#lanes.log),

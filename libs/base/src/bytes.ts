@@ -44,7 +44,7 @@ export function successorOf(key: Uint8Array): Uint8Array {
 export function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
   const length = prefix.findLastIndex((byte) => byte < 0xff) + 1;
   if (length === 0) return undefined;
-  const after = copyOf(prefix.subarray(0, length));
+  const after = new Uint8Array(prefix.subarray(0, length));
   after[length - 1]! += 1;
   return after;
 }

@@ -26,6 +26,8 @@ export interface QueuedCall {
   readonly request: BatchCall;
   /** Sends the call in a batch of its own, because other calls would wait for its large response. */
   readonly alone: boolean;
+  /** The header of a traced call. Such a call is sent alone, too. */
+  readonly trace?: { readonly traceparent: string } | undefined;
 }
 
 /** The most bytes that a batch adds to a request. */
@@ -55,7 +57,7 @@ export class CallBatcher {
     let bytes = 0;
     for (const queued of queue) {
       if (queued.call.isDone) continue; // aborted before it was sent
-      if (queued.alone) {
+      if (queued.alone || queued.trace !== undefined) {
         this.#send([queued]);
         continue;
       }
@@ -79,7 +81,8 @@ export class CallBatcher {
     const { transport, login } = this.dependencies;
     const session = login?.session ?? ANONYMOUS;
     for (const { call } of batch) call.markSent(session);
-    const { headers } = session;
+    const { trace } = batch[0]!;
+    const headers = trace ? { ...session.headers, ...trace } : session.headers;
     const message = { subject: this.options.subject, payload, timeoutMs, headers };
     attempt(transport, message, (result) => settleAll(batch, result));
   }

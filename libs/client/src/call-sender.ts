@@ -1,6 +1,6 @@
 import type { Clock, Scheduler } from "@quorate/base";
 import type { BatchCall, Subjects } from "@quorate/wire";
-import { CallBatcher } from "./call-batcher";
+import { CallBatcher, type QueuedCall } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "./errors";
 import { ANONYMOUS, type RequestLogin } from "./login/login-session";
@@ -15,6 +15,7 @@ export interface CallSenderOptions {
   readonly timeoutMs: number;
   /** Calls that may be pending. One more is refused. */
   readonly pendingCallsMax: number;
+  readonly traceparent?: (() => string | undefined) | undefined;
 }
 
 export interface CallSenderDependencies {
@@ -29,6 +30,8 @@ type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode">;
 
 const BATCH_BYTES_MAX = 512 * 1024;
 const BATCH_CALLS_MAX = 1000;
+/** A W3C trace context whose lowest flag is set. */
+const SAMPLED = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][13579bdf]$/;
 
 /** Sends calls, in the batch of their turn or alone, and limits how many are pending. */
 export class CallSender {
@@ -47,19 +50,29 @@ export class CallSender {
 
   /** Sends a call in the batch of this turn. @param alone Sends it apart, because its response may be large. */
   batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, alone = false): Promise<T> {
-    return this.#start(call, options, (pending) => this.#batcher.add({ call: pending, request, alone }));
+    const trace = this.#trace();
+    return this.#start(call, options, (pending) =>
+      this.#batcher.add({ call: pending, request, alone, trace }),
+    );
   }
 
   /** Sends a call in a message of its own. */
   single<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
+    const trace = this.#trace();
     return this.#start(call, options, (pending) => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS;
       pending.markSent(session);
-      const { headers } = session;
+      const headers = trace ? { ...session.headers, ...trace } : session.headers;
       const message = { subject, payload: request, timeoutMs: pending.remainingMs, headers };
       attempt(transport, message, (result) => pending.settle(result));
     });
+  }
+
+  /** Returns the header of a sampled trace. Other calls get none, so that they can share a message. */
+  #trace(): QueuedCall["trace"] {
+    const traceparent = this.#options.traceparent?.();
+    return traceparent !== undefined && SAMPLED.test(traceparent) ? { traceparent } : undefined;
   }
 
   #start<T>(

@@ -125,3 +125,20 @@ export {
   type WatchEvent,
   type WatchOptions,
 } from "./watch/watch";
+export { ClusterInspection, type UsageOptions } from "./cluster-inspection";
+export type {
+  Activity,
+  BackupFacts,
+  GatewayFacts,
+  Load,
+  MachineFacts,
+  MemberOverview,
+  MemberState,
+  NamedLoad,
+  Overview,
+  OverviewDetails,
+  Second,
+  SlowRequest,
+  Usage,
+  UsageEntry,
+} from "@quorate/inspection";

@@ -17,6 +17,7 @@ import { Bucket } from "./bucket/bucket";
 import type { Schema } from "./bucket/schema";
 import { CallSender } from "./call-sender";
 import type { ClientTransport } from "./client-transport";
+import { ClusterInspection } from "./cluster-inspection";
 import { writeIf, type ConditionalWrite } from "./conditional-write";
 import {
   checkConnectOptions,
@@ -99,6 +100,8 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /** Calls that may be pending. One more is refused with RESOURCE_EXHAUSTED. Default: 65,536. */
   readonly pendingCallsMax?: number;
+  /** Returns the W3C trace context of the code that makes a call. The cluster continues a sampled trace. */
+  readonly traceparent?: () => string | undefined;
   /**
    * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A function is called at each
    * login, so that it can return a new password or token while the client runs.
@@ -143,6 +146,11 @@ export class QuorateClient implements AsyncDisposable {
   readonly membership = new ClusterMembership({
     ask: ({ service, method }, request, options, decode) =>
       this.#ask(this.#subjects.api(service, method), request, options, true, decode),
+  });
+  /** Tells how the cluster is doing, who loads it, and what fills it. */
+  readonly inspection = new ClusterInspection({
+    ask: ({ service, method }, request, options, decode) =>
+      this.#ask(this.#subjects.api(service, method), request, options, false, decode),
   });
   /** Manages users, roles and permissions. */
   readonly auth = new ClusterAuth({
@@ -766,9 +774,9 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #newSender(): CallSender {
-    const { pendingCallsMax = PENDING_CALLS_MAX } = this.#options;
+    const { pendingCallsMax = PENDING_CALLS_MAX, traceparent } = this.#options;
     return new CallSender(
-      { subjects: this.#subjects, timeoutMs: this.#timeoutMs, pendingCallsMax },
+      { subjects: this.#subjects, timeoutMs: this.#timeoutMs, pendingCallsMax, traceparent },
       {
         transport: this.#transport,
         clock: this.#clock,

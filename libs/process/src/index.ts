@@ -121,7 +121,14 @@ export { replaceFile } from "./tls/replace-file";
 export { readRevocations, RevocationListError, type Revocations } from "./tls/revocations";
 export { selfSignedCertificate, type SelfSignedRequest } from "./tls/self-signed-certificate";
 export { selfSignedFiles } from "./tls/self-signed-files";
-export { readTlsFiles, TlsFilesError, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls/tls-files";
+export {
+  certificatesIn,
+  readTlsFiles,
+  TlsFilesError,
+  TlsFileWatch,
+  type TlsFiles,
+  type TlsSecrets,
+} from "./tls/tls-files";
 export { HANDSHAKE_MS, TlsTermination, type TlsDependencies, type TlsOptions } from "./tls/tls-termination";
 export { onUnexpectedError } from "./unexpected-errors";
 export { QUORATE_VERSION } from "./version";

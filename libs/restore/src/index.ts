@@ -9,3 +9,4 @@ export {
 } from "./restore-state";
 export { loadState, type LoadStateRequest } from "./load-state";
 export { scratchHash, type ScratchHashRequest } from "./scratch-hash";
+export { scratchRange } from "./scratch-range";

@@ -1,16 +1,12 @@
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import type { LogIndex } from "@quorate/raft";
 import {
-  SMALL_COLUMNS,
-  STATE_COLUMNS,
   StateLoader,
   StateMachine,
   type AppliedPosition,
   type CommittedEntry,
   type LoadedPosition,
-  type StateColumn,
 } from "@quorate/state-machine";
-import { RocksSnapshotStorage } from "@quorate/storage-rocksdb";
+import { openState } from "./open-state";
 
 type Change = Parameters<StateLoader["load"]>[0];
 type Leases = ReturnType<StateMachine["leases"]>;
@@ -45,12 +41,7 @@ const COMPACTION_BUDGET = 10_000;
 export async function loadState(request: LoadStateRequest): Promise<AppliedPosition> {
   const { directory, clusterVersion, changes, rest, entries } = request;
   const compactRevision = request.compactRevision as AppliedPosition["compactRevision"];
-  await using storage = await RocksSnapshotStorage.open<StateColumn>({
-    directory,
-    compacted: 0 as LogIndex,
-    columns: STATE_COLUMNS,
-    smallColumns: SMALL_COLUMNS,
-  });
+  await using storage = await openState(directory);
   const { store } = storage;
   const loader = new StateLoader({ compactRevision, clusterVersion }, { store });
   let loaded = 0;

@@ -1,16 +1,12 @@
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import type { LogIndex } from "@quorate/raft";
 import {
   RESTORED_REVISION_MAX,
-  SMALL_COLUMNS,
-  STATE_COLUMNS,
   StateRestorer,
   type AppliedPosition,
   type Founding,
-  type StateColumn,
 } from "@quorate/state-machine";
-import { RocksSnapshotStorage } from "@quorate/storage-rocksdb";
 import { decodeSnapshotRows } from "@quorate/wire";
+import { openState } from "./open-state";
 
 /** One of the backups that make up a state. */
 export interface RestoredBackup {
@@ -86,12 +82,7 @@ export async function restoreState(
   const bumpRevision = founding?.bumpRevision ?? 0;
   if (bumpRevision > 0 && revision + bumpRevision > RESTORED_REVISION_MAX)
     throw new RevisionLimitError(revision, bumpRevision);
-  await using storage = await RocksSnapshotStorage.open<StateColumn>({
-    directory,
-    compacted: 0 as LogIndex,
-    columns: STATE_COLUMNS,
-    smallColumns: SMALL_COLUMNS,
-  });
+  await using storage = await openState(directory);
   const restorer = new StateRestorer({ target: revision }, { store: storage.store });
   let rows = 0;
   for (const { kind, chunks } of backups) {

@@ -35,6 +35,7 @@ describe("declaredRpcs", () => {
       "etcdserverpb.Maintenance",
       "etcdserverpb.Watch",
       "grpc.health.v1.Health",
+      "quorate.api.v1.Inspection",
       "v3electionpb.Election",
       "v3lockpb.Lock",
     ]);

@@ -38,6 +38,7 @@ export { fieldsByMessage, rpcSchemaOf, type RpcSchema } from "./json-schema";
 export { encodeLeaseCheckpoint, encodeLeaseExpire } from "./lease-commands";
 export { isLongRange } from "./long-range";
 export * from "./maintenance-requests";
+export * from "./member-waits";
 export * from "./membership";
 export * from "./node-requests";
 export * from "./node-status";

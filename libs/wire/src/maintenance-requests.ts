@@ -14,12 +14,14 @@ export type MaintenanceQuery =
   | { readonly kind: "hash-state"; readonly revision: Revision }
   /** Returns a hash of all stored rows. */
   | { readonly kind: "hash" }
+  /** Returns the sizes of a prefix and its parts. */
+  | { readonly kind: "usage"; readonly prefix: Uint8Array; readonly from: Uint8Array }
   /** Answered after the member has deleted the data that a compaction at `revision` made unreachable. */
   | { readonly kind: "compacted"; readonly revision: Revision };
 
 /** Like {@link MaintenanceQuery}, with the clients' requests still encoded. */
 export type RawMaintenanceQuery =
-  | { readonly kind: "hash-kv" | "hash"; readonly bytes: Uint8Array }
+  | { readonly kind: "hash-kv" | "hash" | "usage"; readonly bytes: Uint8Array }
   | { readonly kind: "compacted" | "hash-state"; readonly revision: Revision };
 
 export interface MaintenanceRequest {
@@ -36,6 +38,8 @@ export function encodeMaintenanceRequest(query: RawMaintenanceQuery, timeoutMs: 
       return wire.MaintenanceRequest.encode({ hashKv: query.bytes, ...timeout }).finish();
     case "hash":
       return wire.MaintenanceRequest.encode({ hash: query.bytes, ...timeout }).finish();
+    case "usage":
+      return wire.MaintenanceRequest.encode({ usage: query.bytes, ...timeout }).finish();
     case "hash-state":
       return wire.MaintenanceRequest.encode({ hashState: query.revision, ...timeout }).finish();
     case "compacted":
@@ -49,9 +53,16 @@ export function decodeMaintenanceRequest(bytes: Uint8Array): MaintenanceRequest 
   return { query: queryOf(message), timeoutMs: message.timeoutMs };
 }
 
+/** Returns copies, because the answer takes many turns. @throws {DecodeError} */
+export function decodeUsageRequest(bytes: Uint8Array): { prefix: Uint8Array; from: Uint8Array } {
+  const { prefix, from } = decodeMessage("UsageRequest", quorate.api.v1.UsageRequest, bytes);
+  return { prefix: new Uint8Array(prefix), from: new Uint8Array(from) };
+}
+
 function queryOf(message: quorate.internal.v1.MaintenanceRequest.$Properties): MaintenanceQuery {
   if (message.hashKv) return { kind: "hash-kv", revision: decodeHashKvRequest(message.hashKv) };
   if (message.hash) return { kind: "hash" };
+  if (message.usage) return { kind: "usage", ...decodeUsageRequest(message.usage) };
   if (message.hashState !== undefined && message.hashState !== null) {
     return { kind: "hash-state", revision: saturatingNumber(message.hashState) as Revision };
   }

@@ -52,6 +52,19 @@ export interface NodeStatus {
   readonly metrics?: string;
   /** The leases that expired lately, if the request asked for them and there are any. */
   readonly expired?: ExpiredLeaseList;
+  /** Set if the request asked for them and there are any. */
+  readonly notes?: readonly AgedNote[];
+}
+
+/** What a process tells about itself; see `Note` in node.proto. */
+export interface Note {
+  readonly sender: string;
+  readonly kind: string;
+  readonly json: string;
+}
+
+export interface AgedNote extends Note {
+  readonly ageMs: number;
 }
 
 export interface ExpiredLeaseList {
@@ -100,6 +113,10 @@ export interface NodeStatusRequest {
   readonly metrics: boolean;
   /** Set: the answer shall have the leases that expired after this log entry. */
   readonly expiredAfter?: number;
+  /** A note for the member to keep. */
+  readonly note?: Note;
+  /** Whether the answer shall have the notes. */
+  readonly notes?: boolean;
 }
 
 export function encodeNodeStatusRequest(request: NodeStatusRequest): Uint8Array {
@@ -108,8 +125,21 @@ export function encodeNodeStatusRequest(request: NodeStatusRequest): Uint8Array 
 
 /** @throws {DecodeError} */
 export function decodeNodeStatusRequest(bytes: Uint8Array): NodeStatusRequest {
-  const { metrics, expiredAfter } = decodeMessage("NodeStatusRequest", wire.NodeStatusRequest, bytes);
-  return expiredAfter == null ? { metrics } : { metrics, expiredAfter: saturatingNumber(expiredAfter) };
+  const { metrics, expiredAfter, note, notes } = decodeMessage(
+    "NodeStatusRequest",
+    wire.NodeStatusRequest,
+    bytes,
+  );
+  return {
+    metrics,
+    ...(expiredAfter != null && { expiredAfter: saturatingNumber(expiredAfter) }),
+    ...(note && { note: noteOf(note) }),
+    ...(notes && { notes }),
+  };
+}
+
+function noteOf({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): AgedNote {
+  return { sender: sender ?? "", kind: kind ?? "", json: json ?? "", ageMs: ageMs ?? 0 };
 }
 
 export function encodeNodeStatus(status: NodeStatus): Uint8Array {
@@ -121,6 +151,7 @@ export function encodeNodeStatus(status: NodeStatus): Uint8Array {
     members: status.members.map(wireMember),
     alarms: status.alarms.map(wireAlarm),
     unsafeOptions: [...status.unsafeOptions],
+    notes: [...(status.notes ?? [])],
     ...(status.expired && {
       expiredLeases: status.expired.leases.map(({ id, revision, index }) => ({
         lease: wireId(id),
@@ -166,6 +197,7 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.metrics !== "" && { metrics: message.metrics }),
+    ...(message.notes.length > 0 && { notes: message.notes.map(noteOf) }),
     ...(message.expiredLeases.length > 0 && { expired: expiredLeasesOf(message) }),
   };
 }

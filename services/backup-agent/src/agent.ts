@@ -6,10 +6,11 @@ import {
   type RetentionPolicy,
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer } from "@quorate/base";
+import type { BackupFacts } from "@quorate/inspection";
 import { QUORATE_VERSION, type Logger, type MetricRegistry } from "@quorate/process";
 import { StateSource } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
-import type { Subjects } from "@quorate/wire";
+import { encodeNodeStatusRequest, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
 import { BackupScheduler } from "./actors/backup-scheduler";
 import { BackupRun } from "./actors/backup-run";
@@ -69,6 +70,7 @@ export class BackupAgent {
   readonly #source: MemberSource;
   readonly #marks = new RevisionMarks();
   readonly #clockJumps: ClockJumpDetector;
+  readonly #self: AgentStatus["active"];
   readonly #startedAt: number;
   readonly #timers = new Map<string, Timer>();
   /** Time at which the connection to the broker was lost. */
@@ -84,6 +86,7 @@ export class BackupAgent {
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
     const self = { id: drawHex(8), name: options.name, startedAt: this.#startedAt };
+    this.#self = self;
     this.#election = new AgentElection({ self, intervalMs: ANNOUNCE_MS }, dependencies);
     this.#source = new MemberSource({
       states: new StateSource({ clusterId: undefined, bytesPerSecondMax }, dependencies),
@@ -129,7 +132,7 @@ export class BackupAgent {
       transport,
       cluster,
       subjects,
-      status: () => this.#status(self),
+      status: () => this.#status(),
       request: (request) => this.#scheduler.request(request),
     });
   }
@@ -218,8 +221,9 @@ export class BackupAgent {
     if (this.#election.role !== "active" || this.#isMarking) return;
     this.#isMarking = true;
     try {
-      const { revision } = await this.#source.survey();
+      const { revision, members } = await this.#source.survey();
       this.#marks.add(this.dependencies.wall.wallNow(), revision);
+      this.#report(members);
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
     } finally {
@@ -227,10 +231,19 @@ export class BackupAgent {
     }
   }
 
-  #status(active: AgentStatus["active"]): AgentStatus {
+  /** Leaves the state of the backups with the members, where the page finds it. */
+  #report(members: readonly Pick<NodeMember, "id">[]): void {
+    const { transport, subjects } = this.dependencies;
+    const facts: BackupFacts = this.#status();
+    const note = { sender: this.#self.id, kind: "backups", json: JSON.stringify(facts) };
+    const request = encodeNodeStatusRequest({ metrics: false, note });
+    for (const { id } of members) transport.publish(subjects.node(id, "status"), request);
+  }
+
+  #status(): AgentStatus {
     const { last, running, lateness, successAt, failure } = this.#scheduler;
     return {
-      active,
+      active: this.#self,
       standby: this.#election.others,
       target: this.dependencies.store.place,
       running,

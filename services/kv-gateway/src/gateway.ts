@@ -12,6 +12,7 @@ import { MembersWithUsers } from "./auth/members-with-users";
 import { Passwords } from "./auth/passwords";
 import { HealthService } from "./grpc/health";
 import { MESSAGE_OVERHEAD_BYTES } from "./grpc/messages";
+import { ActivityMeter } from "./inspection/activity-meter";
 import type { LimitListener } from "./limits/limit-counters";
 import { LoginAttempts } from "./limits/login-attempts";
 import { RequestRates } from "./limits/request-rates";
@@ -30,6 +31,7 @@ import { AuthApi } from "./services/auth-api";
 import { AnswerBudget } from "./services/answer-budget";
 import { ClusterApi } from "./services/cluster-api";
 import { ElectionApi } from "./services/election-api";
+import { InspectionApi } from "./services/inspection-api";
 import { KeepAliveStreams } from "./services/keep-alive-streams";
 import { KvApi, type ReaderPair } from "./services/kv-api";
 import { LeaseApi } from "./services/lease-api";
@@ -69,6 +71,8 @@ export interface GatewayOptions extends RoutingOptions {
   /** Requests per second of each user, and over each connection. Default: no limit. */
   readonly userRequestRate?: number;
   readonly connectionRequestRate?: number;
+  /** The parts of a key by which requests are grouped. Default: 0. */
+  readonly prefixDepth?: number;
   /** The directory in which snapshots are built. */
   readonly spoolDirectory: string;
 }
@@ -124,6 +128,8 @@ export class Gateway {
   readonly watch: WatchApi;
   readonly lock: LockApi;
   readonly election: ElectionApi;
+  readonly inspection: InspectionApi;
+  readonly activity: ActivityMeter;
   readonly health = new HealthService();
   /** The running calls of `lock` and `election`. */
   readonly recipeCalls: RecipeCalls;
@@ -139,9 +145,10 @@ export class Gateway {
     const routing = (this.#routing = new Routing(options, dependencies));
     const { proposer, tracker, linearizable, serializable, long, leaseReader } = routing;
     const answers = new AnswerBudget({ bytesMax });
+    this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, { clock });
     const calls = new ApiCalls(
       { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
-      { clock, tracker, tracer, answers },
+      { clock, tracker, tracer, answers, listener: this.activity },
     );
     const view = (this.users = new AuthView(
       { refreshMs: AUTH_REFRESH_MS, requestTimeoutMs },
@@ -173,6 +180,13 @@ export class Gateway {
       },
       { ...routing.members, clock },
     );
+    this.inspection = new InspectionApi({
+      ...dependencies,
+      ...routing.members,
+      maintenance: this.maintenance,
+      users: view,
+      login: this.login,
+    });
     this.snapshots = newSnapshotApi(options, dependencies, routing);
     const readers = { linearizable, serializable, long };
     this.kv = new KvApi(

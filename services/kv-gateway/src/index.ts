@@ -4,11 +4,11 @@ export { entryOf, searchAuditLog, type AuditSearchResult } from "./audit/audit-s
 export type { AuditMessage } from "./audit/audit-server";
 export { AUDIT_SETTINGS, checkAuditSettings } from "./audit/audit-settings";
 export { isSelected, selectKey } from "./audit/key-selection";
-export { keyOfText, keyText } from "./audit/key-text";
 export { AUTH_SETTINGS } from "./auth/auth-settings";
 export { openAddresses } from "./client-port/open-addresses";
 export { ACCESS_SETTINGS } from "./http/access-settings";
 export { Gateway, type GatewayDependencies, type GatewayOptions } from "./gateway";
+export { checkInspectionSettings, INSPECTION_SETTINGS } from "./inspection/inspection-settings";
 export { LIMIT_SETTINGS } from "./limits/limit-settings";
 export {
   KEEPALIVE_MS_MAX,

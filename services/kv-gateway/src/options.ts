@@ -19,6 +19,7 @@ import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
 import { AUDIT_SETTINGS, checkAuditSettings } from "./audit/audit-settings";
 import { AUTH_SETTINGS } from "./auth/auth-settings";
 import { ACCESS_SETTINGS } from "./http/access-settings";
+import { checkInspectionSettings, INSPECTION_SETTINGS } from "./inspection/inspection-settings";
 import { LIMIT_SETTINGS } from "./limits/limit-settings";
 
 /** The default of `--max-request-bytes`, as in etcd. */
@@ -89,6 +90,7 @@ export const parseGatewayOptions = defineOptions({
     tokenTtlMs: TOKEN_SETTINGS.tokenTtlMs,
     ...AUDIT_SETTINGS,
     ...ACCESS_SETTINGS,
+    ...INSPECTION_SETTINGS,
     ...LIMIT_SETTINGS,
     grpcKeepaliveMinTimeMs: {
       schema: integer(0, KEEPALIVE_MS_MAX),
@@ -206,9 +208,11 @@ export const parseGatewayOptions = defineOptions({
     ...checkTlsSettings(options, [
       ...options.listenClientUrl,
       ...(options.listenClientHttpUrl ?? []),
+      ...(options.listenPageUrls ?? []),
       ...(options.listenMetricsUrl ?? []),
     ]),
     ...checkTokenSettings(options),
+    ...checkInspectionSettings(options),
     ...checkAuditSettings(options),
   ],
 });

@@ -24,6 +24,9 @@ import { ClientPorts } from "./client-port/client-ports";
 import { MESSAGE_OVERHEAD_BYTES } from "./grpc/messages";
 import type { ClientStatus } from "./grpc/status";
 import { httpApi } from "./http/http-api";
+import { bundledPage } from "./http/live-page";
+import type { CertificateFiles } from "./inspection/certificates";
+import { startInspection } from "./inspection/start-inspection";
 import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./limits/incomplete-requests";
 import { LimitCounters } from "./limits/limit-counters";
 import { metered } from "./metrics/call-meter";
@@ -43,6 +46,8 @@ export interface GatewayEnvironment {
   readonly nearFanout?: bigint | undefined;
   /** Further addresses on which this process lets clients reach the cluster. */
   readonly otherAddresses?: readonly string[];
+  /** Further certificates of this process, whose expiry is reported. */
+  readonly otherCertificates?: CertificateFiles;
   /** Called when the broker forbids something that the gateway needs. The process must end. May be called several times. */
   readonly failed: (error: BrokerDeniedError) => void;
 }
@@ -109,6 +114,7 @@ async function startAudited(
   await ensureFree([
     ...options.listenClientUrl,
     ...(options.listenClientHttpUrl ?? []),
+    ...(options.listenPageUrls ?? []),
     ...(options.listenMetricsUrl ?? []),
   ]);
   const transport = await connectService(options, CONNECTION, environment);
@@ -194,11 +200,15 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const incomplete = new IncompleteRequests(INCOMPLETE_REQUESTS, { clock: systemClock, limitReached });
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
+  const { homeMember } = identity(options);
+  using starting = new DisposableStack();
+  const { namedMetrics } = starting.use(startInspection(options, { ...parts, homeMember, registry }));
   const api = httpApi(
     { ...identity(options), messageBytesMax },
     {
       ...parts,
       registry,
+      namedMetrics,
       meters,
       failed,
       methods,
@@ -210,6 +220,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     { ...options, messageBytesMax },
     {
       api,
+      page: options.page === "on" ? bundledPage() : undefined,
       methods,
       clock: systemClock,
       meters,
@@ -219,7 +230,12 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       incomplete,
     },
   );
-  const addresses = [...ports.urls.client, ...ports.urls.http, ...(parts.otherAddresses ?? [])];
+  const addresses = [
+    ...ports.urls.client,
+    ...ports.urls.http,
+    ...ports.urls.page,
+    ...(parts.otherAddresses ?? []),
+  ];
   warnOfOpenAddresses(openAddresses(addresses, options), { users: gateway.users, logger });
   parts.limits.register(registry, () => ports.connectionCount);
   const natsApi = new NatsApi({
@@ -237,14 +253,15 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     throw error;
   });
 
-  const { homeMember } = identity(options);
   const thread = join(__dirname, "threads", "audit-thread.js");
   audit?.serve({ gateway, homeMember, transport, subjects, registry, thread });
 
+  const inspection = starting.move();
   const stop = async (): Promise<void> => {
     stopNotice.give();
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
+    inspection.dispose();
     gateway.keepAliveStreams.stop();
     gateway.recipeCalls.stop();
     gateway.snapshots.close();

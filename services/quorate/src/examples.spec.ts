@@ -8,6 +8,8 @@ import { addExamples, EXAMPLES } from "./examples";
 import { doctorCommand } from "./doctor/doctor-command";
 import { exportCommand } from "./export/export-command";
 import { importCommand } from "./import/import-command";
+import { topCommand } from "./inspect/top-command";
+import { usageCommand } from "./inspect/usage-command";
 import { kvCommands } from "./kv/kv-commands";
 import { restoreCommand } from "./restore/restore-command";
 
@@ -22,6 +24,8 @@ describe("the examples in the help", () => {
     certsCommand(),
     auditCommand(),
     doctorCommand(),
+    topCommand(),
+    usageCommand(),
   ];
   for (const command of [...kvCommands(), ...loaded]) program.addCommand(command);
   addExamples(program);

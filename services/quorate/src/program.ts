@@ -13,6 +13,8 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   import: async () => (await import("./import/import-command.js")).importCommand(),
   restore: async () => (await import("./restore/restore-command.js")).restoreCommand(),
   doctor: async () => (await import("./doctor/doctor-command.js")).doctorCommand(),
+  top: async () => (await import("./inspect/top-command.js")).topCommand(),
+  usage: async () => (await import("./inspect/usage-command.js")).usageCommand(),
   audit: async () => (await import("./audit/audit-command.js")).auditCommand(),
   backup: async () => (await import("./backup/backup-command.js")).backupCommand(),
 };

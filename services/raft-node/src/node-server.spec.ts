@@ -12,6 +12,7 @@ import {
   type NodeAnswer,
   type NodeStatus,
 } from "@quorate/wire";
+import { waitHistograms } from "./inspection/request-waits";
 import { NodeServer } from "./node-server";
 import { ExpiredLeases } from "./leases/expired-leases";
 import type { RaftMessage } from "./consensus/raft-messages";
@@ -38,6 +39,9 @@ function build(startedIn = 2) {
       tracer: NO_TRACER,
       status: () => ({ term: 4, leader: undefined }) as NodeStatus,
       directPeers: () => [],
+      clock: time,
+      waits: waitHistograms(),
+      machine: () => ({ memoryBytes: 0, settings: {} }),
       metrics: () => "",
       expiredLeases: new ExpiredLeases(),
       clusterVersion: () => 1,

@@ -1,4 +1,5 @@
-import type { ActorRef } from "@quorate/base";
+import type { ActorRef, Clock } from "@quorate/base";
+import type { MachineFacts } from "@quorate/inspection";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Tracer } from "@quorate/process";
 import { lastingPayload, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
@@ -15,11 +16,14 @@ import {
   encodeReadResponse,
   isApplicable,
   wireId,
+  type AgedNote,
   type AnswerPartRequest,
   type NodeAnswer,
   type NodeStatus,
   type Subjects,
 } from "@quorate/wire";
+import { Notes } from "./inspection/notes";
+import { RequestWaits, type WaitHistograms } from "./inspection/request-waits";
 import type { ExpiredLeases } from "./leases/expired-leases";
 import type { LessorMessage } from "./leases/lessor-actor";
 import { DeliveryWindow } from "./delivery-window";
@@ -33,6 +37,9 @@ export interface NodeServerDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly lessor: ActorRef<LessorMessage>;
   readonly tracer: Tracer;
+  readonly clock: Clock;
+  readonly waits: WaitHistograms;
+  readonly machine: () => MachineFacts;
   readonly status: () => NodeStatus;
   /** See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
@@ -61,6 +68,7 @@ export interface NodeServerOptions {
 /** Receives the requests of gateways, fan-outs and agents. */
 export class NodeServer {
   readonly #deliveries = new DeliveryWindow();
+  readonly #notes: Notes;
   /** Reads that were requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
@@ -68,7 +76,9 @@ export class NodeServer {
   constructor(
     private readonly options: NodeServerOptions,
     private readonly dependencies: NodeServerDependencies,
-  ) {}
+  ) {
+    this.#notes = new Notes(dependencies.clock);
+  }
 
   /** Answers only status requests from now on. */
   openStatus(): void {
@@ -160,36 +170,43 @@ export class NodeServer {
   }
 
   #membership(message: InboundMessage): void {
-    const requester: Requester = { ...this.#untraced(message), span: undefined };
+    const requester: Requester = { answer: this.#answerTo(message), span: undefined };
     const order = decoded(() => decodeMembershipOrder(message.payload));
     if (order === undefined) return requester.answer(encodeProposeResponse(MALFORMED));
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }
 
   #status(message: InboundMessage): void {
-    if (message.reply === undefined) return;
     const { transport, status, directPeers, metrics, expiredLeases } = this.dependencies;
     const wanted = decoded(() => decodeNodeStatusRequest(message.payload));
+    if (wanted?.note !== undefined) this.#notes.put(wanted.note);
+    if (message.reply === undefined) return;
     const answer: NodeStatus = {
       ...status(),
       statusResponse: { directPeers: directPeers().map(wireId) },
       ...(wanted?.metrics === true && { metrics: metrics() }),
+      ...(wanted?.notes === true && { notes: [this.#ownNote(), ...this.#notes.all()] }),
       ...(wanted?.expiredAfter !== undefined && { expired: expiredLeases.after(wanted.expiredAfter) }),
     };
     transport.publish(message.reply, encodeNodeStatus(answer));
   }
 
-  #requester(message: InboundMessage, name: "propose" | "read" | "lease"): Requester {
-    const { tracer } = this.dependencies;
-    return { ...this.#untraced(message), span: startRequestSpan(tracer, name, message.headers) };
+  #ownNote(): AgedNote {
+    return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
   }
 
-  #untraced({ reply }: InboundMessage): Pick<Requester, "answer"> {
+  #requester(message: InboundMessage, name: "propose" | "read" | "lease"): Requester {
+    const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
+    const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
+    return { answer: this.#answerTo(message, waits), span: waits };
+  }
+
+  #answerTo({ reply }: InboundMessage, waits?: RequestWaits): Requester["answer"] {
     const { transport } = this.dependencies;
-    return {
-      answer: (response) => {
-        if (reply !== undefined) transport.publish(reply, response, { lasting: true });
-      },
+    return (response) => {
+      const headers = waits?.headers;
+      if (reply !== undefined)
+        transport.publish(reply, response, { lasting: true, ...(headers && { headers }) });
     };
   }
 }

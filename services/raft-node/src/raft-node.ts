@@ -1,7 +1,6 @@
 import type { ActorRef } from "@quorate/base";
 import type { LogIndex, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import type { Tracer } from "@quorate/process";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
@@ -25,7 +24,7 @@ import { MaintenanceServer } from "./integrity/maintenance-server";
 import { ExpiredLeases } from "./leases/expired-leases";
 import { createLessor, type LessorMessage } from "./leases/lessor-actor";
 import { MembershipTasks } from "./membership/membership-tasks";
-import { NodeServer } from "./node-server";
+import { NodeServer, type NodeServerDependencies } from "./node-server";
 import { createSnapshots, type Snapshots, type SnapshotsOptions } from "./snapshots/snapshots";
 import { FeedServer } from "./watch-feed/feed-server";
 import type { ApplierReport } from "./apply/applier-messages";
@@ -44,21 +43,23 @@ export interface RaftNodeOptions extends ConsensusOptions, Omit<SnapshotsOptions
   readonly version: string;
 }
 
-export interface RaftNodeDependencies extends Omit<
-  ConsensusDependencies,
-  | "ticked"
-  | "lessor"
-  | "quota"
-  | "snapshots"
-  | "toldRemoved"
-  | "integrity"
-  | "stateReplaced"
-  | "repaired"
-  | "membershipApplied"
-> {
+export interface RaftNodeDependencies
+  extends
+    Omit<
+      ConsensusDependencies,
+      | "ticked"
+      | "lessor"
+      | "quota"
+      | "snapshots"
+      | "toldRemoved"
+      | "integrity"
+      | "stateReplaced"
+      | "repaired"
+      | "membershipApplied"
+    >,
+    Pick<NodeServerDependencies, "machine" | "waits"> {
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
-  readonly tracer: Tracer;
   /** This member was removed, and no election needs its vote: the process must end. Called once at most. */
   readonly removed: (why: string) => void;
   /** Returns this member's metrics as text, for gateways. */
@@ -381,18 +382,15 @@ export class RaftNode {
   }
 
   #createServer(raft: ActorRef<RaftMessage>): NodeServer {
-    const { transport, feedTransport, subjects, tracer, start } = this.dependencies;
+    const { feedTransport, start } = this.dependencies;
     return new NodeServer(
       { memberId: this.options.raft.memberId, startedIn: start.hardState.term },
       {
-        transport,
-        subjects,
+        ...this.dependencies,
         raft,
         lessor: this.#lessor,
-        tracer,
         status: () => this.status(),
         directPeers: () => this.#consensus.peers.directPeers,
-        metrics: this.dependencies.metrics,
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
         answerPart: (request, reply) => this.#largeAnswers.ask(request, reply),

@@ -6,6 +6,8 @@ import { explainFence, fenceOf } from "@quorate/storage";
 import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer } from "@quorate/process";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
+import { machineFacts } from "./inspection/machine-facts";
+import { waitHistograms } from "./inspection/request-waits";
 import type { FoundDamage } from "./integrity/damage";
 import { FencedError } from "./integrity/fenced-error";
 import { registerNodeMetrics } from "./metrics/node-metrics";
@@ -107,8 +109,14 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     ),
   );
   const metrics = new MetricRegistry();
-  registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips });
-  const node = createNode(options, environment, data, { ...connections, metrics: () => metrics.text() });
+  const waits = waitHistograms();
+  registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits });
+  const node = createNode(options, environment, data, {
+    ...connections,
+    waits,
+    metrics: () => metrics.text(),
+    machine: () => machineFacts(options, meters),
+  });
   later.node = node;
   node.start();
   stack.defer(() => {
@@ -161,7 +169,7 @@ function createNode(
   options: NodeOptions,
   { logger, tracer, removed, outdated, damaged }: NodeEnvironment,
   data: OpenData,
-  connections: Connections & Pick<RaftNodeDependencies, "metrics">,
+  connections: Connections & Pick<RaftNodeDependencies, "metrics" | "machine" | "waits">,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {
     ...data,

@@ -89,12 +89,17 @@ function readAs<Content>(path: string, parse: (file: Buffer) => Content): Conten
 
 /** OpenSSL ignores certificates that it can't read. A file that is half written would then lock out everybody. */
 function authorities(file: Buffer): string[] {
+  return certificatesIn(file).map(String);
+}
+
+/** @throws {Error} The file has no certificate in PEM, or a damaged one. */
+export function certificatesIn(file: Buffer): X509Certificate[] {
   const blocks = file
     .toString("latin1")
     .split(/(?=-----BEGIN (?:TRUSTED )?CERTIFICATE-----)/)
     .filter((block) => block.startsWith("-----BEGIN"));
   if (blocks.length === 0) throw new Error("it holds no certificate in PEM");
-  return blocks.map((block) => new X509Certificate(block).toString());
+  return blocks.map((block) => new X509Certificate(block));
 }
 
 /** Returns a text that changes when a file is written or replaced. */

@@ -1,7 +1,7 @@
+import { keyOfText } from "@quorate/inspection";
 import type { AuditedKey, AuditOutcome } from "./audit-entry";
 import type { AuditKind } from "./described-operations";
 import { isSelected, selectPrefix, type KeySelection } from "./key-selection";
-import { keyOfText } from "./key-text";
 
 export interface AuditFilterOptions {
   /** Kinds of requests, `denied` for all that were refused, and names of operations. */

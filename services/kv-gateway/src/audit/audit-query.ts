@@ -1,6 +1,6 @@
+import { keyOfText } from "@quorate/inspection";
 import type { AuditEntry } from "./audit-entry";
 import { isSelected, selectKey, selectPrefix, type KeySelection } from "./key-selection";
-import { keyOfText } from "./key-text";
 
 /** Which entries somebody wants to see. An entry must fit all fields that are given. */
 export interface AuditQuery {

@@ -1,4 +1,5 @@
 import { hexId } from "@quorate/base";
+import { keyText } from "@quorate/inspection";
 import {
   isReadOnlyTxn,
   NO_LEASE,
@@ -32,7 +33,7 @@ import {
   type WireInt64,
 } from "@quorate/wire";
 import type { AuditedKey, AuditedRequest, KeyAction } from "./audit-entry";
-import { keyText, keyTextOf } from "./key-text";
+import { keyTextOf } from "./key-text";
 
 /**
  * - `write`: changes of keys and leases
@@ -203,6 +204,8 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
       };
     },
   },
+  "quorate.api.v1.Inspection/Overview": { kind: "read" },
+  "quorate.api.v1.Inspection/Usage": { kind: "read" },
   "etcdserverpb.Maintenance/Status": { kind: "read" },
   "etcdserverpb.Maintenance/Defragment": { kind: "admin" },
   "etcdserverpb.Maintenance/Hash": { kind: "read" },

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { afterPrefix, binaryString, bytesOfBinaryString } from "@quorate/base";
+import { keyOfText } from "@quorate/inspection";
 import type { AuditedKey } from "./audit-entry";
-import { keyOfText } from "./key-text";
 
 /** The keys that a filter asks for. Binary strings have the order of their bytes. */
 export interface KeySelection {

@@ -1,6 +1,7 @@
 import { hexOf, utf8 } from "@quorate/base";
+import { keyOfText, keyText } from "@quorate/inspection";
 import * as fc from "fast-check";
-import { KEY_BYTES_MAX, keyOfText, keyText, keyTextOf } from "./key-text";
+import { KEY_BYTES_MAX, keyTextOf } from "./key-text";
 
 describe("the text of a key", () => {
   it.each([

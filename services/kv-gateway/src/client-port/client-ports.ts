@@ -13,6 +13,7 @@ import {
 import type { GrpcServerDependencies, GrpcServerOptions } from "../grpc/server";
 import { accessControl, type AccessOptions, type ConnectionHandler } from "../http/access-control";
 import type { HttpApi } from "../http/http-api";
+import { withLivePage, type PageCode } from "../http/live-page";
 import { ConnectionLimits } from "../limits/connection-limits";
 import type { LimitListener } from "../limits/limit-counters";
 import { connectionsWithinOpenFiles } from "../limits/open-files";
@@ -24,6 +25,8 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Access
   /** If set, HTTP is served here, and the client URLs serve only gRPC. */
   readonly listenClientHttpUrl?: readonly string[] | undefined;
   readonly listenMetricsUrl?: readonly string[] | undefined;
+  /** If set, the page is served only here. */
+  readonly listenPageUrls?: readonly string[] | undefined;
   readonly grpcKeepaliveMinTimeMs: number;
   readonly grpcKeepaliveIntervalMs: number;
   readonly grpcKeepaliveTimeoutMs: number;
@@ -35,6 +38,8 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Access
 
 export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others"> {
   readonly api: HttpApi;
+  /** Default: no page is served. */
+  readonly page?: PageCode | undefined;
   readonly logger: Logger;
   readonly limitReached: LimitListener;
 }
@@ -44,6 +49,7 @@ export interface ClientPortUrls {
   readonly client: readonly string[];
   /** The addresses for HTTP alone. */
   readonly http: readonly string[];
+  readonly page: readonly string[];
   readonly metrics: readonly string[];
 }
 
@@ -59,7 +65,7 @@ const refuseHttp: HttpHandler = (_request, response) =>
 export class ClientPorts {
   readonly #ports: ClientPort[] = [];
   readonly #servers: ClientPortServer[] = [];
-  #urls: ClientPortUrls = { client: [], http: [], metrics: [] };
+  #urls: ClientPortUrls = { client: [], http: [], page: [], metrics: [] };
   /** One for all addresses, since `--auto-tls` may make a certificate each time. */
   #tls: TlsOptions | undefined;
   readonly #limits: ConnectionLimits;
@@ -89,9 +95,10 @@ export class ClientPorts {
     options: ClientPortsOptions,
     dependencies: ClientPortsDependencies,
   ): Promise<ClientPorts> {
-    const { listenClientUrl, listenClientHttpUrl = [], listenMetricsUrl = [] } = options;
-    const { api, methods } = dependencies;
-    const everything = accessControl(options, api.everything);
+    const { listenClientUrl, listenClientHttpUrl = [], listenMetricsUrl = [], listenPageUrls = [] } = options;
+    const { api, methods, page } = dependencies;
+    const withPage = accessControl(options, page ? withLivePage(page, api.everything) : api.everything);
+    const everything = listenPageUrls.length === 0 ? withPage : accessControl(options, api.everything);
     const http = listenClientHttpUrl.length > 0 ? refuseHttp : everything;
     for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
     const ports = new ClientPorts(options, dependencies);
@@ -99,6 +106,7 @@ export class ClientPorts {
       ports.#urls = {
         client: await ports.#open(listenClientUrl, methods, http),
         http: await ports.#open(listenClientHttpUrl, NO_METHODS, everything),
+        page: await ports.#open(listenPageUrls, NO_METHODS, withPage),
         metrics: await ports.#open(listenMetricsUrl, NO_METHODS, api.pages, ports.#metricsLimits),
       };
     } catch (error) {

@@ -33,6 +33,8 @@ export interface HttpApiOptions {
 export interface HttpApiDependencies {
   readonly gateway: Gateway;
   readonly registry: MetricRegistry;
+  /** Metrics that name prefixes and users. */
+  readonly namedMetrics?: MetricRegistry;
   readonly meters: CallMeters;
   readonly failed: FailureListener;
   readonly methods: ApiMethods;
@@ -98,15 +100,19 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     },
   );
   const metrics = new GatewayMetrics({ homeMember, answerMs: MEMBER_ANSWER_MS }, { gateway, registry });
+  const named = (): string => dependencies.namedMetrics?.text() ?? "";
   const pages = new Map([
     ["/version", versionPage],
-    ["/metrics", metricsPage(metrics)],
+    ["/metrics", metricsPage(metrics, named)],
     healthPage(registry, (query, tell) =>
       checks.overall(query.getAll("exclude"), query.get("serializable") === "true", tell),
     ),
     ...probePages("livez", checks.livez, registry),
     ...probePages("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
   ]);
+  // /metrics asks for no user. So clients must not learn names there that their roles hide from them.
+  const namedIfOpen = (): string => (gateway.users.access?.state.isEnabled === false ? named() : "");
+  const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedIfOpen)]]);
   const rpcs = rpcRoutes(methods, {
     failed,
     meters,
@@ -114,5 +120,9 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     messageBytesMax,
     incomplete,
   });
-  return { everything: apiHandler(rpcs.handlers, pages), pages: pageHandler(pages), stop: () => rpcs.stop() };
+  return {
+    everything: apiHandler(rpcs.handlers, clientPages),
+    pages: pageHandler(pages),
+    stop: () => rpcs.stop(),
+  };
 }

@@ -21,7 +21,10 @@ export interface GatewayMetricsOptions {
 }
 
 export interface GatewayMetricsDependencies {
-  readonly gateway: Pick<Gateway, "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch">;
+  readonly gateway: Pick<
+    Gateway,
+    "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch" | "activity"
+  >;
   readonly registry: MetricRegistry;
 }
 
@@ -131,11 +134,30 @@ export class GatewayMetrics {
     registry.observe("gauge", "etcd_debugging_mvcc_watcher_total", "Watchers on all watch streams.", () => {
       return gateway.watch.watcherCount;
     });
+    registry.observe(
+      "gauge",
+      "etcd_debugging_mvcc_slow_watcher_total",
+      "Watchers whose clients don't read their events in time.",
+      () => gateway.watch.lag.watchers,
+    );
+    registry.observe(
+      "gauge",
+      "quorate_watch_lag_revisions",
+      "Revisions by which the slowest watch client is behind.",
+      () => gateway.watch.lag.revisions,
+    );
   }
 
   #registerBatches(): void {
     const { registry, gateway } = this.dependencies;
     const { proposer, readers } = gateway;
+    for (const [step, histogram] of Object.entries(gateway.activity.waits))
+      registry.show(
+        "quorate_gateway_wait_seconds",
+        "Time that a request waited in the gateway's queue, and for a member's answer.",
+        histogram,
+        { step },
+      );
     const senders = Object.entries({ write: proposer, ...readers });
     const samples = (key: "batches" | "calls"): readonly Sample[] =>
       senders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));

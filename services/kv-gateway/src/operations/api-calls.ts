@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/process";
 import type { LeaderTracker } from "../routing/leader-tracker";
-import { RoutedCall, type CallKind } from "../routing/routed-call";
+import { RoutedCall, type CallKind, type CallListener } from "../routing/routed-call";
 import type { AnswerBudget } from "../services/answer-budget";
 import type { Abandonable, CallContext, Reply } from "./api-method";
 import { definite, type FailureCode } from "./request-failure";
@@ -20,6 +20,7 @@ export interface ApiCallsDependencies {
   readonly tracer: Tracer;
   /** Limits the memory for answers that come in parts and are joined here. */
   readonly answers: AnswerBudget;
+  readonly listener?: CallListener;
 }
 
 export type { Reply };
@@ -65,12 +66,26 @@ export class ApiCalls {
     const reply = context.takesParts === true ? replyInParts : this.#whole(replyInParts);
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
-    const { caller } = context;
+    const { caller, client } = context;
     const span = this.#startSpan(kind, context);
-    if (span === undefined) return new RoutedCall({ kind, bytes, startedAt, deadline, caller, reply });
+    const { listener, tracer } = this.dependencies;
+    const fields = { kind, bytes, startedAt, deadline, caller, address: client?.address, listener, reply };
+    if (span === undefined) return new RoutedCall(fields);
     context.observer?.traced(span.context);
-    const traced = { reply: endingSpan(span, reply), traceContext: span.context };
-    return new RoutedCall({ kind, bytes, startedAt, deadline, caller, ...traced });
+    const call: RoutedCall<K> = new RoutedCall({
+      ...fields,
+      traceContext: span.context,
+      reply: (outcome) => {
+        // Members trace a batch once. The other calls of the batch get a link to that trace.
+        const shared = call.attempt?.trace ?? span.context;
+        if (shared !== span.context)
+          tracer.startSpan("shared batch", span.context, undefined, { links: [shared] })?.end();
+        if (outcome.kind === "failed") span.fail(outcome.failure.code);
+        span.end();
+        reply(outcome);
+      },
+    });
+    return call;
   }
 
   /** Joins an answer that comes in parts. */
@@ -129,14 +144,6 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
  */
 export function partOf(context: CallContext, whole: TraceContext | undefined): CallContext {
   return whole === undefined ? { ...context, traced: false } : { ...context, traceparent: whole };
-}
-
-function endingSpan(span: Span, reply: Reply): Reply {
-  return (outcome) => {
-    if (outcome.kind === "failed") span.fail(outcome.failure.code);
-    span.end();
-    reply(outcome);
-  };
 }
 
 function refuse(reply: Reply, code: FailureCode, detail?: string): undefined {

@@ -6,6 +6,7 @@ import type { AlarmApi } from "../services/alarm-api";
 import type { AuthApi } from "../services/auth-api";
 import type { ClusterApi } from "../services/cluster-api";
 import type { ElectionApi } from "../services/election-api";
+import type { InspectionApi } from "../services/inspection-api";
 import type { KeepAliveStreams } from "../services/keep-alive-streams";
 import type { KvApi } from "../services/kv-api";
 import type { LeaseApi } from "../services/lease-api";
@@ -33,6 +34,7 @@ export interface Apis {
   readonly watch: WatchApi;
   readonly lock: LockApi;
   readonly election: ElectionApi;
+  readonly inspection: InspectionApi;
   readonly health: HealthService;
   /** Default: any number of requests is served. */
   readonly rates?: RequestRates;
@@ -161,6 +163,18 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "v3electionpb.Election/Leader": { permission: "recipe", call: ({ election }) => election.leader },
   "v3electionpb.Election/Observe": { permission: "recipe", stream: ({ election }) => election.observe },
   "v3electionpb.Election/Resign": { permission: "recipe", call: ({ election }) => election.resign },
+
+  // Both check more than this permission. Their subjects are in a group that the permissions of brokers already have.
+  "quorate.api.v1.Inspection/Overview": {
+    permission: "user",
+    call: ({ inspection }) => inspection.overview,
+    subject: "maintenance.overview",
+  },
+  "quorate.api.v1.Inspection/Usage": {
+    permission: "user",
+    call: ({ inspection }) => inspection.usage,
+    subject: "maintenance.usage",
+  },
 
   "grpc.health.v1.Health/Check": {
     permission: "anyone",

@@ -9,6 +9,7 @@ import {
   type NodeAnswer,
   type NodeStatus,
   type NodeStatusRequest,
+  type Note,
   type RawMaintenanceQuery,
   type Subjects,
 } from "@quorate/wire";
@@ -31,6 +32,15 @@ export class NodeQueries {
   /** Like {@link status}, with the node's metrics. Nodes of earlier builds send none. */
   metrics(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
     this.#status(member, { metrics: true }, timeoutMs, reply);
+  }
+
+  /** Like {@link status}, with the notes that the node keeps. Nodes of earlier builds send none. */
+  notes(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
+    this.#status(member, { metrics: false, notes: true }, timeoutMs, reply);
+  }
+
+  leaveNote(member: MemberId, note: Note, timeoutMs: number, reply: (isKept: boolean) => void): void {
+    this.#status(member, { metrics: false, note }, timeoutMs, (status) => reply(status !== undefined));
   }
 
   /** Returns the leases that expired after the log entry `after`. `undefined`: there are none, or the node didn't answer. */

@@ -18,7 +18,7 @@ import type { LeaderTracker } from "./leader-tracker";
 import type { LeaderAt, MemberId } from "./leader-view";
 import type { NewestRevision } from "./newest-revision";
 import { readableAnswer, settleFromResult } from "./node-result";
-import type { WriteCall } from "./routed-call";
+import { beginAttempt, type WriteCall } from "./routed-call";
 import type { TimeoutCause } from "./timeout-cause";
 
 export interface ProposerOptions {
@@ -112,6 +112,7 @@ export class Proposer implements ActorRef<WriteCall> {
 
   /** Adds a write. It fails at once if the queue is full or the proposer stops. */
   tell(call: WriteCall): void {
+    call.isWrite = true;
     if (this.#stopping) return call.fail(definite("stopped"));
     if (!this.#queue.push(call)) return this.#fail(call, definite("too-many-requests"));
     this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
@@ -171,9 +172,13 @@ export class Proposer implements ActorRef<WriteCall> {
       takesParts: true,
     });
     const timeoutMs = Math.max(1, latestDeadline(batch.calls) - clock.now());
-    const headers = traceHeaders(batch.calls.find((call) => call.traceContext !== undefined)?.traceContext);
+    const attempt = beginAttempt(batch.calls, clock.now());
+    const headers = traceHeaders(attempt.trace);
     const options = headers === undefined ? { timeoutMs } : { timeoutMs, headers };
-    transport.request(subject, payload, options, (result) => this.#answered(batch, result));
+    transport.request(subject, payload, options, (result) => {
+      if (result.kind === "answer") attempt.answerHeaders = result.headers;
+      this.#answered(batch, result);
+    });
   }
 
   #answered(batch: Batch, result: RequestResult): void {
@@ -246,6 +251,7 @@ export class Proposer implements ActorRef<WriteCall> {
     const waiting = batch.calls.filter((call) => !call.settled);
     const kept = waiting.filter((call) => call.deadline > now);
     for (const call of waiting) if (call.deadline <= now) this.#failDefinite(call);
+    for (const call of kept) call.attempt = undefined;
     this.#queue.putBack(kept);
     if (!isSame(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;

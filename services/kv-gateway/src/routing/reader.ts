@@ -22,7 +22,7 @@ import { CallQueue, type CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
 import type { NewestRevision } from "./newest-revision";
 import { readableAnswer, settleFromResult } from "./node-result";
-import type { LeaseQueryCall, RoutedCall, ReadCall } from "./routed-call";
+import { beginAttempt, type LeaseQueryCall, type RoutedCall, type ReadCall } from "./routed-call";
 
 /** A kind of request to nodes: its subject and its messages. */
 export interface NodeRequestType<C extends RoutedCall> {
@@ -203,9 +203,11 @@ export class Reader<C extends RoutedCall = ReadCall> implements ActorRef<C> {
     const member = targets.choose(batch.tried, this.#inFlight.size === 1);
     if (member === undefined) return this.#attemptLater(batch);
     const timeoutMs = Math.max(1, Math.min(batch.attemptMs, leftMs));
-    const headers = traceHeaders(batch.calls.find((call) => call.traceContext !== undefined)?.traceContext);
+    const attempt = beginAttempt(batch.calls, clock.now());
+    const headers = traceHeaders(attempt.trace);
     const options = headers === undefined ? { timeoutMs } : { timeoutMs, headers };
     transport.request(subjects.node(member, operation), batch.payload, options, (result) => {
+      if (result.kind === "answer") attempt.answerHeaders = result.headers;
       this.#answered(batch, member, result);
     });
   }

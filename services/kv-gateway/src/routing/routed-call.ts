@@ -1,8 +1,9 @@
 import type { Caller } from "@quorate/auth";
 import type { TraceContext } from "@quorate/process";
+import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import type { AnswerParts } from "./answer-parts";
-import type { Instant } from "@quorate/base";
+import { EMPTY_BYTES, type Instant } from "@quorate/base";
 import type { JsonText } from "../operations/json-text";
 import type { RequestFailure } from "../operations/request-failure";
 
@@ -46,6 +47,26 @@ export interface AnswerHold {
 /** For a response in memory of its own, which counts for no budget. */
 const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
 
+export interface CallListener {
+  /** Called once. @param outcome `undefined`: the caller has left. */
+  ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
+}
+
+/** One sending of a batch to a member. Its calls share this object. */
+export interface Attempt {
+  readonly sentAt: Instant;
+  /** The trace that the member continues: that of the first sampled call. */
+  readonly trace: TraceContext | undefined;
+  answerHeaders: Headers | undefined;
+}
+
+export function beginAttempt(calls: readonly RoutedCall[], sentAt: Instant): Attempt {
+  const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
+  const attempt = { sentAt, trace, answerHeaders: undefined };
+  for (const call of calls) call.attempt = attempt;
+  return attempt;
+}
+
 export interface RoutedCallFields<K extends CallKind> {
   readonly kind: K;
   /** The client's original message. Owned by the call. */
@@ -57,6 +78,9 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly traceContext?: TraceContext;
   /** Set while authentication is on. */
   readonly caller?: Caller | undefined;
+  /** The address of the client. The gateway's own calls have none. */
+  readonly address?: string | undefined;
+  readonly listener?: CallListener | undefined;
   readonly reply: (outcome: CallOutcome) => void;
 }
 
@@ -73,6 +97,13 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly deadline: Instant;
   readonly traceContext: TraceContext | undefined;
   readonly caller: Caller | undefined;
+  readonly address: string | undefined;
+  readonly #listener: CallListener | undefined;
+  /** The first key that the request names. */
+  key = EMPTY_BYTES;
+  isWrite = false;
+  /** Unset while the call waits in a queue. */
+  attempt: Attempt | undefined;
   /** True if one large answer is better than several smaller ones. */
   takesLarge = false;
   #reply: ((outcome: CallOutcome) => void) | undefined;
@@ -84,6 +115,8 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.deadline = fields.deadline;
     this.traceContext = fields.traceContext;
     this.caller = fields.caller;
+    this.address = fields.address;
+    this.#listener = fields.listener;
     this.#reply = fields.reply;
   }
 
@@ -110,13 +143,16 @@ export class RoutedCall<K extends CallKind = CallKind> {
 
   /** Called when the caller has left. The call isn't sent if it still waits, and its response is dropped. */
   abandon(): void {
+    if (!this.settled) this.#listener?.ended(this, undefined);
     this.#reply = undefined;
   }
 
   #settle(outcome: CallOutcome): void {
     const reply = this.#reply;
+    if (reply === undefined) return;
     this.#reply = undefined;
-    reply?.(outcome);
+    this.#listener?.ended(this, outcome);
+    reply(outcome);
   }
 }
 

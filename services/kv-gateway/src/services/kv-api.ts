@@ -1,4 +1,4 @@
-import type { ActorRef, Clock } from "@quorate/base";
+import { EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
 import {
   isReadOnlyTxn,
   isSerializableTxn,
@@ -7,6 +7,7 @@ import {
   validateRange,
   validateTxn,
   type Revision,
+  type TxnRequest,
 } from "@quorate/mvcc";
 import {
   decodeCompactRequest,
@@ -16,7 +17,7 @@ import {
   decodeTxnRequest,
   type BatchCall,
 } from "@quorate/wire";
-import type { ReadCall, ReadKind, WriteCall, WriteKind } from "../routing/routed-call";
+import type { ReadCall, WriteCall, WriteKind } from "../routing/routed-call";
 import type { ApiCalls, Reply } from "../operations/api-calls";
 import type { ApiMethod, CallContext } from "../operations/api-method";
 import type { AnswerBudget } from "./answer-budget";
@@ -74,13 +75,15 @@ export class KvApi implements SliceReader {
 
   readonly put: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
-      return validatePut(decodePutRequest(bytes))?.code ?? this.#write("put", bytes, context, reply);
+      const request = decodePutRequest(bytes);
+      return validatePut(request)?.code ?? this.#write("put", request.key, bytes, context, reply);
     });
 
   readonly deleteRange: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
-      const error = validateDeleteRange(decodeDeleteRangeRequest(bytes))?.code;
-      return error ?? this.#write("delete-range", bytes, context, reply);
+      const request = decodeDeleteRangeRequest(bytes);
+      const error = validateDeleteRange(request)?.code;
+      return error ?? this.#write("delete-range", request.key, bytes, context, reply);
     });
 
   readonly txn: ApiMethod = (bytes, context, reply) =>
@@ -88,8 +91,8 @@ export class KvApi implements SliceReader {
       const request = decodeTxnRequest(bytes);
       const error = validateTxn(request, this.options)?.code;
       if (error !== undefined) return error;
-      if (!isReadOnlyTxn(request)) return this.#write("txn", bytes, context, reply);
-      return this.#read("txn", bytes, isSerializableTxn(request), context, reply);
+      if (!isReadOnlyTxn(request)) return this.#write("txn", firstKeyOf(request), bytes, context, reply);
+      return this.#readTxn(request, bytes, context, reply);
     });
 
   readonly compact: ApiMethod = (bytes, context, reply) =>
@@ -97,6 +100,7 @@ export class KvApi implements SliceReader {
       const { revision, physical } = decodeCompactRequest(bytes);
       return this.#write(
         "compact",
+        EMPTY_BYTES,
         bytes,
         context,
         physical ? this.#onceDeleted(revision, context, reply) : reply,
@@ -105,12 +109,13 @@ export class KvApi implements SliceReader {
 
   slice(
     bytes: Uint8Array,
-    { long, serializable, takesLarge }: SliceOptions,
+    { key, long, serializable, takesLarge }: SliceOptions,
     context: CallContext,
     reply: Reply,
   ): ReadCall {
     const { calls, readers } = this.dependencies;
     const call = calls.begin("slice", bytes, context, reply);
+    call.key = key;
     call.takesLarge = takesLarge;
     readerOf(long ? readers.long : readers, serializable).tell(call);
     return call;
@@ -138,23 +143,25 @@ export class KvApi implements SliceReader {
     };
   }
 
-  #read(
-    kind: ReadKind,
-    bytes: Uint8Array,
-    serializable: boolean,
-    context: CallContext,
-    reply: Reply,
-  ): ReadCall {
+  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, reply: Reply): ReadCall {
     const { calls, readers } = this.dependencies;
-    const call = calls.begin(kind, bytes, context, reply);
-    readerOf(readers, serializable).tell(call);
+    const call = calls.begin("txn", bytes, context, reply);
+    call.key = firstKeyOf(request);
+    readerOf(readers, isSerializableTxn(request)).tell(call);
     return call;
   }
 
-  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, reply: Reply): WriteCall | FailureCode {
+  #write(
+    kind: WriteKind,
+    key: Uint8Array,
+    bytes: Uint8Array,
+    context: CallContext,
+    reply: Reply,
+  ): WriteCall | FailureCode {
     const { calls, proposer } = this.dependencies;
     if (calls.isTooLarge(bytes)) return "too-large";
     const call = calls.begin(kind, bytes, context, reply);
+    call.key = key;
     proposer.tell(call);
     return call;
   }
@@ -162,4 +169,10 @@ export class KvApi implements SliceReader {
 
 function readerOf(lane: ReaderPair, serializable: boolean): ActorRef<ReadCall> {
   return serializable ? lane.serializable : lane.linearizable;
+}
+
+function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array {
+  const first = success[0] ?? failure[0];
+  if (first === undefined || first.kind === "none") return compare[0]?.key ?? EMPTY_BYTES;
+  return first.kind === "txn" ? firstKeyOf(first.request) : first.request.key;
 }

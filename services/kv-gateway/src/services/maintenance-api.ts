@@ -74,13 +74,13 @@ export class MaintenanceApi {
   /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
   readonly hashKv: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.HashKVRequest, request, reply)) return undefined;
-    return this.#hash({ kind: "hash-kv", bytes: request }, context, reply);
+    return this.ask({ kind: "hash-kv", bytes: request }, context, reply);
   };
 
   /** Returns a hash of everything that a member stores, for tests. It may differ between members. */
   readonly hash: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.HashRequest, request, reply)) return undefined;
-    return this.#hash({ kind: "hash", bytes: request }, context, reply);
+    return this.ask({ kind: "hash", bytes: request }, context, reply);
   };
 
   /** Succeeds at once, for scripts that call it. RocksDB frees space while it runs, so there is nothing to do. */
@@ -136,7 +136,8 @@ export class MaintenanceApi {
     });
   }
 
-  #hash(query: RawMaintenanceQuery, context: CallContext, reply: Reply): undefined {
+  /** Sends a query that may take long to the home member, or else to the leader. */
+  ask(query: RawMaintenanceQuery, context: CallContext, reply: Reply): undefined {
     const { tracker, clock } = this.dependencies;
     if (lacksLeader(context, tracker, reply)) return undefined;
     const deadline = clock.now() + Math.min(context.timeoutMs, this.options.longestMs);

@@ -5,6 +5,8 @@ import type { Abandonable, CallContext } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";
 
 export interface SliceOptions {
+  /** The first key of the whole range. */
+  readonly key: Uint8Array;
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly long: boolean;
@@ -88,7 +90,7 @@ export class RangeSlices implements Abandonable {
     }).finish();
     this.#call = this.dependencies.kv.slice(
       bytes,
-      { serializable, long: true, takesLarge: false },
+      { key: this.#request.key, serializable, long: true, takesLarge: false },
       this.context,
       (outcome) => this.#answered(outcome, serializable),
     );

@@ -52,7 +52,12 @@ export class UnaryRange implements Abandonable {
   #ask(context: CallContext, whole: () => TraceContext | undefined): ReadCall {
     const { request, bytes } = this.#call;
     const { kv, reply } = this.dependencies;
-    const options = { serializable: request.serializable, long: isLongRange(request), takesLarge: true };
+    const options = {
+      key: request.key,
+      serializable: request.serializable,
+      long: isLongRange(request),
+      takesLarge: true,
+    };
     return kv.slice(bytes, options, context, (outcome) => {
       if (outcome.kind === "failed") return reply(outcome);
       if (outcome.next === undefined)

@@ -76,6 +76,16 @@ export class WatchApi {
     return count;
   }
 
+  /** The lag of the slowest client, and the number of watchers whose clients lag. */
+  get lag(): { readonly revisions: number; readonly watchers: number } {
+    let [revisions, watchers] = [0, 0];
+    for (const { lagRevisions, watcherCount } of this.#streams) {
+      revisions = Math.max(revisions, lagRevisions);
+      if (lagRevisions > 0) watchers += watcherCount;
+    }
+    return { revisions, watchers };
+  }
+
   /**
    * @param requireLeader Ends the stream if there is no leader now, or none for three election timeouts.
    * @param traceparent The caller's W3C trace context.

@@ -211,6 +211,22 @@ describe("WatchStream", () => {
     expect(revisions.length).toBeGreaterThan(5);
   });
 
+  it("tells how far a client is behind while it doesn't read", () => {
+    const bench = new Bench();
+    const { watch } = bench.parts.gateway;
+    bench.create();
+    bench.received();
+    bench.reads = false;
+    for (let revision = 11; revision <= 15; revision += 1) {
+      bench.fanout.put("a", revision, "x");
+      bench.received();
+    }
+    expect(watch.lag).toEqual({ revisions: 4, watchers: 1 });
+    bench.reads = true;
+    bench.stream.drained();
+    expect(watch.lag).toEqual({ revisions: 0, watchers: 0 });
+  });
+
   it("ends a stream that requires a leader after three checks without one", () => {
     const bench = new Bench({ requireLeader: true });
     bench.create();

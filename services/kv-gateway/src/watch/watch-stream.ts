@@ -131,6 +131,8 @@ export class WatchStream {
   readonly #byNumber = new Map<WatcherNumber, ClientWatcher>();
   readonly #creates = new Deque<PendingCreate>();
   readonly #outgoing = new Deque<Outgoing>();
+  /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
+  readonly #unwritten = new Deque<number>();
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0 };
   #nextId = 0n;
   #isBlocked = false;
@@ -155,6 +157,12 @@ export class WatchStream {
 
   get watcherCount(): number {
     return this.#byId.size;
+  }
+
+  /** Revisions by which the client is behind because it doesn't read; 0 if nothing waits. */
+  get lagRevisions(): number {
+    const newest = Math.max(this.#connection.revision, this.dependencies.newest.revision);
+    return Math.max(0, newest - (this.#unwritten.peek() ?? newest));
   }
 
   receive(request: WatchRequest): void {
@@ -301,6 +309,8 @@ export class WatchStream {
   #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
     for (const item of items) this.#take(item);
+    const next = items.findLast((item) => item.kind === "events")?.next;
+    this.#unwritten.push(next === undefined ? this.#connection.revision : next - 1);
     this.#outgoing.push({ consumed: delivery });
     this.#answerCreates(); // the response to a refused create may have waited for a revision
     this.#flush();
@@ -492,8 +502,10 @@ export class WatchStream {
         if (next.shared.left > 0) continue;
       }
       this.#outgoing.shift();
-      if ("consumed" in next) this.#connection.consumed(next.consumed);
-      else if ("sent" in next) release(next);
+      if ("consumed" in next) {
+        this.#unwritten.shift();
+        this.#connection.consumed(next.consumed);
+      } else if ("sent" in next) release(next);
       else if ("response" in next) this.#isBlocked = !sink.write(next.response);
     }
   }

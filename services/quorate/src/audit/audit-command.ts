@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
-import { keyText, type AuditQuery } from "@quorate/kv-gateway";
+import { keyText } from "@quorate/inspection";
+import { type AuditQuery } from "@quorate/kv-gateway";
 import { parseDurationMs } from "@quorate/process";
 import { Command } from "commander";
 import { AgentConnection } from "../backup/agent-connection";

@@ -1,4 +1,5 @@
-import { isSelected, keyOfText, selectKey, type AuditedKey, type AuditEntry } from "@quorate/kv-gateway";
+import { keyOfText } from "@quorate/inspection";
+import { isSelected, selectKey, type AuditedKey, type AuditEntry } from "@quorate/kv-gateway";
 
 const ENDS: ReadonlySet<string> = new Set(["LeaseRevoke", "LeaseExpired"]);
 

@@ -15,6 +15,7 @@ import {
   summaryOf,
   type BackupNotice,
 } from "@quorate/backup-agent";
+import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/process";
 import { Command } from "commander";
 import { CommandError, usageError } from "../command-error";
@@ -25,7 +26,7 @@ import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
 import { AgentConnection } from "./agent-connection";
-import { renderBackups, renderStatus, sizeText, summaryText } from "./backup-output";
+import { renderBackups, renderStatus, summaryText } from "./backup-output";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;

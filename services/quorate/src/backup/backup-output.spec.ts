@@ -1,7 +1,8 @@
 import type { Manifest } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { textOf } from "@quorate/base";
-import { renderBackups, renderStatus, sizeText } from "./backup-output";
+import { sizeText } from "@quorate/inspection";
+import { renderBackups, renderStatus } from "./backup-output";
 
 const NOON = Date.UTC(2026, 0, 31, 12);
 const HOUR = 3_600_000;

@@ -1,9 +1,9 @@
 import { linksOf, type BackupLink, type Manifest } from "@quorate/backup";
 import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
+import { sizeText } from "@quorate/inspection";
 import { jsonLine, table, type JsonObject } from "../kv/output-format";
 
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
@@ -56,11 +56,6 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
 
 export function summaryText({ id, bytes, revision }: BackupSummary): string {
   return `${id}, revision ${revision}, ${sizeText(bytes)}`;
-}
-
-export function sizeText(bytes: number): string {
-  const unit = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return unit === 0 ? `${bytes} B` : `${(bytes / 1024 ** unit).toFixed(1)} ${UNITS[unit]!}`;
 }
 
 function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined): JsonObject {

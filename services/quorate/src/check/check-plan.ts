@@ -80,6 +80,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
     listens: [
       ...addresses("--listen-client-urls", listenClientUrls),
       ...addresses("--listen-client-http-urls", options.listenClientHttpUrls),
+      ...addresses("--listen-page-urls", options.listenPageUrls),
       ...addresses("--listen-metrics-urls", options.listenMetricsUrls),
       ...(startsBroker ? addresses("--listen-peer-urls", options.listenPeerUrls) : []),
       ...(startsBroker ? addresses("--listen-nats-url", [listenNatsUrl]) : []),
@@ -103,6 +104,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
         "--listen-client-http-urls",
         openAddresses(options.listenClientHttpUrls ?? [], options),
       ),
+      ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
       ...(startsBroker
         ? [
             ...openTo("clients", "--listen-nats-url", openAddresses([listenNatsUrl], options)),
@@ -147,13 +149,17 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
     data: undefined,
     listens: [
       ...addresses("--listen-client-url", options.listenClientUrl),
+      ...addresses("--listen-page-urls", options.listenPageUrls),
       ...addresses("--listen-metrics-url", options.listenMetricsUrl),
     ],
     certificates: certificates(
       { flag: "--cert-file", cert: options.certFile, key: options.keyFile, trustedCa: options.trustedCaFile },
       options.advertiseClientUrl,
     ),
-    open: openTo("clients", "--listen-client-url", openAddresses(options.listenClientUrl, options)),
+    open: [
+      ...openTo("clients", "--listen-client-url", openAddresses(options.listenClientUrl, options)),
+      ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
+    ],
     brokers: options.natsUrl,
     peers: undefined,
     startsBroker: false,

@@ -42,6 +42,7 @@ export function summary({
     `Cluster "${cluster}" is ready. Its data is in ${folder}, its logs in ${folder}/logs.`,
     processTable(processes),
     ...(advice === undefined ? [] : [`Note: ${advice.text}. ${advice.remedy}`]),
+    ...clientUrls.slice(0, 1).map((url) => `See it in a browser: ${url}`),
     "Try:",
     `  ${hasEtcdctl ? `etcdctl --endpoints=${endpoints} put greeting hello` : commandFor(dataDir, "put greeting hello")}`,
     `  ${commandFor(dataDir, "get greeting")}`,

@@ -1,9 +1,19 @@
-import type { AgentStatus } from "@quorate/backup-agent";
 import { hexId, maxOf } from "@quorate/base";
 import type { Alarm, Member, MemberStatus } from "@quorate/client";
+import {
+  alarmProblem,
+  backupProblem,
+  lagProblem,
+  memberProblems,
+  quotaProblem,
+  silenceProblem,
+  sizeText,
+  versionProblem,
+  type BackupFacts,
+  type MemberOverview,
+} from "@quorate/inspection";
 import type { Advice } from "@quorate/process";
-import { sizeText } from "../backup/backup-output";
-import { failure, ok, warning, type Finding } from "../check/finding";
+import { ok, warning, type Finding } from "../check/finding";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {
@@ -11,41 +21,42 @@ export interface ExaminedMember {
   readonly status: MemberStatus | undefined;
   /** Why there is no answer. */
   readonly silence: string | undefined;
+  /** The member in the cluster's own overview. etcd and earlier builds have none. */
+  readonly seen?: MemberOverview | undefined;
 }
 
 export interface ClusterFacts {
   readonly members: readonly ExaminedMember[];
   readonly alarms: readonly Alarm[];
   /** `silence`: why no agent tells. `undefined`: nobody was asked. */
-  readonly backups: AgentStatus | { readonly silence: string } | undefined;
+  readonly backups: BackupFacts | { readonly silence: string } | undefined;
   /** Hints about the numbers of members and brokers. */
   readonly shape: readonly Advice[];
   /** Findings of other checks. */
   readonly others: readonly Finding[];
 }
 
-/** Entries that a member may still have to apply under load. */
-const LAG_ENTRIES_MAX = 1000;
-const QUOTA_PART_MAX = 0.8;
 const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
 
 /** Returns what is wrong with a cluster that has a leader, the worst first. */
 export function diagnose(facts: ClusterFacts): Finding[] {
   const findings = [
     majorityFinding(facts.members),
-    ...facts.alarms.map(alarmFinding),
+    ...facts.alarms.map(({ type, memberId }) => alarmProblem(type, hexId(memberId))),
     ...facts.members.flatMap((one) => memberFindings(one, facts.members)),
-    ...versionFindings(facts.members),
+    versionProblem(facts.members.flatMap(({ status }) => status?.version ?? [])),
     ...backupFindings(facts.backups),
     ...facts.shape.map((advice) => warning("members", advice)),
     ...facts.others,
   ];
-  return findings.toSorted((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
+  return findings
+    .filter((finding) => finding !== undefined)
+    .sort((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
 }
 
 function majorityFinding(members: readonly ExaminedMember[]): Finding {
   const voters = members.filter(({ member }) => !member.isLearner);
-  const alive = voters.filter(({ status }) => status !== undefined).length;
+  const alive = voters.filter(({ status, seen }) => (status ?? seen?.state) !== undefined).length;
   const spare = alive - (Math.floor(voters.length / 2) + 1);
   const count = `${alive} of ${voters.length} voters answer`;
   const unasked = voters.filter(isUnasked).length;
@@ -65,68 +76,49 @@ function majorityFinding(members: readonly ExaminedMember[]): Finding {
   return warning("majority", { text: survives, remedy: "Bring back the members that don't answer first." });
 }
 
-/** True if the member runs without a gateway of its own. */
-function isUnasked({ member }: ExaminedMember): boolean {
-  return member.name !== "" && member.clientUrls.length === 0;
-}
-
-function alarmFinding({ type, memberId }: Alarm): Finding {
-  return type === "NOSPACE"
-    ? failure("space", {
-        text: "the quota is used up, and writes that need space are refused",
-        remedy: "Delete keys and compact, or raise --quota-backend-bytes on all members.",
-      })
-    : failure("data", {
-        text: `the data of member ${hexId(memberId)} are damaged`,
-        remedy: "Run `quorate member recover` on its machine.",
-      });
+/** True if the member runs without a gateway of its own, and nothing else tells about it. */
+function isUnasked({ member, status, silence, seen }: ExaminedMember): boolean {
+  const hasGateway = member.clientUrls.length > 0 && (status ?? silence) !== undefined;
+  return member.name !== "" && !hasGateway && seen === undefined;
 }
 
 function memberFindings(one: ExaminedMember, all: readonly ExaminedMember[]): Finding[] {
-  const { member, status, silence } = one;
+  const { member, status, silence, seen } = one;
   const name = member.name === "" ? `member ${hexId(member.id)}` : member.name;
   if (isUnasked(one)) return [ok(name, "it has no client address to ask")];
+  if (seen?.state !== undefined && (status ?? silence) === undefined) {
+    const problems = memberProblems(seen);
+    return problems.length > 0 ? problems : [wellFinding(name, seen.role === "leader", seen.state)];
+  }
   if (status === undefined)
     return [
-      warning(name, {
-        text: member.name === "" ? "it was added, and has never started" : (silence ?? "it doesn't answer"),
-        remedy: `Start it, or remove it: quorate member remove ${hexId(member.id)}.`,
-      }),
+      silenceProblem(
+        name,
+        hexId(member.id),
+        member.name === "" ? "it was added, and has never started" : silence,
+      ),
     ];
   const newest = maxOf(all.map((other) => other.status?.raftIndex ?? 0));
   const lag = newest - status.appliedIndex;
   const { usedBytes = 0, quotaBytes = 0 } = status;
-  const findings = status.errors.map((text) =>
-    warning(name, { text, remedy: "See the log of this member." }),
-  );
-  if (lag > LAG_ENTRIES_MAX)
-    findings.push(
-      warning(name, {
-        text: `it has ${lag} entries still to apply`,
-        remedy: "If this number doesn't fall, look at its disk and its network.",
-      }),
-    );
-  if (quotaBytes > 0 && usedBytes > quotaBytes * QUOTA_PART_MAX)
-    findings.push(
-      warning(name, {
-        text: `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
-        remedy: "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.",
-      }),
-    );
+  const findings = [
+    ...status.errors.map((text) => warning(name, { text, remedy: "See the log of this member." })),
+    lagProblem(name, lag),
+    quotaProblem(name, usedBytes, quotaBytes),
+  ].filter((finding) => finding !== undefined);
   if (findings.length > 0) return findings;
-  const role = status.leaderId === status.memberId ? "leads" : "follows";
-  return [ok(name, `${role}, at revision ${status.revision}, with ${sizeText(usedBytes)} of data`)];
+  return [wellFinding(name, status.leaderId === status.memberId, status)];
 }
 
-function versionFindings(members: readonly ExaminedMember[]): Finding[] {
-  const versions = new Set(members.flatMap(({ status }) => (status === undefined ? [] : [status.version])));
-  if (versions.size <= 1) return [];
-  return [
-    warning("versions", {
-      text: `members run different versions: ${[...versions].sort().join(", ")}`,
-      remedy: "Complete the upgrade.",
-    }),
-  ];
+function wellFinding(
+  name: string,
+  leads: boolean,
+  { revision, usedBytes = 0 }: Pick<MemberStatus, "revision" | "usedBytes">,
+): Finding {
+  return ok(
+    name,
+    `${leads ? "leads" : "follows"}, at revision ${revision}, with ${sizeText(usedBytes)} of data`,
+  );
 }
 
 function backupFindings(backups: ClusterFacts["backups"]): Finding[] {
@@ -138,13 +130,5 @@ function backupFindings(backups: ClusterFacts["backups"]): Finding[] {
         remedy: "Without backups, a mistake or the loss of all disks can't be undone.",
       }),
     ];
-  const { late, lastFailure, last } = backups;
-  if (late || last === undefined)
-    return [
-      warning("backups", {
-        text: `the last one is ${last === undefined ? "missing" : "too old"}${lastFailure === undefined ? "" : `: ${lastFailure.reason}`}`,
-        remedy: "See quorate backup status.",
-      }),
-    ];
-  return [ok("backups", `the last one has revision ${last.revision}`)];
+  return [backupProblem(backups) ?? ok("backups", `the last one has revision ${backups.last?.revision}`)];
 }

@@ -1,10 +1,13 @@
+import { hexId } from "@quorate/base";
 import { QuorateError, type Member, type QuorateClient } from "@quorate/client";
+import { machineProblems, problemsOf, type Overview } from "@quorate/inspection";
 import type { Command } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
 import { checkClocks } from "../check/clocks";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { failure, type Finding } from "../check/finding";
 import { CommandError, messageOf } from "../command-error";
+import { lacksInspection } from "../inspect/inspection-flags";
 import { clusterAdvice, NO_LEADER } from "../kv/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { withClient, type ReachedCluster } from "../kv/connection";
@@ -20,30 +23,48 @@ export function doctorCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const findings = await withClient(flags, async (client, reached) => {
         const { leaderId } = await client.status();
-        return leaderId === 0n ? [failure("leader", NO_LEADER)] : await examine(client, flags, reached);
+        const overview = await overviewOf(client);
+        if (leaderId !== 0n) return await examine(client, overview, flags, reached);
+        return [failure("leader", NO_LEADER), ...(overview ? problemsOf(overview) : [])];
       });
       process.stdout.write(renderFindings(findings, format === "json" ? "json" : "table"));
       process.exitCode = exitCodeOf(findings);
     });
 }
 
+async function overviewOf(client: QuorateClient): Promise<Overview | undefined> {
+  try {
+    return await client.inspection.overview();
+  } catch (error) {
+    if (lacksInspection(error)) return undefined;
+    throw error;
+  }
+}
+
 async function examine(
   client: QuorateClient,
+  overview: Overview | undefined,
   flags: OutputFlags,
   reached: ReachedCluster,
 ): Promise<Finding[]> {
   const [listed, alarms] = await Promise.all([client.members(), client.alarms()]);
   const [members, backups, shape] = await Promise.all([
-    Promise.all(listed.map((member) => examineMember(member, flags))),
-    backupsOf(flags, reached),
+    Promise.all(
+      listed.map(async (member) => ({
+        ...(await examineMember(member, flags)),
+        seen: overview?.members.find(({ id }) => id === hexId(member.id)),
+      })),
+    ),
+    overview?.details?.backups ?? backupsOf(flags, reached),
     clusterAdvice(listed, reached),
   ]);
-  const urls = members.flatMap(({ member, status }) => (status === undefined ? [] : member.clientUrls));
+  const urls = members.flatMap(({ member, silence }) => (silence === undefined ? member.clientUrls : []));
   const [clocks, certificates] = await Promise.all([
     checkClocks(urls),
     checkServedCertificates(urls, Date.now()),
   ]);
-  return diagnose({ members, alarms, backups, shape, others: [...clocks, ...certificates] });
+  const others = [...clocks, ...certificates, ...(overview ? machineProblems(overview) : [])];
+  return diagnose({ members, alarms, backups, shape, others });
 }
 
 /** Asks the member itself, at its client addresses. */
@@ -54,7 +75,8 @@ async function examineMember(member: Member, flags: OutputFlags): Promise<Examin
   try {
     const own = { ...others, endpoints: clientUrls.join() };
     const status = await withClient(own, (client) => client.status());
-    return { member, status, silence: undefined };
+    // A gateway without a home member answers for the leader.
+    return { member, status: status.memberId === member.id ? status : undefined, silence: undefined };
   } catch (error) {
     const isLate = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
     const why = isLate ? `it doesn't answer at ${clientUrls.join()}` : messageOf(error).replace(/\.$/, "");

@@ -23,6 +23,8 @@ export const METHODS: Readonly<Record<string, string>> = {
   "cluster.memberpromote": "/etcdserverpb.Cluster/MemberPromote",
   "maintenance.status": "/etcdserverpb.Maintenance/Status",
   "maintenance.alarm": "/etcdserverpb.Maintenance/Alarm",
+  "maintenance.overview": "/quorate.api.v1.Inspection/Overview",
+  "maintenance.usage": "/quorate.api.v1.Inspection/Usage",
   "auth.authenable": "/etcdserverpb.Auth/AuthEnable",
   "auth.authdisable": "/etcdserverpb.Auth/AuthDisable",
   "auth.authstatus": "/etcdserverpb.Auth/AuthStatus",

@@ -1,5 +1,13 @@
-import { KeyConflictError, type DeletedKey, type DeletedKeys, type QuorateClient } from "@quorate/client";
+import {
+  KeyConflictError,
+  type DeletedKey,
+  type DeletedKeys,
+  type KeyRange,
+  type QuorateClient,
+} from "@quorate/client";
 import type { Command } from "commander";
+import { usageError } from "../command-error";
+import type { BackupChoice } from "../restore/restore-flags";
 import type { OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { keyValueFields } from "./kv-fields";
@@ -7,7 +15,7 @@ import { keyValueJson } from "./kv-json";
 import { fieldLines, jsonLine, parseOutputFormat, table, type OutputFormat } from "./output-format";
 import { keyRange, wholeNumber, type KeyFlags } from "./range-flags";
 
-interface UndeleteFlags extends OutputFlags, KeyFlags {
+interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
   readonly rev?: string;
   readonly yes?: boolean;
 }
@@ -27,20 +35,75 @@ export function undeleteCommand(command: Command): Command {
       "--rev <revision>",
       "all keys that were deleted after this revision, in place of the last deletion",
     )
+    .option("--from <url>", "store of backups: all keys that its newest backup has and the cluster lacks")
+    .option("--backup <id>", "with --from: this backup")
+    .option("--to-revision <revision>", "with --from: the state at this revision")
+    .option("--to-time <time>", "with --from: the state at this time, such as 2026-01-31T12:00:00Z")
+    .option("--cluster-of <name>", "with --from: the cluster that was backed up (the only one in the store)")
+    .option("--encryption-key-file <file>", "with --from: file with the key of the backups")
     .option("--yes", "write the keys again, with the values that they had")
     .action(async (key: string, flags: UndeleteFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const range = keyRange(key, flags);
       const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
+      const { from } = flags;
+      checkSource(flags);
       await withClient(flags, async (client) => {
-        const deleted = await client.deletedKeys(range, { limit: KEYS_MAX, timeoutMs: READ_MS });
-        const chosen = choose(deleted, after);
-        const written = flags.yes === true ? await bringBack(chosen.keys, client) : undefined;
-        process.stdout.write(renderDeleted(chosen.keys, format));
-        if (format === "simple")
-          for (const line of adviceFor(deleted, chosen, written)) process.stderr.write(`${line}\n`);
+        const { keys, advice } = await (from === undefined
+          ? inHistory(range, after, client)
+          : inBackup(range, { ...flags, from }, client));
+        const written = flags.yes === true ? await bringBack(keys, client) : undefined;
+        process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
+        if (format !== "simple") return;
+        for (const line of advice(written)) process.stderr.write(`${line}\n`);
+        if (keys.length === 0 && range.end === undefined)
+          process.stderr.write(
+            "Only this one key was looked for. Add --prefix for all keys that begin with it.\n",
+          );
       });
     });
+}
+
+/** @throws {CommandError} Flags for the history and for a backup are mixed. */
+function checkSource({
+  from,
+  rev,
+  backup,
+  toRevision,
+  toTime,
+  clusterOf,
+  encryptionKeyFile,
+}: UndeleteFlags): void {
+  if (from !== undefined && rev !== undefined)
+    throw usageError("--rev is for the history. With --from, give --to-revision.");
+  if (from === undefined && (backup ?? toRevision ?? toTime ?? clusterOf ?? encryptionKeyFile) !== undefined)
+    throw usageError("The flags that choose a backup need --from, the store of the backups.");
+}
+
+interface Found {
+  readonly keys: readonly Restorable[];
+  readonly advice: (written: number | undefined) => string[];
+}
+
+async function inHistory(range: KeyRange, after: number | undefined, client: QuorateClient): Promise<Found> {
+  const deleted = await client.deletedKeys(range, { limit: KEYS_MAX, timeoutMs: READ_MS });
+  const chosen = choose(deleted, after);
+  const hint = deleted.compactRevision > 0 ? ["--from DIRECTORY or --from s3://… looks in a backup."] : [];
+  return { keys: chosen.keys, advice: (written) => [...adviceFor(deleted, chosen, written), ...hint] };
+}
+
+async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateClient): Promise<Found> {
+  // It loads RocksDB and the client for S3, which would slow down the start of every other command.
+  const { missingKeys } = await import("../restore/missing-keys.js");
+  const { revision, keyValues, more } = await missingKeys(choice, { range, keysMax: KEYS_MAX }, client);
+  return {
+    keys: keyValues.map((previous) => ({ key: previous.key, revision, previous })),
+    advice: (written) => [
+      resultText(keyValues.length, written),
+      `The backup was read at revision ${revision}. For keys that were gone by then, give an earlier --to-revision or --to-time.`,
+      ...(more ? ["More keys are missing than one call can bring back. Repeat it for the rest."] : []),
+    ],
+  };
 }
 
 export interface ChosenKeys {
@@ -82,7 +145,11 @@ async function bringBack(keys: readonly Restorable[], client: QuorateClient): Pr
   return written;
 }
 
-export function renderDeleted(keys: readonly Restorable[], format: OutputFormat): Uint8Array {
+export function renderDeleted(
+  keys: readonly Restorable[],
+  format: OutputFormat,
+  revisionTitle = "DELETED AT",
+): Uint8Array {
   switch (format) {
     case "simple":
       return Buffer.concat(
@@ -100,7 +167,7 @@ export function renderDeleted(keys: readonly Restorable[], format: OutputFormat)
       );
     case "table":
       return table(
-        ["DELETED AT", "KEY", "VALUE"],
+        [revisionTitle, "KEY", "VALUE"],
         keys.map(({ revision, previous }) => [String(revision), previous.keyText, previous.text]),
       );
   }
@@ -112,10 +179,7 @@ export function adviceFor(
   { keys, lost, earlier }: ChosenKeys,
   written: number | undefined,
 ): string[] {
-  const lines: string[] = [];
-  if (written !== undefined) lines.push(`${countOf(written)} came back.`);
-  else if (keys.length > 0) lines.push(`${countOf(keys.length)} can come back. Add --yes to write them.`);
-  else lines.push("No deleted key can come back.");
+  const lines = [resultText(keys.length, written)];
   if (lost > 0)
     lines.push(
       `${countOf(lost)} can't come back, because the values were compacted. A backup may have them.`,
@@ -131,6 +195,13 @@ export function adviceFor(
   if (compactRevision > 0)
     lines.push(`What was deleted up to revision ${compactRevision} is unknown: the history was compacted.`);
   return lines;
+}
+
+function resultText(found: number, written: number | undefined): string {
+  if (written !== undefined) return `${countOf(written)} came back.`;
+  return found > 0
+    ? `${countOf(found)} can come back. Add --yes to write them.`
+    : "No deleted key can come back.";
 }
 
 function countOf(keys: number): string {

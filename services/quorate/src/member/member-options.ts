@@ -8,7 +8,7 @@ import {
   type Environment,
   checkTlsSettings,
 } from "@quorate/process";
-import { checkAuditSettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
+import { checkAuditSettings, checkInspectionSettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
 import { encryptsPlainUrls } from "../peers/peer-options";
 import { withoutClientVariables } from "./client-variables";
 import { clusterNameOf } from "./cluster-name";
@@ -40,6 +40,7 @@ const parse = defineOptions({
     const problems = checkTlsSettings(options, [
       ...options.listenClientUrls,
       ...(options.listenClientHttpUrls ?? []),
+      ...(options.listenPageUrls ?? []),
       ...(options.listenMetricsUrls ?? []),
       ...(options.natsUrl === undefined && options.listenNatsUrl !== undefined
         ? [options.listenNatsUrl]
@@ -48,6 +49,7 @@ const parse = defineOptions({
     const both = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
     if (both.length > 0)
       problems.push(`${both.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
+    pushAll(problems, checkInspectionSettings(options));
     pushAll(problems, checkTokenSettings(options));
     pushAll(problems, checkAuditSettings(options));
     pushAll(problems, checkPeerTls(options));

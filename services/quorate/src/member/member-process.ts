@@ -141,6 +141,11 @@ export class MemberProcess {
       ...shared,
       nearFanout: fanout.source,
       otherAddresses: natsUrl === undefined ? [listenNatsTlsUrl ?? listenNatsUrl] : [],
+      otherCertificates: {
+        "--peer-cert-file": this.options.peerCertFile,
+        "--peer-client-cert-file": this.options.peerClientCertFile,
+        "--peer-trusted-ca-file": this.options.peerTrustedCaFile,
+      },
       memberChecks: [...node.readiness.member, voteCheck(() => node.status())],
     });
     stack.defer(() => gateway.stop());

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import {
   AUDIT_SETTINGS,
+  INSPECTION_SETTINGS,
   KEEPALIVE_MS_MAX,
   LIMIT_SETTINGS,
   parseGatewayOptions,
@@ -125,7 +126,7 @@ export function gatewayOptionsOf(
 ): GatewayProcessOptions {
   const flags: Flags = {
     ...sharedFlags(options, settings),
-    ...flagsOf({ ...TLS_SETTINGS, ...LIMIT_SETTINGS, ...AUDIT_SETTINGS }, options),
+    ...sameFlags(options),
     cluster: options.cluster,
     "listen-client-url": options.listenClientUrls.join(),
     "listen-client-http-url": options.listenClientHttpUrls?.join(),
@@ -182,14 +183,12 @@ function tokenFlags({ authToken, authTokenTtl }: MemberOptions): Flags {
   return { "auth-token": authToken, "token-ttl-ms": String(1000 * authTokenTtl) };
 }
 
-/** Passes on options that have the same names in both processes. */
-function flagsOf(settings: Readonly<Record<string, unknown>>, options: MemberOptions): Flags {
+/** Passes on options that have the same names in a member and in a gateway. */
+function sameFlags(options: MemberOptions): Flags {
+  const settings = { ...TLS_SETTINGS, ...LIMIT_SETTINGS, ...AUDIT_SETTINGS, ...INSPECTION_SETTINGS };
   return Object.fromEntries(
     Object.keys(settings).map((name) => {
-      const value =
-        options[
-          name as keyof typeof TLS_SETTINGS | keyof typeof LIMIT_SETTINGS | keyof typeof AUDIT_SETTINGS
-        ];
+      const value = options[name as keyof typeof settings];
       const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       return [flag, value === false ? undefined : value === true ? "" : value?.toString()];
     }),

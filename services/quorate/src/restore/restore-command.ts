@@ -1,25 +1,17 @@
 import { resolve } from "node:path";
-import {
-  BackupKey,
-  BackupRepository,
-  chainOf,
-  chainTo,
-  clustersIn,
-  openBlobStore,
-  type BlobStore,
-  type RestorePoint,
-} from "@quorate/backup";
+import type { RestorePoint } from "@quorate/backup";
 import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
-import { CommandError, usageError } from "../command-error";
+import { CommandError } from "../command-error";
 import { systemReason } from "../system-reason";
 import { ProgressLine } from "../import/progress-line";
 import { formerMembers } from "./former-members";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { commandsForOthers } from "./other-members";
-import { notesOn, timeText } from "./point-notes";
+import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
-import { bumpOf, selectionOf, type RestoreFlags, type RestoreSelection } from "./restore-flags";
+import { bumpOf, selectionOf, type RestoreFlags } from "./restore-flags";
+import { openRestorePoint } from "./restore-point";
 
 /** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
 export function restoreCommand(): Command {
@@ -74,13 +66,9 @@ async function restore(given: RestoreFlags): Promise<void> {
   // Wrong flags are refused before the store is read, unless their meaning depends on it.
   const ownLayout = given.sameMembers === true ? undefined : layoutOf(given);
   checkTarget(given.dataDir);
-  const { encryptionKeyFile } = given;
-  const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  await using store = await openBlobStore(given.from, process.env);
-  const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
-  const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
-  const point = await pointFor(repository, wanted);
-  const { chain, revision } = point;
+  await using opened = await openRestorePoint(given, wanted);
+  const { clusterOf, repository, point } = opened;
+  const { chain } = point;
   const last = chain.at(-1)!;
   const flags =
     ownLayout === undefined ? withMembers(given, await formerMembers(repository.read(last))) : given;
@@ -99,9 +87,7 @@ async function restore(given: RestoreFlags): Promise<void> {
         formerIds: chain.flatMap(({ clusterId, members }) => [clusterId, ...members.map(({ id }) => id)]),
       },
       places: placesIn(layout, directory),
-      backups: chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) })),
-      revision,
-      expected: last.hashKv,
+      ...opened.state,
       progress: (rows) => {
         progress.add("restored", rows - shown, total);
         shown = rows;
@@ -112,33 +98,6 @@ async function restore(given: RestoreFlags): Promise<void> {
   });
   progress.end();
   process.stdout.write(report({ clusterOf, flags, layout, point, hash, newest: position.revision }));
-}
-
-/** Finds the backups for the requested state. @throws {CommandError} No readable backup has it. */
-async function pointFor(repository: BackupRepository, wanted: RestoreSelection): Promise<RestorePoint> {
-  const { manifests, problems } = await repository.list();
-  for (const { error } of problems) process.stderr.write(`${error.message}\n`);
-  if (wanted.kind === "moment") {
-    const point = chainTo(manifests, wanted.target);
-    for (const note of notesOn(manifests, wanted.target, point)) process.stderr.write(`${note}\n`);
-    return point;
-  }
-  const problem = problems.find(({ id }) => id === wanted.id);
-  if (problem !== undefined) throw problem.error;
-  const found = chainOf(manifests, wanted.id);
-  return { ...found, time: found.chain.at(-1)!.createdAt, next: undefined };
-}
-
-/** @throws {CommandError} The store has backups of no cluster, or of several. */
-async function onlyClusterIn(store: BlobStore, from: string): Promise<string> {
-  const clusters = await clustersIn(store);
-  const [only, ...others] = clusters;
-  if (only === undefined) throw new CommandError(`There are no backups in ${from}. Give another --from.`);
-  if (others.length > 0)
-    throw usageError(
-      `${from} has backups of several clusters: ${clusters.join(", ")}. Choose one with --cluster-of.`,
-    );
-  return only;
 }
 
 function report(result: {

@@ -1,8 +1,8 @@
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../command-error";
 
-/** The flags of `quorate restore`. */
-export interface RestoreFlags {
+/** The flags that choose a state in a store of backups. */
+export interface BackupChoice {
   readonly from: string;
   /** `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
@@ -10,6 +10,10 @@ export interface RestoreFlags {
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly encryptionKeyFile?: string;
+}
+
+/** The flags of `quorate restore`. */
+export interface RestoreFlags extends BackupChoice {
   readonly dataDir: string;
   readonly layout: string;
   readonly name?: string;
@@ -32,7 +36,7 @@ export type RestoreSelection =
   | { readonly kind: "moment"; readonly target: { revision: number } | { time: number } | "newest" };
 
 /** @throws {CommandError} A flag is invalid, or two flags contradict each other. */
-export function selectionOf({ backup, toRevision, toTime }: RestoreFlags): RestoreSelection {
+export function selectionOf({ backup, toRevision, toTime }: BackupChoice): RestoreSelection {
   if ([backup, toRevision, toTime].filter((given) => given !== undefined).length > 1)
     throw usageError("--backup, --to-revision and --to-time exclude each other");
   if (backup !== undefined) return { kind: "backup", id: backup };

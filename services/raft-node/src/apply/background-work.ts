@@ -3,6 +3,7 @@ import type { HashRun, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { encodeReadResponse, failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
 import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
+import { UsageQueries } from "../inspection/usage-queries";
 import type { ThreadMeters } from "../metrics/thread-meters";
 import type { AppliedState } from "../snapshots/applied-state";
 import { KeyCounting } from "./key-counting";
@@ -53,9 +54,9 @@ interface Waiter {
 }
 
 /**
- * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting keys. In
- * the pause between two steps batches are applied and reads answered, so these wait for one step at most. Compaction
- * and hashes take turns.
+ * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting keys and
+ * their sizes. In the pause between two steps batches are applied and reads answered, so these wait for one step at
+ * most. Compaction and hashes take turns.
  *
  * After a restart an interrupted compaction goes on. Interrupted hashes are lost.
  */
@@ -68,12 +69,17 @@ export class BackgroundWork {
   #hashNext = false;
   #isPaused = false;
   readonly #keyCounting: KeyCounting;
+  readonly #usage: UsageQueries;
 
   constructor(
     private readonly options: BackgroundWorkOptions,
     private readonly dependencies: BackgroundWorkDependencies,
   ) {
     this.#keyCounting = new KeyCounting(options, dependencies);
+    this.#usage = new UsageQueries({
+      ...dependencies,
+      failed: (error) => answerFailed(dependencies.reports, "the size of a prefix", error),
+    });
     this.#compacting = true; // the first step finds out whether a compaction was interrupted
     this.#schedule();
   }
@@ -127,6 +133,10 @@ export class BackgroundWork {
         if (this.#hashes.length >= HASHES_MAX) return this.#refuse(message);
         this.#hashes.push({ message: { ...message, query }, deadline });
         return this.#schedule();
+      case "usage": {
+        const isAdded = this.#usage.add({ ...query, deadline, answer: (result) => this.#answer(id, result) });
+        return isAdded ? this.#schedule() : this.#refuse(message);
+      }
       default:
         assertNever(query);
     }
@@ -145,7 +155,9 @@ export class BackgroundWork {
     if (hashing && (this.#hashNext || !this.#compacting)) this.#tryHashStep();
     else if (this.#compacting) this.#tryCompactionStep();
     this.#hashNext = !this.#hashNext;
-    if (this.#compacting || this.#hash !== undefined || this.#hashes.length > 0) this.#schedule();
+    this.#usage.step(this.options.stepWork);
+    if (this.#compacting || this.#hash !== undefined || this.#hashes.length > 0 || !this.#usage.isIdle)
+      this.#schedule();
   }
 
   #tryHashStep(): void {

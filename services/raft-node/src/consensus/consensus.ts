@@ -11,12 +11,13 @@ import {
 } from "@quorate/raft";
 import { SINCE, type ClusterMember, type Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
-import type { Logger, TraceContext } from "@quorate/process";
+import type { Logger, TraceContext, Tracer } from "@quorate/process";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
 import { listMembers } from "../answers/results";
 import { CampaignProbe } from "./campaign-probe";
 import { CommitNotices } from "./commit-notices";
+import { EntryTraces } from "./entry-traces";
 import { HeartbeatSaver } from "./heartbeat-saver";
 import { describeLeader, LeaderNotices } from "./leader-notices";
 import { PeerLink, type PeerLinkDependencies } from "./peer-link";
@@ -66,6 +67,7 @@ export interface ConsensusDependencies
   readonly scheduler: Scheduler;
   readonly prng: Prng;
   readonly logger: Logger;
+  readonly tracer: Tracer;
   readonly start: LogStart;
   /**
    * The newest entry that the log has lost. The log must reach it again before this member serves; see `start-up.ts`.
@@ -101,13 +103,15 @@ export class Consensus implements ActorRef<RaftMessage> {
   readonly #raft: RaftActor;
   readonly #mailbox: Mailbox<RaftMessage>;
   readonly #ticker: Ticker;
+  readonly #traces: EntryTraces | undefined;
 
   constructor(
     private readonly options: ConsensusOptions,
     private readonly dependencies: ConsensusDependencies,
   ) {
-    const { transport, subjects, clock, scheduler, logger, start, ticked } = dependencies;
+    const { transport, subjects, clock, scheduler, logger, start, ticked, tracer } = dependencies;
     const { raft, tickMs, self, members } = options;
+    this.#traces = tracer.enabled ? new EntryTraces(self.name, tracer) : undefined;
     this.peers = this.#linkPeers();
     const heartbeatMs = tickMs * raft.heartbeatTicks;
     this.#heartbeats = new HeartbeatSaver(
@@ -248,6 +252,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         subjects,
         raft: this,
         logger,
+        traces: this.#traces,
         toldRemoved,
         heard: (from, messages) => {
           this.#campaignProbe.heard(from, messages);
@@ -279,6 +284,7 @@ export class Consensus implements ActorRef<RaftMessage> {
           { prng, chainHash: crcChainHash },
         ),
         peers: this.#commitNotices,
+        traces: this.#traces,
         leadershipChanged: (leadership) => this.#leadershipChanged(leadership),
         membershipApplied: (membership) => this.#membershipApplied(membership),
         lossNoticed: (lost) =>

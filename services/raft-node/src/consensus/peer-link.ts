@@ -10,6 +10,7 @@ import {
   type PeerEnvelope,
   type Subjects,
 } from "@quorate/wire";
+import type { EntryTraces } from "./entry-traces";
 import { PeerTraffic } from "./peer-traffic";
 import type { RaftMessage } from "./raft-messages";
 
@@ -30,6 +31,7 @@ export interface PeerLinkDependencies {
   readonly transport: Transport;
   readonly raft: ActorRef<RaftMessage>;
   readonly logger: Logger;
+  readonly traces?: EntryTraces | undefined;
   /** `by` has applied the removal of this member. */
   readonly toldRemoved: (by: MemberId) => void;
   /** The cluster of `by` is at a version that this member can't apply. */
@@ -158,7 +160,8 @@ export class PeerLink {
     const { transport, subjects } = this.dependencies;
     const subject = subjects.raft(this.options.memberId, to);
     const envelope = this.#envelope(to, messages, extra);
-    const isSent = transport.publish(subject, envelope);
+    const headers = this.dependencies.traces?.headersFor(messages);
+    const isSent = transport.publish(subject, envelope, headers && { headers });
     const counts = this.traffic.of(to);
     if (isSent) counts.sentBytes += envelope.length;
     else {
@@ -212,6 +215,7 @@ export class PeerLink {
       return;
     }
     if (integrity !== undefined) this.dependencies.integrity.heard(from, incarnation, integrity);
+    this.dependencies.traces?.received(inbound.headers);
     this.dependencies.heard(from, messages);
     this.dependencies.raft.tell({ kind: "peer", from, incarnation, messages });
   }

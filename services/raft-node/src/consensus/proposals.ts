@@ -6,13 +6,13 @@ import {
   type RefusalReason as WireReason,
   type TakesParts,
 } from "@quorate/wire";
-import type { RequestSpan } from "./request-span";
+import type { RequestSteps } from "./request-span";
 import type { Answer, PendingAnswer } from "../apply/applier-messages";
 
 /** The sender of a request. `answer` is called once at most, and never if the outcome is not known here. */
 export interface Requester {
   readonly answer: (response: Uint8Array) => void;
-  readonly span: RequestSpan | undefined;
+  readonly span: RequestSteps | undefined;
   readonly answerAs?: AnswerAs;
   readonly takesParts?: TakesParts;
 }
@@ -40,8 +40,8 @@ export class Proposals {
    * outcome stays open.
    */
   readonly #pending = new Map<LogIndex, Pending[]>();
-  /** Traced proposals that are not synced on this member's disk yet. */
-  #unsynced: { readonly index: LogIndex; readonly span: RequestSpan; persistId: number | undefined }[] = [];
+  /** Measured proposals that are not synced on this member's disk yet. */
+  #unsynced: { readonly index: LogIndex; readonly span: RequestSteps; persistId: number | undefined }[] = [];
   #nextId = 1;
 
   get size(): number {
@@ -122,11 +122,11 @@ export class Proposals {
     }
   }
 
-  /** Returns the trace of one of the answered proposals, if any is sampled. */
-  traceOf(answers: readonly Answer[]): TraceContext | undefined {
-    for (const { index } of answers) {
-      const span = this.#pending.get(index)?.[0]?.span;
-      if (span !== undefined) return span.context;
+  /** Returns the trace of one of these proposals, if any is sampled. */
+  traceOf(proposals: readonly Pick<Answer, "index">[]): TraceContext | undefined {
+    for (const { index } of proposals) {
+      const context = this.#pending.get(index)?.at(-1)?.span?.context;
+      if (context !== undefined) return context;
     }
     return undefined;
   }

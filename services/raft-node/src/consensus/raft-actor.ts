@@ -12,6 +12,7 @@ import type {
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
 import type { TraceContext } from "@quorate/process";
 import { DiskStall } from "./disk-stall";
+import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "../membership/membership-changes";
 import { Proposals, refusal, type Requester, type LeadershipView } from "./proposals";
 import type { LeadershipChange, RaftMessage } from "./raft-messages";
@@ -64,6 +65,7 @@ export interface RaftActorDependencies {
   readonly membership: Membership;
   readonly condition: StoreCondition;
   readonly clock: Clock;
+  readonly traces?: EntryTraces | undefined;
 }
 
 /** The part of a member's status that the Raft loop knows. */
@@ -132,10 +134,11 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   receive(message: RaftMessage): void {
-    const { raft, lessor } = this.dependencies;
+    const { raft, lessor, traces } = this.dependencies;
     switch (message.kind) {
       case "persisted":
         this.#proposals.synced(message.id);
+        traces?.synced(message.id);
         this.#diskStall.synced(message.id);
         return raft.step(message);
       case "tick":
@@ -225,6 +228,7 @@ export class RaftActor implements Actor<RaftMessage> {
     const { position, databaseBytes, membership, condition, leases } = message;
     this.#position = position;
     this.#databaseBytes = databaseBytes;
+    this.dependencies.traces?.applied(position.index);
     this.#appliedUpTo(position.index as LogIndex, membership);
     this.#conditionChanged(condition);
     this.dependencies.lessor.tell({ kind: "applied", position, changes: leases });
@@ -298,7 +302,7 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   #perform(effect: RaftEffect): void {
-    const { peers, logWriter, applier, lessor, quota, raft, snapshots, leadershipChanged } =
+    const { peers, logWriter, applier, lessor, quota, raft, snapshots, leadershipChanged, traces } =
       this.dependencies;
     switch (effect.kind) {
       case "send":
@@ -308,6 +312,7 @@ export class RaftActor implements Actor<RaftMessage> {
         const last = entries.at(-1);
         if (last !== undefined) {
           this.#proposals.syncBegins(id, last.index);
+          traces?.syncBegins(id, last.index);
           this.#diskStall.writing(id, last.index);
         }
         return logWriter.tell({ kind: "write", id, write: { restart, truncateFrom, entries, hardState } });
@@ -317,6 +322,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "apply": {
         const { entries } = effect;
         this.#handedToApply = entries[entries.length - 1]!.index;
+        traces?.applyBegins(this.#handedToApply);
         const answered = this.#proposals.pendingAnswers(entries);
         return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, answered });
       }
@@ -333,7 +339,8 @@ export class RaftActor implements Actor<RaftMessage> {
       case "install-snapshot":
         return applier.tell({ kind: "snapshot-install", index: effect.index });
       case "proposed":
-        return this.#proposals.accepted(effect.id, effect.index, effect.term);
+        this.#proposals.accepted(effect.id, effect.index, effect.term);
+        return traces?.proposed(effect, this.#proposals.traceOf([effect]));
       case "proposal-refused":
         return this.#proposals.refused(effect.id, effect.reason, this.#leadership);
       case "read-ready":

@@ -5,6 +5,15 @@ import type { Headers } from "@quorate/transport";
 /** The first step of a request. It ends when a proposal is committed, or when a quorum has confirmed a read. */
 export type AgreementStep = "replicate" | "confirm";
 
+/** Is told of each step of a request through this node. */
+export interface RequestSteps extends Pick<
+  RequestSpan,
+  "appended" | "syncBegins" | "synced" | "committed" | "end"
+> {
+  /** Set if the request is sampled. */
+  readonly context: TraceContext | undefined;
+}
+
 /**
  * The trace of one sampled request through this node: a span for all of it, and one for each step. Other requests have
  * none, so that disabled tracing costs only an `undefined` check.

@@ -26,7 +26,7 @@ export interface MaintenanceServerDependencies {
   readonly view: () => NodeView;
 }
 
-/** Answers requests that may take long: hashes, and the end of a physical compaction. */
+/** Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction. */
 export class MaintenanceServer {
   #subscription: Subscription | undefined;
   readonly #replies = new Map<number, string>();

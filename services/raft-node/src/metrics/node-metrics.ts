@@ -1,6 +1,8 @@
 import type { MetricRegistry, Sample } from "@quorate/process";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../consensus/peer-traffic";
+import { diskOf } from "../inspection/machine-facts";
+import type { WaitHistograms } from "../inspection/request-waits";
 import type { NodeCounts } from "../raft-node";
 import type { RoundTrips } from "./round-trips";
 import type { AppliedCount, ThreadMeters } from "./thread-meters";
@@ -9,6 +11,7 @@ export interface NodeMetricsDependencies {
   readonly meters: ThreadMeters;
   readonly counts: () => NodeCounts;
   readonly roundTrips: RoundTrips;
+  readonly waits: WaitHistograms;
 }
 
 /**
@@ -16,9 +19,28 @@ export interface NodeMetricsDependencies {
  */
 export function registerNodeMetrics(
   registry: MetricRegistry,
-  { memberId }: { readonly memberId: MemberId },
-  { meters, counts, roundTrips }: NodeMetricsDependencies,
+  { memberId, dataDir }: { readonly memberId: MemberId; readonly dataDir: string },
+  { meters, counts, roundTrips, waits }: NodeMetricsDependencies,
 ): void {
+  for (const [step, histogram] of Object.entries(waits))
+    registry.show(
+      "quorate_member_wait_seconds",
+      "Time that a batch of requests waited in each step.",
+      histogram,
+      { step },
+    );
+  registry.observe(
+    "gauge",
+    "quorate_disk_free_bytes",
+    "Free space on the disk of the data directory.",
+    () => diskOf(dataDir)?.freeBytes,
+  );
+  registry.observe(
+    "gauge",
+    "quorate_disk_size_bytes",
+    "Size of the disk of the data directory.",
+    () => diskOf(dataDir)?.sizeBytes,
+  );
   registry.show(
     "etcd_disk_wal_fsync_duration_seconds",
     "Time to write and sync a batch of log entries.",
@@ -118,6 +140,16 @@ export function registerNodeMetrics(
       labels: { Local: memberId.toString(16), Remote: peer },
       value: 1,
     })),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_peer_up",
+    "1 for each other member that answers, 0 for one that doesn't.",
+    () =>
+      roundTrips.members.map(({ id, name, answers }) => ({
+        labels: { To: id, member: name },
+        value: Number(answers),
+      })),
   );
   roundTrips.showIn(registry);
 }

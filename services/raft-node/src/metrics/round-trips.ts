@@ -17,7 +17,7 @@ export interface RoundTripsDependencies {
   readonly subjects: Pick<Subjects, "node">;
   readonly clock: Clock;
   /** All members, with this one. */
-  readonly members: () => readonly { readonly id: MemberId }[];
+  readonly members: () => readonly { readonly id: MemberId; readonly name?: string }[];
 }
 
 interface Peer {
@@ -44,6 +44,14 @@ export class RoundTrips implements Disposable {
   /** The members that answered the last time. */
   get answering(): readonly string[] {
     return [...this.#peers].filter(([, { answers }]) => answers).map(([id]) => id);
+  }
+
+  /** Whether each of the current members has answered the last time. */
+  get members(): readonly { readonly id: string; readonly name: string; readonly answers: boolean }[] {
+    return this.dependencies.members().flatMap(({ id, name = "" }) => {
+      const peer = this.#peers.get(id.toString(16));
+      return peer === undefined ? [] : [{ id: id.toString(16), name, answers: peer.answers }];
+    });
   }
 
   failuresTo(peer: string): number {

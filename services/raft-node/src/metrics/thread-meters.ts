@@ -16,7 +16,9 @@ const COUNTS = [
 export type AppliedCount = (typeof COUNTS)[number];
 
 const HISTOGRAM_CELLS = Histogram.cellsFor(DISK_SECONDS);
-const CELLS = 2 * HISTOGRAM_CELLS + COUNTS.length + 1;
+/** The median of this many syncs follows a change of the disk soon, and ignores single slow ones. */
+const RECENT_SYNCS = 15;
+const CELLS = 2 * HISTOGRAM_CELLS + COUNTS.length + 1 + RECENT_SYNCS;
 /** etcd's default for `--warning-apply-duration`. */
 const SLOW_SECONDS = 0.1;
 
@@ -31,6 +33,8 @@ export class ThreadMeters {
   readonly commitSeconds: Histogram;
   readonly #counts: Float64Array;
   readonly #logBytes: Float64Array;
+  readonly #recentSyncsMs: Float64Array;
+  #syncs = 0;
 
   constructor(readonly memory = new SharedArrayBuffer(CELLS * Float64Array.BYTES_PER_ELEMENT)) {
     let at = 0;
@@ -43,6 +47,13 @@ export class ThreadMeters {
     this.commitSeconds = new Histogram(DISK_SECONDS, take(HISTOGRAM_CELLS));
     this.#counts = take(COUNTS.length);
     this.#logBytes = take(1);
+    this.#recentSyncsMs = take(RECENT_SYNCS);
+  }
+
+  /** The median time of the last syncs; `undefined` until there were enough. */
+  get recentSyncMs(): number | undefined {
+    const sorted = this.#recentSyncsMs.filter((ms) => ms > 0).sort();
+    return 2 * sorted.length < RECENT_SYNCS ? undefined : sorted[sorted.length >> 1];
   }
 
   /** The bytes of all entries that were written to the log. */
@@ -57,6 +68,8 @@ export class ThreadMeters {
   synced(bytes: number, milliseconds: number): void {
     this.syncSeconds.observe(milliseconds / 1000);
     this.#logBytes[0]! += bytes;
+    this.#recentSyncsMs[this.#syncs % RECENT_SYNCS] = milliseconds;
+    this.#syncs += 1;
   }
 
   committed(milliseconds: number): void {

@@ -1,0 +1,58 @@
+// The tables that the page and `quorate top` share.
+import { RANKED_SECONDS, WAITS, type Activity, type Ranking, type Wait, type Waits } from "./activity";
+import { durationText, numberText, shareText, shortened, sizeText } from "./amounts";
+
+export interface TextTable {
+  readonly head: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+}
+
+const TITLES: Readonly<Record<Ranking, string>> = {
+  connections: "Client",
+  hosts: "Host",
+  users: "User",
+  prefixes: "Prefix",
+  operations: "Operation",
+};
+
+export function loadText({ total }: Activity): string {
+  const [requests, writes] = [total.requests, total.writes].map((count) =>
+    numberText(count / RANKED_SECONDS),
+  );
+  return `${requests} requests a second, ${writes} of them writes, in the last ${RANKED_SECONDS} seconds.`;
+}
+
+export function rankingTable({ rankings, total }: Activity, ranking: Ranking, rowsMax: number): TextTable {
+  return {
+    head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s"],
+    rows: rankings[ranking]
+      .slice(0, rowsMax)
+      .map(({ name, requests, writes, bytes }) => [
+        shortened(name),
+        shareText(requests, total.requests),
+        numberText(requests / RANKED_SECONDS),
+        numberText(writes / RANKED_SECONDS),
+        sizeText(bytes / RANKED_SECONDS),
+      ]),
+  };
+}
+
+export function slowTable({ slow }: Activity, rowsMax: number): TextTable {
+  return {
+    head: ["Slow request", "Took", "Waited longest for", "Client", "When"],
+    rows: slow
+      .slice(0, rowsMax)
+      .map(({ operation, key, ms, waits, client, secondsAgo }) => [
+        shortened(`${operation} ${key}`, 60),
+        `${numberText(ms)} ms`,
+        longestWait(waits),
+        client,
+        `${durationText(secondsAgo)} ago`,
+      ]),
+  };
+}
+
+function longestWait(waits: Waits): string {
+  const [[step, ms] = ["network", 0]] = Object.entries(waits).sort(([, a], [, b]) => b - a);
+  return `${WAITS[step as Wait]} (${numberText(ms)} ms)`;
+}

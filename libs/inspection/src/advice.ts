@@ -1,0 +1,71 @@
+// Rules that the page and `quorate doctor` share. Each returns `undefined` if all is well.
+import { sizeText } from "./amounts";
+import type { BackupFacts } from "./overview";
+
+/** Something that an operator should know, and the next step. */
+export interface Problem {
+  readonly subject: string;
+  readonly state: "warning" | "error";
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/** Entries that a member may still have to apply under load. */
+const LAG_ENTRIES_MAX = 1000;
+const QUOTA_PART_MAX = 0.8;
+
+/** @param memberId In hexadecimal. */
+export function alarmProblem(type: string, memberId: string): Problem {
+  return type === "NOSPACE"
+    ? {
+        subject: "space",
+        state: "error",
+        text: "the quota is used up, and writes that need space are refused",
+        remedy: "Delete keys and compact, or raise --quota-backend-bytes on all members.",
+      }
+    : {
+        subject: "data",
+        state: "error",
+        text: `the data of member ${memberId} are damaged`,
+        remedy: "Run `quorate member recover` on its machine.",
+      };
+}
+
+export function silenceProblem(name: string, memberId: string, text = "it doesn't answer"): Problem {
+  const remedy = `Start it, or remove it: quorate member remove ${memberId}.`;
+  return { subject: name, state: "warning", text, remedy };
+}
+
+export function lagProblem(name: string, lagEntries: number): Problem | undefined {
+  if (lagEntries <= LAG_ENTRIES_MAX) return undefined;
+  return {
+    subject: name,
+    state: "warning",
+    text: `it has ${lagEntries} entries still to apply`,
+    remedy: "If this number doesn't fall, look at its disk and its network.",
+  };
+}
+
+export function quotaProblem(name: string, usedBytes: number, quotaBytes: number): Problem | undefined {
+  if (quotaBytes === 0 || usedBytes <= quotaBytes * QUOTA_PART_MAX) return undefined;
+  return {
+    subject: name,
+    state: "warning",
+    text: `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
+    remedy: "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.",
+  };
+}
+
+export function versionProblem(versions: readonly string[]): Problem | undefined {
+  const different = [...new Set(versions)].sort();
+  if (different.length <= 1) return undefined;
+  const text = `members run different versions: ${different.join(", ")}`;
+  return { subject: "versions", state: "warning", text, remedy: "Complete the upgrade." };
+}
+
+export function backupProblem({ late, last, lastFailure }: BackupFacts): Problem | undefined {
+  if (!late && last !== undefined) return undefined;
+  const why = lastFailure === undefined ? "" : `: ${lastFailure.reason}`;
+  const text = `the last one is ${last === undefined ? "missing" : "too old"}${why}`;
+  return { subject: "backups", state: "warning", text, remedy: "See quorate backup status." };
+}

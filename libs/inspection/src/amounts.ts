@@ -1,0 +1,31 @@
+const SIZE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
+const TIME_UNITS = [
+  ["days", 86_400],
+  ["hours", 3600],
+  ["minutes", 60],
+] as const;
+
+export function sizeText(bytes: number): string {
+  const unit = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return unit === 0 ? `${Math.round(bytes)} B` : `${(bytes / 1024 ** unit).toFixed(1)} ${SIZE_UNITS[unit]!}`;
+}
+
+/** Rounds to the largest unit that fits twice. */
+export function durationText(seconds: number): string {
+  const [unit, length] = TIME_UNITS.find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
+  return `${Math.round(seconds / length)} ${unit}`;
+}
+
+/** Numbers below 10 keep one decimal. */
+export function numberText(value: number): string {
+  return (value < 10 ? Math.round(value * 10) / 10 : Math.round(value)).toLocaleString("en-US");
+}
+
+export function shareText(part: number, whole: number): string {
+  return `${whole === 0 ? 0 : Math.round((100 * part) / whole)} %`;
+}
+
+/** Cuts a text that would not fit into a table. */
+export function shortened(text: string, lengthMax = 120): string {
+  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
+}

@@ -1,0 +1,82 @@
+import type { Activity } from "./activity";
+
+/** The state of a whole cluster, as one gateway finds it. It needs no majority. Times are milliseconds since 1970. */
+export interface Overview {
+  readonly time: number;
+  /** Empty if no member has answered yet. */
+  readonly members: readonly MemberOverview[];
+  readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
+  /** Missing for users without the role root, because it names keys, users and clients. */
+  readonly details?: OverviewDetails;
+}
+
+/** The part of an overview that only administrators get. */
+export interface OverviewDetails {
+  readonly activity: Activity;
+  readonly gateways: readonly GatewayFacts[];
+  /** Missing if no backup agent runs. */
+  readonly backups?: BackupFacts | undefined;
+}
+
+/** A member in an overview. */
+export interface MemberOverview {
+  /** In hexadecimal. */
+  readonly id: string;
+  readonly name: string;
+  readonly clientUrls: readonly string[];
+  readonly role: "leader" | "follower" | "learner";
+  /** Missing if the member doesn't answer. */
+  readonly state?: MemberState | undefined;
+}
+
+/** What a member has answered. */
+export interface MemberState {
+  readonly version: string;
+  readonly clusterVersion: number;
+  readonly revision: number;
+  /** Committed entries that the member has not applied yet. */
+  readonly lagEntries: number;
+  /** Keys, values and history: what the quota limits. */
+  readonly usedBytes: number;
+  /** 0: no limit. */
+  readonly quotaBytes: number;
+  /** Why the member can't serve although it answers. */
+  readonly fault?: string | undefined;
+  /** Missing for members of earlier builds. */
+  readonly machine?: MachineFacts | undefined;
+}
+
+/** What a member knows about its process and its machine. */
+export interface MachineFacts {
+  readonly memoryBytes: number;
+  readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
+  /** The median time of the last syncs of the log. Missing until there were enough of them. */
+  readonly syncMs?: number | undefined;
+  /** The settings that should be equal on all members. */
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+/** What a gateway knows about itself. */
+export interface GatewayFacts {
+  readonly name: string;
+  readonly watchers: number;
+  /** Revisions by which the slowest watch client is behind. */
+  readonly watchLag: number;
+  readonly certificates: readonly { readonly flag: string; readonly expiresAt: number }[];
+}
+
+/** What the active backup agent knows. */
+export interface BackupFacts {
+  readonly target: string;
+  readonly late: boolean;
+  readonly last?:
+    { readonly revision: number; readonly createdAt: number; readonly bytes: number } | undefined;
+  readonly lastFailure?: { readonly reason: string } | undefined;
+}
+
+/** What processes tell each other for overviews, by the kind of the note. A change that isn't an addition needs a new kind. */
+export interface NoteContents {
+  readonly machine: MachineFacts;
+  readonly gateway: GatewayFacts & { readonly activity: Activity };
+  readonly backups: BackupFacts;
+}

@@ -1,0 +1,71 @@
+import type { MachineFacts, MemberOverview, Overview } from "./overview";
+import { problemsOf, verdictOf } from "./problems";
+
+const GIB = 2 ** 30;
+
+/** @param roles A letter for each member: Leader, follower, down, or s for a learner. */
+function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
+  const members = roles.split("").map((letter, at): MemberOverview => {
+    const machine = { memoryBytes: 1, settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) };
+    const state = {
+      version: "1",
+      clusterVersion: 1,
+      revision: 1,
+      lagEntries: 0,
+      usedBytes: 0,
+      quotaBytes: 0,
+      machine,
+    };
+    const role = letter === "L" ? "leader" : letter === "s" ? "learner" : "follower";
+    return {
+      id: `${at}`,
+      name: `m${at + 1}`,
+      clientUrls: [],
+      role,
+      state: letter === "d" ? undefined : state,
+    };
+  });
+  return { time: 0, members, alarms: [] };
+}
+
+describe("verdictOf", () => {
+  it.each([
+    ["Lffff", "ok", "survives 2 more failures"],
+    ["Lfffd", "warning", "survives 1 more failure."],
+    ["Lfff", "ok", "survives 1 more failure."],
+    ["Lfds", "warning", "2 of 3 voting members are up. One more failure stops"],
+    ["Ldddd", "error", "start 2 more"],
+    ["fff", "error", "no leader"],
+    ["", "error", "No member answers"],
+  ])("judges %j", (roles, state, text) => {
+    expect(verdictOf(cluster(roles))).toEqual({ state, text: expect.stringContaining(text) });
+  });
+
+  it("doesn't call a cluster well that refuses puts", () => {
+    expect(verdictOf({ ...cluster("Lff"), alarms: [{ type: "NOSPACE", memberId: "0" }] }).state).toBe(
+      "error",
+    );
+  });
+});
+
+describe("problemsOf", () => {
+  it.each([
+    [{ syncMs: 5, disk: { freeBytes: 50 * GIB, sizeBytes: 1000 * GIB } }, []],
+    [
+      { disk: { freeBytes: GIB, sizeBytes: 20 * GIB } },
+      ["its disk is nearly full: 1.0 GiB of 20.0 GiB are free"],
+    ],
+    [{ settings: { quota: "2 GiB" } }, ["the quota differs: m1 has 2 GiB, m2 has 8 GiB"]],
+    [{ settings: { quota: "8 GiB", "of a newer build": "on" } }, []],
+  ])("judges a member with %j", (machine, texts) => {
+    expect(problemsOf(cluster("Lf", machine)).map(({ text }) => text)).toEqual(texts);
+  });
+
+  it("names an alarm before a missing member, each with its next step", () => {
+    const problems = problemsOf({ ...cluster("Lfd"), alarms: [{ type: "NOSPACE", memberId: "0" }] });
+    expect(problems.map(({ remedy }) => remedy)).toEqual([
+      expect.stringContaining("compact"),
+      expect.stringContaining("member remove 2"),
+    ]);
+  });
+});

@@ -1,0 +1,129 @@
+import {
+  alarmProblem,
+  backupProblem,
+  lagProblem,
+  quotaProblem,
+  silenceProblem,
+  versionProblem,
+  type Problem,
+} from "./advice";
+import { durationText, numberText, sizeText } from "./amounts";
+import type { GatewayFacts, MemberOverview, Overview } from "./overview";
+
+/** A good disk syncs within 10 ms nearly always. */
+const SYNC_MS_MAX = 25;
+const FREE_PART_MIN = 0.1;
+/** More free space is enough on a disk of any size. */
+const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
+const CERTIFICATE_SECONDS_MIN = 30 * 86_400;
+const WATCH_LAG_MAX = 10_000;
+
+export interface Verdict {
+  readonly state: "ok" | Problem["state"];
+  readonly text: string;
+}
+
+/** Says whether the cluster works, and how many more members may fail. */
+export function verdictOf({ members, alarms }: Overview): Verdict {
+  const voters = members.filter(({ role }) => role !== "learner");
+  const up = voters.filter(({ state }) => state !== undefined && state.fault === undefined).length;
+  const spare = up - (Math.floor(voters.length / 2) + 1);
+  const count = `${up} of ${voters.length} voting members ${up === 1 ? "is" : "are"} up.`;
+  if (voters.length === 0) return { state: "error", text: "No member answers." };
+  if (spare < 0) return { state: "error", text: `${count} Writes need a majority: start ${-spare} more.` };
+  if (voters.every(({ role }) => role !== "leader"))
+    return { state: "error", text: `${count} There is no leader, so writes wait.` };
+  if (alarms.some(({ type }) => type === "NOSPACE"))
+    return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
+  if (spare === 0) return { state: "warning", text: `${count} One more failure stops the cluster.` };
+  return {
+    state: up === voters.length ? "ok" : "warning",
+    text: `${count} The cluster survives ${spare} more ${spare === 1 ? "failure" : "failures"}.`,
+  };
+}
+
+/** Returns everything that is wrong, errors first. */
+export function problemsOf(overview: Overview): Problem[] {
+  const { members, alarms, details } = overview;
+  return [
+    ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId)),
+    ...members.flatMap(memberProblems),
+    ...machineProblems(overview),
+    versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
+    details?.backups && backupProblem(details.backups),
+  ]
+    .filter((problem) => problem !== undefined)
+    .sort((a, b) => Number(b.state === "error") - Number(a.state === "error"));
+}
+
+/** Returns the problems that etcd's API doesn't show: disks, certificates, watch clients and settings. */
+export function machineProblems({ members, details, time }: Overview): Problem[] {
+  return [
+    ...members.flatMap(diskProblems),
+    ...(details?.gateways ?? []).flatMap((gateway) => gatewayProblems(gateway, time)),
+    ...settingProblems(members),
+  ];
+}
+
+export function memberProblems({ name, id, state }: MemberOverview): Problem[] {
+  if (state === undefined) return [silenceProblem(name, id)];
+  if (state.fault !== undefined)
+    return [{ subject: name, state: "error", text: state.fault, remedy: "See the log of this member." }];
+  return [lagProblem(name, state.lagEntries), quotaProblem(name, state.usedBytes, state.quotaBytes)].filter(
+    (problem) => problem !== undefined,
+  );
+}
+
+function diskProblems({ name, state }: MemberOverview): Problem[] {
+  const { syncMs = 0, disk } = state?.machine ?? {};
+  const problems: Problem[] = [];
+  if (syncMs > SYNC_MS_MAX)
+    problems.push({
+      subject: name,
+      state: "warning",
+      text: `its disk is slow: a sync takes ${numberText(syncMs)} ms`,
+      remedy: "Stop other programs that use this disk, or move the member to a faster one.",
+    });
+  if (disk !== undefined && disk.freeBytes < Math.min(FREE_PART_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH))
+    problems.push({
+      subject: name,
+      state: "warning",
+      text: `its disk is nearly full: ${sizeText(disk.freeBytes)} of ${sizeText(disk.sizeBytes)} are free`,
+      remedy: "Make room on this disk. A member stops when its disk is full.",
+    });
+  return problems;
+}
+
+function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: number): Problem[] {
+  const problems: Problem[] = [];
+  for (const { flag, expiresAt } of certificates) {
+    const seconds = (expiresAt - time) / 1000;
+    if (seconds > CERTIFICATE_SECONDS_MIN) continue;
+    problems.push({
+      subject: name,
+      state: seconds < 0 ? "error" : "warning",
+      text: `the certificate of ${flag} ${seconds < 0 ? "has expired" : `expires in ${durationText(seconds)}`}`,
+      remedy: "Renew it. Replaced files are read without a restart.",
+    });
+  }
+  if (watchLag > WATCH_LAG_MAX)
+    problems.push({
+      subject: name,
+      state: "warning",
+      text: `a watch client is ${numberText(watchLag)} revisions behind`,
+      remedy: "Look for a client that hangs or reads slowly. A compaction may cancel its watches.",
+    });
+  return problems;
+}
+
+function settingProblems(members: readonly MemberOverview[]): Problem[] {
+  const known = members.flatMap(({ name, state }) => (state?.machine ? [{ name, ...state.machine }] : []));
+  return Object.keys(known[0]?.settings ?? {})
+    .filter((setting) => new Set(known.flatMap(({ settings }) => settings[setting] ?? [])).size > 1)
+    .map((setting) => ({
+      subject: "settings",
+      state: "warning",
+      text: `the ${setting} differs: ${known.map(({ name, settings }) => `${name} has ${settings[setting]}`).join(", ")}`,
+      remedy: "Give all members the same value, or the cluster behaves differently under each leader.",
+    }));
+}

@@ -1,0 +1,94 @@
+/** The gateway has refused a request. */
+export class RefusedError extends Error {
+  constructor(
+    message: string,
+    readonly code: number,
+  ) {
+    super(message.replace(/^etcdserver: /, ""));
+  }
+
+  get needsLogin(): boolean {
+    return (
+      this.code === UNAUTHENTICATED || /user name is empty|revision of auth store is old/.test(this.message)
+    );
+  }
+}
+
+export const PERMISSION_DENIED = 7;
+export const OUT_OF_RANGE = 11;
+const UNAUTHENTICATED = 16;
+
+/** The login lasts as long as the tab. It is no cookie, so other sites can't make the browser send it. */
+export const session = {
+  get user(): string | undefined {
+    return sessionStorage.getItem("user") ?? undefined;
+  },
+
+  async logIn(name: string, password: string): Promise<void> {
+    this.logOut();
+    const { token } = await call<{ token: string }>("auth/authenticate", { name, password });
+    sessionStorage.setItem("token", token);
+    sessionStorage.setItem("user", name);
+  },
+
+  logOut(): void {
+    sessionStorage.removeItem("token");
+    sessionStorage.removeItem("user");
+  },
+};
+
+/** Calls the HTTP/JSON API. @throws {RefusedError} */
+export async function call<Answer>(path: string, request: object, signal?: AbortSignal): Promise<Answer> {
+  return (await (await post(path, request, signal)).json()) as Answer;
+}
+
+/** Calls an operation that answers with a line for each response. @throws {RefusedError} */
+export async function* stream<Answer>(
+  path: string,
+  request: object,
+  signal: AbortSignal,
+): AsyncGenerator<Answer, void> {
+  const reader = (await post(path, request, signal)).body!.pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    let begun = "";
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      const lines = chunk.value.split("\n");
+      lines[0] = begun + lines[0]!;
+      begun = lines.pop()!;
+      for (const line of lines) {
+        const { result } = JSON.parse(line) as { result?: Answer };
+        if (result === undefined) throw refusalIn(line);
+        yield result;
+      }
+    }
+  } finally {
+    // A browser opens only six connections to a host. Cancelling fails if the stream has failed already.
+    reader.cancel().catch(() => undefined);
+  }
+}
+
+async function post(path: string, request: object, signal: AbortSignal | undefined): Promise<Response> {
+  const token = sessionStorage.getItem("token");
+  // The path is relative, so the page also works below a prefix of a proxy.
+  const response = await fetch(`v3/${path}`, {
+    method: "POST",
+    body: JSON.stringify(request),
+    headers: token === null ? {} : { Authorization: token },
+    signal: signal ?? null,
+  });
+  if (response.ok) return response;
+  const isJson = response.headers.get("Content-Type")?.includes("json") === true;
+  throw isJson ? refusalIn(await response.text()) : new Error(`HTTP status ${response.status}`);
+}
+
+interface Status {
+  readonly message: string;
+  readonly code: number;
+}
+
+/** Streams wrap their status in `error`. */
+function refusalIn(json: string): RefusedError {
+  const body = JSON.parse(json) as Status & { readonly error?: string | Status };
+  const { message, code } = typeof body.error === "object" ? body.error : body;
+  return new RefusedError(message, code);
+}

@@ -1,0 +1,84 @@
+// Kubernetes stores "k8s\0" and a protobuf message `runtime.Unknown`: the type in field 1, the object in field 2.
+// Field 1 of every object is its metadata, with the name in field 1 and the namespace in field 3.
+import { latin1Of } from "@quorate/inspection";
+import { Reader, type Long } from "protobufjs/minimal";
+import { plainTextOf } from "./plain-text";
+
+type Field = readonly [number: number, value: Uint8Array | string];
+
+const MAGIC = "k8s\0";
+const DEPTH_MAX = 20;
+const VARINT = 0;
+const LENGTH_DELIMITED = 2;
+
+/** Returns `undefined` for other values. Fields are shown by number, because the page has no schemas. */
+export function kubernetesObjectOf(
+  value: Uint8Array,
+): { readonly title: string; readonly text: string } | undefined {
+  if (latin1Of(value.subarray(0, MAGIC.length)) !== MAGIC) return undefined;
+  const message = value.subarray(MAGIC.length);
+  const textAt = (...path: number[]): string | undefined => plainTextOf(path.reduce(fieldOf, message));
+  const title = objectTitle({
+    apiVersion: textAt(1, 1),
+    kind: textAt(1, 2),
+    name: textAt(2, 1, 1),
+    namespace: textAt(2, 1, 3),
+  });
+  const fields = fieldsOf(fieldOf(message, 2));
+  return title === undefined || fields === undefined
+    ? undefined
+    : { title, text: linesOf(fields, 0).join("\n") };
+}
+
+export function objectTitle(
+  object: Record<"apiVersion" | "kind" | "name" | "namespace", unknown>,
+): string | undefined {
+  const { apiVersion, kind, name, namespace } = object;
+  if (!isText(kind) || !isText(apiVersion)) return undefined;
+  return [kind, [namespace, name].filter(isText).join("/"), `(${apiVersion})`].filter(isText).join(" ");
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === "string" && value !== "";
+}
+
+function fieldOf(message: Uint8Array, wanted: number): Uint8Array {
+  const value = fieldsOf(message)?.find(([number]) => number === wanted)?.[1];
+  return typeof value === "object" ? value : new Uint8Array(0);
+}
+
+/** Returns `undefined` if the bytes are no message. The built-in objects of Kubernetes have only these two wire types. */
+function fieldsOf(message: Uint8Array): Field[] | undefined {
+  const reader = new Reader(message);
+  const fields: Field[] = [];
+  try {
+    while (reader.pos < reader.len) {
+      const tag = reader.uint32();
+      if ((tag & 7) === VARINT) fields.push([tag >>> 3, integerText(reader.int64())]);
+      else if ((tag & 7) === LENGTH_DELIMITED) fields.push([tag >>> 3, reader.bytes()]);
+      else return undefined;
+    }
+    return fields;
+  } catch {
+    return undefined;
+  }
+}
+
+/** protobufjs returns a plain number where the package `long` is missing. */
+function integerText(value: Long | number): string {
+  return typeof value === "number" ? `${value}` : `${(BigInt(value.high) << 32n) | BigInt(value.low >>> 0)}`;
+}
+
+function linesOf(fields: readonly Field[], depth: number): string[] {
+  return fields.flatMap(([number, value]) => {
+    const name = `${"  ".repeat(depth)}${number}:`;
+    if (typeof value === "string") return [`${name} ${value}`];
+    if (value.length === 0) return [];
+    const text = plainTextOf(value);
+    // The tag of field 1 is a line feed, so a message may look like text.
+    const inner = depth < DEPTH_MAX && (text?.startsWith("\n") ?? true) ? fieldsOf(value) : undefined;
+    return inner
+      ? [name, ...linesOf(inner, depth + 1)]
+      : [`${name} ${JSON.stringify(text ?? latin1Of(value))}`];
+  });
+}

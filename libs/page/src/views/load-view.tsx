@@ -1,0 +1,46 @@
+import {
+  loadText,
+  numberText,
+  RANKINGS,
+  rankingTable,
+  ROWS_MAX,
+  slowTable,
+  type OverviewDetails,
+} from "@quorate/inspection";
+import type { VNode } from "preact";
+import { Charts } from "../parts/charts";
+import { Card, Table } from "../parts/layout";
+
+const RANKING_ROWS = 8;
+
+export function LoadView({ details }: { readonly details: OverviewDetails | undefined }): VNode {
+  if (details === undefined) return <p>Only users with the role root may see the load.</p>;
+  const { activity, gateways } = details;
+  return (
+    <>
+      <Charts seconds={activity.seconds} />
+      <p>{loadText(activity)}</p>
+      <div class="columns">
+        {RANKINGS.map((ranking) => (
+          <Card title={`Busiest ${ranking}`}>
+            <Table {...rankingTable(activity, ranking, RANKING_ROWS)} empty="No requests." />
+          </Card>
+        ))}
+        <Card title="Watchers">
+          <Table
+            head={["Gateway", "Watchers", "Revisions behind"]}
+            rows={gateways.map(({ name, watchers, watchLag }) => [
+              name,
+              numberText(watchers),
+              numberText(watchLag),
+            ])}
+            empty="No gateway has reported yet."
+          />
+        </Card>
+      </div>
+      <Card title="Slow requests">
+        <Table {...slowTable(activity, ROWS_MAX)} empty="No request of the last five minutes took 100 ms." />
+      </Card>
+    </>
+  );
+}

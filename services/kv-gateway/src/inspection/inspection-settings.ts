@@ -1,0 +1,29 @@
+import { integer, listenUrl, listOf, oneOf } from "@quorate/process";
+
+/** Options for the page and for the load by prefix, to be spread into those of a process. */
+export const INSPECTION_SETTINGS = {
+  page: {
+    schema: oneOf("on", "off"),
+    description: "Whether browsers get the live page at / of the client addresses",
+    default: "on",
+  },
+  listenPageUrls: {
+    schema: listOf(listenUrl).optional(),
+    description:
+      "Addresses that serve the live page in place of the client addresses. They also serve the HTTP/JSON API, which the page uses",
+  },
+  prefixDepth: {
+    schema: integer(0, 8),
+    description:
+      "Parts of a key, between slashes, by which requests and sizes are grouped in metrics, on the page and in quorate top. 0: metrics name no prefixes",
+    default: 2,
+  },
+} as const;
+
+export function checkInspectionSettings(options: {
+  readonly page: "on" | "off";
+  readonly listenPageUrls?: readonly string[] | undefined;
+}): string[] {
+  const isContradiction = options.page === "off" && options.listenPageUrls !== undefined;
+  return isContradiction ? ["--listen-page-urls can't be used with --page off"] : [];
+}

@@ -1,0 +1,36 @@
+import { totalOf, type Load, type NamedLoad } from "@quorate/inspection";
+
+/** Each name is some series in Prometheus. */
+export const NAMES_MAX = 100;
+/** A name without requests for this long makes room for another one. */
+const UNUSED_SECONDS = 3600;
+
+/** The totals since the start for a limited number of names. All others share the name `(other)`. */
+export class NamedTotals {
+  readonly #byName = new Map<string, { readonly load: Load; readonly second: number }>();
+  #other = totalOf([]);
+
+  /** @param loads The busiest come first. @param total Of all names, also those that `loads` lacks. */
+  add(second: number, loads: readonly NamedLoad[], total: Load): void {
+    for (const [name, last] of this.#byName)
+      if (second - last.second > UNUSED_SECONDS) this.#byName.delete(name);
+    const named: Load[] = [];
+    for (const load of loads) {
+      const before = this.#byName.get(load.name)?.load;
+      if (before === undefined && this.#byName.size >= NAMES_MAX) continue;
+      this.#byName.set(load.name, { load: before ? totalOf([before, load]) : load, second });
+      named.push(load);
+    }
+    const { requests, writes, bytes } = totalOf(named);
+    this.#other = totalOf([this.#other, total, { requests: -requests, writes: -writes, bytes: -bytes }]);
+  }
+
+  all(): NamedLoad[] {
+    const named = [...this.#byName].map(([name, { load }]) => ({ ...load, name }));
+    // A user may have this name, and Prometheus refuses two series with the same labels.
+    const other = totalOf([this.#other, ...named.filter(({ name }) => name === OTHER)]);
+    return [...named.filter(({ name }) => name !== OTHER), { ...other, name: OTHER }];
+  }
+}
+
+const OTHER = "(other)";

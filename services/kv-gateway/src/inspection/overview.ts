@@ -1,0 +1,89 @@
+import { hexId, maxOf } from "@quorate/base";
+import {
+  mergeActivity,
+  type MemberState,
+  type NoteContents,
+  type Overview,
+  type OverviewDetails,
+} from "@quorate/inspection";
+import { ALARM_NAMES, type AgedNote, type NodeMember, type NodeStatus } from "@quorate/wire";
+
+/** Returns the status of the member that knows most. */
+export function newestOf(statuses: readonly NodeStatus[]): NodeStatus | undefined {
+  return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
+}
+
+/** Puts the answers of the members together. @param members All members, also those that haven't answered. */
+export function overviewOf(
+  members: readonly NodeMember[],
+  statuses: readonly NodeStatus[],
+  time: number,
+): Required<Overview> {
+  const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
+  // A deposed leader may not know of its successor yet.
+  const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
+  const listed = members.map(({ id, name, clientUrls, learner }) => {
+    const status = statuses.find(({ memberId }) => memberId === id);
+    return {
+      id: hexId(id),
+      name: name || `member ${hexId(id)}`,
+      clientUrls,
+      role: learner ? "learner" : id === leader?.memberId ? "leader" : "follower",
+      state: status && stateOf(status, committed),
+    } as const;
+  });
+  const alarms = newestOf(statuses)?.alarms ?? [];
+  return {
+    time,
+    members: listed.sort(byName),
+    alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
+    details: detailsOf(statuses.flatMap(({ notes = [] }) => notes)),
+  };
+}
+
+function stateOf(status: NodeStatus, committed: number): MemberState {
+  const { version, clusterVersion, revision, quotaBytes, notes = [] } = status;
+  return {
+    version,
+    clusterVersion,
+    revision,
+    lagEntries: Math.max(0, committed - status.appliedIndex),
+    usedBytes: status.storedBytes,
+    quotaBytes,
+    fault: faultOf(status),
+    machine: contentsOf("machine", notes)[0],
+  };
+}
+
+function faultOf({ repairing, heldIndex }: NodeStatus): string | undefined {
+  if (repairing) return "its log is being repaired";
+  return heldIndex > 0 ? `it can't apply entry ${heldIndex}` : undefined;
+}
+
+function detailsOf(notes: readonly AgedNote[]): OverviewDetails {
+  const gateways = contentsOf("gateway", notes);
+  return {
+    activity: mergeActivity(gateways),
+    gateways: gateways.map(({ activity: _, ...facts }) => facts).sort(byName),
+    backups: contentsOf("backups", notes)[0],
+  };
+}
+
+/** Returns the newest note of each sender, newest first. Several members may have notes of one sender. */
+function contentsOf<Kind extends keyof NoteContents>(
+  kind: Kind,
+  notes: readonly AgedNote[],
+): (NoteContents[Kind] & { readonly ageSeconds: number })[] {
+  return notes
+    .filter((note) => note.kind === kind)
+    .sort((a, b) => a.ageMs - b.ageMs)
+    .filter(({ sender }, at, all) => all.findIndex((other) => other.sender === sender) === at)
+    .map(({ json, ageMs }) => ({
+      ...(JSON.parse(json) as NoteContents[Kind]),
+      ageSeconds: Math.floor(ageMs / 1000),
+    }));
+}
+
+function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name.localeCompare(b.name);
+}

@@ -1,0 +1,89 @@
+import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/process";
+import type { EntryId, Message } from "@quorate/raft";
+import type { Headers } from "@quorate/transport";
+
+/** On appends: `INDEX=TRACEPARENT` for each entry of a sampled request, with commas between. */
+const TRACES_HEADER = "Quorate-Traces";
+/** Traced entries that a member remembers. A follower that lags further is missing in their traces. */
+const ENTRIES_MAX = 1024;
+const HEADER_ENTRIES_MAX = 32;
+
+/** The spans of an entry on a follower. */
+interface Followed {
+  readonly whole: Span;
+  sync?: { readonly persistId: number; readonly span: Span | undefined };
+  apply?: Span | undefined;
+}
+
+/** Continues the traces of sampled writes on the followers. It exists only while tracing is on. */
+export class EntryTraces {
+  readonly #proposed = new Map<number, { readonly term: number; readonly context: TraceContext }>();
+  readonly #followed = new Map<number, Followed>();
+  #applied = 0;
+
+  constructor(
+    private readonly memberName: string,
+    private readonly tracer: Tracer,
+  ) {}
+
+  /** The leader has appended an entry. @param context Set if its request is sampled. */
+  proposed({ index, term }: EntryId, context: TraceContext | undefined): void {
+    if (context === undefined) return;
+    this.#proposed.set(index, { term, context });
+    const [oldest] = this.#proposed.keys();
+    if (this.#proposed.size > ENTRIES_MAX) this.#proposed.delete(oldest!);
+  }
+
+  headersFor(messages: readonly Message[]): Headers | undefined {
+    const traced = messages
+      .flatMap((message) => (message.kind === "append" ? message.entries : []))
+      .flatMap(({ index, term }) => {
+        const proposed = this.#proposed.get(index);
+        return proposed?.term === term ? [`${index}=${proposed.context}`] : [];
+      });
+    return traced.length === 0 ? undefined : { [TRACES_HEADER]: traced.slice(0, HEADER_ENTRIES_MAX).join() };
+  }
+
+  /** A message of another member has arrived. An entry that is sent again gets no second span. */
+  received(headers: Headers | undefined): void {
+    for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {
+      const [indexText, context] = pair.split("=");
+      const index = Number(indexText);
+      if (!(index > this.#applied) || this.#followed.has(index) || this.#followed.size >= ENTRIES_MAX)
+        continue;
+      const whole = this.tracer.startSpan(
+        "raft-node follow",
+        parseTraceContext(context),
+        () => ({ "raft.index": index, "raft.member": this.memberName }),
+        { kind: "consumer" },
+      );
+      if (whole !== undefined) this.#followed.set(index, { whole });
+    }
+  }
+
+  /** The log writer has got the write `persistId`, with entries up to `last`. */
+  syncBegins(persistId: number, last: number): void {
+    for (const [index, entry] of this.#followed)
+      if (index <= last)
+        entry.sync ??= { persistId, span: this.tracer.startSpan("fsync", entry.whole.context) };
+  }
+
+  synced(persistId: number): void {
+    for (const { sync } of this.#followed.values())
+      if (sync !== undefined && sync.persistId <= persistId) sync.span?.end();
+  }
+
+  applyBegins(last: number): void {
+    for (const [index, entry] of this.#followed)
+      if (index <= last) entry.apply ??= this.tracer.startSpan("apply", entry.whole.context);
+  }
+
+  applied(last: number): void {
+    this.#applied = last;
+    for (const [index, { whole, sync, apply }] of this.#followed) {
+      if (index > last) continue;
+      for (const span of [sync?.span, apply, whole]) span?.end();
+      this.#followed.delete(index);
+    }
+  }
+}

@@ -1,0 +1,23 @@
+import { VirtualTime } from "@quorate/base";
+import { Notes } from "./notes";
+
+describe("Notes", () => {
+  it("keeps the newest note of each sender for 25 seconds", () => {
+    const clock = new VirtualTime();
+    const notes = new Notes(clock);
+    for (const sender of ["gone", "alive"]) notes.put({ sender, kind: "gateway", json: "1" });
+    clock.advance(20_000);
+    notes.put({ sender: "alive", kind: "gateway", json: "2" });
+    clock.advance(5000);
+    expect(notes.all()).toEqual([{ sender: "alive", kind: "gateway", json: "2", ageMs: 5000 }]);
+  });
+
+  it("limits their number and size", () => {
+    const notes = new Notes(new VirtualTime());
+    for (let at = 0; at < 100; at += 1) notes.put({ sender: `${at}`, kind: "gateway", json: "" });
+    notes.put({ sender: "large", kind: "gateway", json: "x".repeat(300_000) });
+    expect(notes.all().map(({ sender }) => sender)).toEqual(
+      Array.from({ length: 64 }, (_, at) => `${36 + at}`),
+    );
+  });
+});

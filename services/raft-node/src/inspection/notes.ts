@@ -1,0 +1,33 @@
+import type { Clock } from "@quorate/base";
+import type { AgedNote, Note } from "@quorate/wire";
+
+/** Senders repeat their notes at least every ten seconds. */
+const KEEP_MS = 25_000;
+const NOTES_MAX = 64;
+const NOTE_CHARACTERS_MAX = 256 * 1024;
+
+/**
+ * The newest note of each gateway and backup agent, for the gateway that makes an overview. These processes may not send
+ * messages to each other, but all of them may ask a member for its status.
+ */
+export class Notes {
+  /** The oldest comes first. */
+  readonly #bySender = new Map<string, { readonly note: Note; readonly at: number }>();
+
+  constructor(private readonly clock: Clock) {}
+
+  put(note: Note): void {
+    if (note.sender.length + note.kind.length + note.json.length > NOTE_CHARACTERS_MAX) return;
+    this.#bySender.delete(note.sender);
+    this.#bySender.set(note.sender, { note, at: this.clock.now() });
+    const [oldest] = this.#bySender.keys();
+    if (this.#bySender.size > NOTES_MAX) this.#bySender.delete(oldest!);
+  }
+
+  all(): AgedNote[] {
+    const now = this.clock.now();
+    return [...this.#bySender.values()]
+      .map(({ note, at }) => ({ ...note, ageMs: Math.round(now - at) }))
+      .filter(({ ageMs }) => ageMs < KEEP_MS);
+  }
+}

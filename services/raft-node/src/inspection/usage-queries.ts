@@ -1,0 +1,77 @@
+import { type Clock, utf8 } from "@quorate/base";
+import { keyText, type Usage, type UsageEntry } from "@quorate/inspection";
+import type { PartSize, PrefixSizes, Steps } from "@quorate/mvcc";
+import type { StateMachine } from "@quorate/state-machine";
+import type { Result } from "@quorate/wire";
+
+export interface UsageQuery {
+  readonly prefix: Uint8Array;
+  readonly from: Uint8Array;
+  readonly deadline: number;
+  readonly answer: (result: Result) => void;
+}
+
+export interface UsageQueriesDependencies {
+  /** Read again at each step, because a snapshot replaces the state machine. */
+  readonly state: { readonly stateMachine: Pick<StateMachine, "prefixSizes" | "position"> };
+  readonly clock: Clock;
+  /** Reports an exception. @returns The text for the requester. */
+  readonly failed: (error: unknown) => string;
+}
+
+interface Running extends UsageQuery {
+  run?: { readonly on: unknown; readonly steps: Steps<PrefixSizes> };
+}
+
+const QUERIES_MAX = 16;
+
+/** Measures prefixes in small steps. The queries take turns, so that a long one doesn't hold up the others. */
+export class UsageQueries {
+  readonly #queries: Running[] = [];
+
+  constructor(private readonly dependencies: UsageQueriesDependencies) {}
+
+  get isIdle(): boolean {
+    return this.#queries.length === 0;
+  }
+
+  /** @returns False if too many queries wait. */
+  add(query: UsageQuery): boolean {
+    if (this.#queries.length >= QUERIES_MAX) return false;
+    this.#queries.push({ ...query });
+    return true;
+  }
+
+  /** Reads about `rowsMax` rows. */
+  step(rowsMax: number): void {
+    const query = this.#queries.shift();
+    if (query === undefined) return;
+    const { clock, failed } = this.dependencies;
+    const fail = (detail: string): void => query.answer({ ok: false, failure: { code: "internal", detail } });
+    if (clock.now() >= query.deadline) return fail("not done in time");
+    try {
+      const usage = this.#advance(query, rowsMax);
+      if (usage === undefined) this.#queries.push(query);
+      else query.answer({ ok: true, bytes: utf8(JSON.stringify(usage)) });
+    } catch (error) {
+      fail(failed(error));
+    }
+  }
+
+  #advance(query: Running, rowsMax: number): Usage | undefined {
+    const { stateMachine } = this.dependencies.state;
+    if (query.run?.on !== stateMachine)
+      query.run = { on: stateMachine, steps: stateMachine.prefixSizes(query.prefix, query.from) };
+    for (let rows = 0; rows < rowsMax;) {
+      const step = query.run.steps.next();
+      if (step.done === true) return usageOf(step.value, stateMachine.position.revision);
+      rows += step.value;
+    }
+    return undefined;
+  }
+}
+
+function usageOf({ total, parts, next }: PrefixSizes, revision: number): Usage {
+  const entryOf = (part: PartSize): UsageEntry => ({ ...part, name: keyText(part.name) });
+  return { revision, total: entryOf(total), entries: parts.map(entryOf), next: next && keyText(next) };
+}
