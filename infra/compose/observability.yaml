@@ -47,6 +47,7 @@ services:
       - ./observability/grafana/datasources.yaml:/etc/grafana/provisioning/datasources/quorate.yaml:ro
       - ./observability/grafana/dashboards.yaml:/etc/grafana/provisioning/dashboards/quorate.yaml:ro
       - ./observability/grafana/quorate.json:/etc/grafana/dashboards/quorate.json:ro
+      - ./observability/grafana/traces.json:/etc/grafana/dashboards/traces.json:ro
       - grafana:/var/lib/grafana
     ports: ["127.0.0.1:${GRAFANA_PORT:-3000}:3000"]
 

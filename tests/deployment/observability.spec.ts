@@ -1,13 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock, systemScheduler } from "@quorate/base";
-import { MetricRegistry } from "@quorate/process";
 import { parse } from "yaml";
-import { AgentMetrics } from "../../services/backup-agent/src/agent-metrics";
-import { CallMeters } from "../../services/kv-gateway/src/metrics/call-meters";
-import { GatewayMetrics } from "../../services/kv-gateway/src/metrics/gateway-metrics";
-import { memberId } from "../../services/kv-gateway/src/testing/bench";
-import { testGateway } from "../../services/kv-gateway/src/testing/test-gateway";
+import { repositoryRoot } from "../harness/repository";
 import { COMPOSE_FOLDER, readComposeFile } from "./compose-file";
 
 interface Dashboard {
@@ -26,7 +20,7 @@ const folder = join(COMPOSE_FOLDER, "observability");
 const read = (name: string): string => readFileSync(join(folder, name), "utf8");
 /** Words of PromQL, and labels used here. */
 const OTHER_WORDS =
-  /^(sum|max|min|by|rate|increase|histogram_quantile|up|le|job|instance|kind|service|method|server_id|alarm_type|grpc_\w+_?|service_name|span_name|\d+\w*)$/;
+  /^(sum|topk|or|on|vector|time|clamp_max|max|min|by|rate|increase|histogram_quantile|up|le|job|instance|kind|service|method|server_id|alarm_type|grpc_\w+_?|service_name|span_name|\d+\w*)$/;
 
 /** Names of metrics in a PromQL expression. */
 function metricsOf(expression: string): string[] {
@@ -35,61 +29,43 @@ function metricsOf(expression: string): string[] {
   return words.filter((word) => !OTHER_WORDS.test(word) || /^grpc_server_/.test(word));
 }
 
-/** The metrics of a gateway with a home member, without the endings of histograms. */
-async function shownByGateway(): Promise<Set<string>> {
-  const registry = new MetricRegistry();
-  const { gateway, transport, nodes } = testGateway({ clock: systemClock, scheduler: systemScheduler });
-  nodes[0].alarms = [{ type: "no-space", memberId: memberId(1) }];
-  const metrics = new GatewayMetrics({ homeMember: memberId(1), answerMs: 10_000 }, { gateway, registry });
-  const meters = new CallMeters({ registry, clock: systemClock });
-  meters.ofRpc("etcdserverpb.KV/Put");
-  meters.ofNats("kv", "put");
-  const text = await new Promise<string>((resolve) => metrics.collect(resolve));
-  gateway.close();
-  await transport[Symbol.asyncDispose]();
-  for (const node of nodes) await node.disconnect();
-  return typesIn(text);
-}
-
-function typesIn(text: string): Set<string> {
-  return new Set([...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name!));
-}
-
-/** The metrics of a backup agent. */
-function shownByAgent(): Set<string> {
-  const registry = new MetricRegistry();
-  new AgentMetrics(registry, () => ({
-    isActive: true,
-    isLate: false,
-    lastSuccessAt: 1,
-    lastRevision: 1,
-    lastBytes: 1,
-    backups: 1,
-  }));
-  return typesIn(registry.text());
-}
+const page = (path: string): string => readFileSync(join(repositoryRoot, path), "utf8");
+/** This page is generated from the metrics that the services register, and reference-pages.spec.ts keeps it current. */
+const shown = new Set(
+  [...page("docs/reference/metrics.md").matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name),
+);
 
 const dashboard = JSON.parse(read("grafana/quorate.json")) as Dashboard;
-const panels = dashboard.panels.flatMap(({ title, targets }) =>
+const traces = JSON.parse(read("grafana/traces.json")) as Dashboard;
+const panels = [...dashboard.panels, ...traces.panels].flatMap(({ title, targets }) =>
   (targets ?? []).map(({ expr }) => ({ place: title, expr })),
 );
 const { groups } = parse(read("alerts.yaml")) as {
-  groups: readonly { readonly rules: readonly { readonly alert: string; readonly expr: string }[] }[];
+  groups: readonly {
+    readonly rules: readonly {
+      readonly alert: string;
+      readonly expr: string;
+      readonly annotations: Record<string, string>;
+    }[];
+  }[];
 };
 const alerts = groups.flatMap(({ rules }) => rules.map(({ alert, expr }) => ({ place: alert, expr })));
 
 describe("what watches a cluster", () => {
-  let shown: Set<string>;
-  beforeAll(async () => {
-    shown = new Set([...(await shownByGateway()), ...shownByAgent()]);
-  });
-
   it.each([...panels, ...alerts])("uses existing metrics in $place", ({ expr }) => {
     const missing = metricsOf(expr).filter(
       (name) => !shown.has(name.replace(/_bucket$/, "")) && !/^traces_(calls|duration)_/.test(name),
     );
     expect(missing).toEqual([]);
   });
+
+  it.each(groups.flatMap(({ rules }) => rules))(
+    "links $alert to its section of the manual",
+    ({ alert, annotations }) => {
+      expect(annotations["runbook_url"]).toContain(`docs/operating/alerts.md#${alert.toLowerCase()}`);
+      expect(page("docs/operating/alerts.md")).toContain(`\n## ${alert}\n`);
+    },
+  );
 
   it("has panels with unique ids", () => {
     const ids = dashboard.panels.map(({ id }) => id);
