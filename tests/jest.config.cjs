@@ -47,6 +47,7 @@ const suites = [
   "faults-shim",
   "performance",
   "e2e",
+  "inspection",
   "clients",
   "recipes",
   "upgrade",

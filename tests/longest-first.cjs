@@ -15,6 +15,7 @@ const LONGEST = [
   "tests/release/",
   "tests/upgrade/",
   "tests/recipes/",
+  "tests/inspection/",
   "tests/e2e/broker-permissions.spec.ts",
   "tests/e2e/watch.spec.ts",
   "tests/e2e/damaged-files.spec.ts",

@@ -1,0 +1,123 @@
+import { eventually } from "../harness/eventually";
+import { HttpCaller } from "../harness/http-caller";
+import { freePorts } from "../harness/ports";
+import { Tab } from "./browser";
+import { describeWith, Scene, withinMs } from "./scene";
+
+jest.setTimeout(180_000);
+
+const base64 = (text: string): string => Buffer.from(text).toString("base64");
+const statusForBrowser = async (address: string): Promise<number> =>
+  (await fetch(`http://${address}/`, { headers: { Accept: "text/html" } })).status;
+
+describeWith(["chromium"], "a member with users, and with its page at another address", () => {
+  const scene = new Scene();
+  let [page, metrics] = ["", ""];
+  let http: HttpCaller;
+  const as = async (name: string): Promise<Record<string, string>> => {
+    const { json } = await http.post("/v3/auth/authenticate", { name, password: "secret" });
+    return { Authorization: (json as { token: string }).token };
+  };
+
+  beforeAll(async () => {
+    [page = "", metrics = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const flags = [
+      "--listen-page-urls",
+      `http://${page},https://${page}`,
+      "--auto-tls",
+      "--listen-metrics-urls",
+      `http://${metrics}`,
+      "--bcrypt-cost",
+      "4",
+    ];
+    await scene.start({ members: 1, flags });
+    for (const key of ["open/a", "hidden/a"]) await scene.put(key, "value");
+    http = new HttpCaller(scene.address());
+    for (const [path, body] of [
+      ["user/add", { name: "root", password: "secret" }],
+      ["user/add", { name: "guest", password: "secret" }],
+      ["role/add", { name: "reader" }],
+      ["role/grant", { name: "reader", perm: { key: base64("open/"), range_end: base64("open0") } }],
+      ["user/grant", { user: "guest", role: "reader" }],
+      ["user/grant", { user: "root", role: "root" }],
+      ["enable", {}],
+    ] as const)
+      expect((await http.post(`/v3/auth/${path}`, body)).status).toBe(200);
+  });
+  afterAll(() => scene[Symbol.asyncDispose]());
+
+  it("serves the page only there", async () => {
+    expect(await Promise.all([page, scene.address(), metrics].map(statusForBrowser))).toEqual([
+      200, 404, 404,
+    ]);
+  });
+
+  it("tells sizes only to users who may read the whole prefix", async () => {
+    const statusOf = async (prefix: string, user?: string): Promise<number> =>
+      (await http.post("/v3/inspection/usage", { prefix: base64(prefix) }, user ? await as(user) : {}))
+        .status;
+    expect(await statusOf("open/")).toBe(400);
+    expect(await statusOf("", "root")).toBe(200);
+    for (const prefix of ["", "open", "hidden/"]) expect(await statusOf(prefix, "guest")).toBe(403);
+    const { text } = await http.post(
+      "/v3/inspection/usage",
+      { prefix: base64("open/"), from: base64("a") },
+      await as("guest"),
+    );
+    expect(text).toContain("open/a");
+    expect(text).not.toContain("hidden");
+  });
+
+  it("tells the load only to root", async () => {
+    expect((await http.post("/v3/inspection/overview", {})).status).toBe(400);
+    expect((await http.post("/v3/inspection/overview", {}, await as("root"))).text).toContain("rankings");
+    const { exitCode, stderr } = await scene.quorate("top", "--user", "guest:secret");
+    expect([exitCode, stderr]).toEqual([1, expect.stringContaining("role root")]);
+  });
+
+  it("names prefixes and users only at the address for metrics", async () => {
+    await http.post("/v3/kv/range", { key: base64("open/a") }, await as("guest"));
+    await eventually("the metrics", { withinMs, everyMs: 500 }, async () => {
+      const { text } = await new HttpCaller(metrics).get("/metrics");
+      expect(text).toContain('quorate_user_requests_total{user="guest",kind="read"} 1\n');
+      expect(text).toContain('quorate_prefix_requests_total{prefix="hidden/",kind="write"} 1\n');
+      return true;
+    });
+    for (const address of [scene.address(), page])
+      expect((await new HttpCaller(address).get("/metrics")).text).not.toMatch(/guest|hidden/);
+  });
+
+  it("asks for a login, and offers editing only to users who may write", async () => {
+    await using tab = await Tab.open();
+    const logIn = async (name: string, password: string): Promise<void> => {
+      await tab.page.getByLabel("User").fill(name);
+      await tab.page.getByLabel("Password").fill(password);
+      await tab.press("Log in");
+    };
+    // With TLS the browser speaks HTTP/2.
+    await tab.page.goto(`https://${page}/#keys`);
+    await logIn("guest", "wrong");
+    await tab.sees(tab.page.getByRole("alert"), "authentication failed");
+    await logIn("guest", "secret");
+    await tab.sees("Keys", "permission denied. Enter a prefix that your roles may read.");
+    await tab.openKey("hidden/a");
+    await tab.sees("Value", "permission denied");
+    await tab.openKey("open/a");
+    await tab.sees("Value", "5 B value");
+    expect(await tab.page.getByLabel("Allow editing").count()).toBe(0);
+    await tab.press("Log out guest");
+    await logIn("root", "secret");
+    await tab.page.getByLabel("Allow editing").check();
+    await tab.press("Edit");
+    await tab.page.getByLabel("New value").fill("édited");
+    await tab.press("Save");
+    await tab.sees("History", "-value +édited");
+    expect(tab.errors).toEqual([]);
+  });
+
+  it("serves no page with --page off", async () => {
+    await using other = new Scene();
+    await other.start({ members: 1, flags: ["--page", "off"] });
+    expect(await statusForBrowser(other.address())).toBe(404);
+  });
+});

@@ -1,0 +1,32 @@
+import { QuorateClient } from "@quorate/client";
+
+import { run } from "../harness/child-process";
+import { eventually } from "../harness/eventually";
+import { QuorateCluster } from "../harness/quorate-cluster";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+import { withinMs } from "./scene";
+
+describe("a cluster whose services run apart", () => {
+  it("tells its load and its members while one of them is dead", async () => {
+    await using cluster = await QuorateCluster.start({ members: 3 });
+    await using client = await QuorateClient.connect({
+      servers: cluster.brokerUrl,
+      cluster: cluster.name,
+      timeoutMs: withinMs,
+    });
+    // The gateway's address is listed as that of n1, and still answers.
+    await cluster.tell("kill", "n1");
+    await cluster.untilWritable(withinMs);
+    await eventually("the load", { withinMs, everyMs: 200 }, async () => {
+      await client.put("jobs/1", "new");
+      const { details } = await client.inspection.overview();
+      return details?.activity.rankings.prefixes.some(({ name }) => name === "jobs/");
+    });
+    expect((await client.inspection.usage("jobs/")).entries).toMatchObject([{ name: "jobs/1", bytes: 9 }]);
+    const words = [serviceMain("quorate"), "doctor", "--data-dir", cluster.dataDir, "-w", "json"];
+    const { stdout } = await run(nodeExecutable, words, { timeoutMs: withinMs });
+    expect(stdout).toContain('{"subject":"n1","state":"warning"');
+    expect(stdout).toContain('{"subject":"majority","state":"warning","text":"2 of 3 voters answer');
+    expect(stdout).toMatch(/"subject":"n2","state":"ok","text":"(leads|follows)/);
+  }, 180_000);
+});
