@@ -136,6 +136,23 @@ describe("DirectLink", () => {
     expect(place.ask("2")).toBe("2");
   });
 
+  it.each([
+    ["gateway", "node"],
+    ["node", "gateway"],
+  ])("loses only one of some rare requests if nothing gets from the %s to the %s any more", (from, to) => {
+    const place = new Place();
+    for (const text of ["1", "2"]) place.ask(text);
+    const { faults } = place.network;
+    faults.clogOneWay(from, to, place.time.now() + 600_000);
+    place.loseBrokerMessages();
+    expect(place.ask("stuck")).toBe("no-answer");
+    faults.clear(); // only the direct connection stays clogged
+    for (const text of ["3", "4", "5", "6"]) {
+      place.time.advance(3000);
+      expect(place.ask(text)).toBe(text);
+    }
+  });
+
   it("tells at once that a request gets no answer when the other process ends", () => {
     const place = new Place();
     place.ask("1");

@@ -23,10 +23,12 @@ export interface DirectSessionDependencies {
   readonly ended: () => void;
 }
 
-/** After this long without a message from the other side, the next one asks for a sign of life. */
-const QUIET_MS = 100;
+/** After this long without a message from the other side, the next one asks for a sign of life. Heartbeats come sooner. */
+const QUIET_MS = 140;
 /** Without that sign for this long, messages take the way through the broker. */
 const SLOW_MS = 300;
+/** After this long without a message, the connection may have died unnoticed. It is used again after a sign of life. */
+const STALE_MS = 2000;
 /** After this long the connection counts as broken. */
 const DEAD_MS = 5000;
 
@@ -53,8 +55,7 @@ export class DirectSession {
   readonly #granted = new Map<string, LinkReceiver>();
   readonly #answers: string;
   readonly #parts: string;
-  #heard = true;
-  #heardAt = 0;
+  #heardAt: number;
   #askedAt: number | undefined;
   #isOver = false;
 
@@ -63,6 +64,7 @@ export class DirectSession {
     private readonly dependencies: DirectSessionDependencies,
   ) {
     this.peer = peer;
+    this.#heardAt = dependencies.clock.now();
     this.#answers = `${inbox}.r.`;
     this.#parts = `${inbox}.s.`;
     dependencies.channel.attach(this.#receive, () => {
@@ -127,19 +129,12 @@ export class DirectSession {
   get isSlow(): boolean {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
-    if (this.#heard) {
-      this.#heard = false;
-      this.#heardAt = now;
-      this.#askedAt = undefined;
-    } else if (this.#askedAt === undefined) {
-      if (now - this.#heardAt > QUIET_MS) {
-        this.#askedAt = now;
-        this.#control(PING, "");
-      }
-    } else if (now - this.#askedAt > SLOW_MS) {
-      return true;
+    const quietMs = now - this.#heardAt;
+    if (this.#askedAt === undefined && quietMs > QUIET_MS) {
+      this.#askedAt = now;
+      this.#control(PING, "");
     }
-    return channel.isFull;
+    return quietMs > STALE_MS || now - (this.#askedAt ?? now) > SLOW_MS || channel.isFull;
   }
 
   #control(subject: string, text: string): void {
@@ -148,14 +143,16 @@ export class DirectSession {
 
   readonly #receive = (message: LinkMessage): void => {
     if (this.#isOver) return;
-    this.#heard = true;
     const { subject } = message;
+    // A ping is no sign of life: the other side may send it because nothing reaches it.
+    if (subject === PING) return this.#control(PONG, "");
+    this.#heardAt = this.dependencies.clock.now();
+    this.#askedAt = undefined;
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
     // Only who answers a subject may send answers. The broker has the same rule for applications.
     if (subject.startsWith(this.#answers) ? this.subjects.size > 0 : subject.startsWith(this.#parts))
       return this.dependencies.receivePrivate(message);
-    if (subject === PING) return this.#control(PONG, "");
     const [first = "", proof = ""] = textOf(message.payload).split(" ");
     if (subject === TAKE) this.dependencies.takes(first, proof);
     else if (subject === TAKEN) this.dependencies.taken(first, proof);
