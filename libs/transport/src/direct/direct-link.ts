@@ -219,7 +219,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   /** Uses an open connection to the same client if there is one. */
   #accept(way: Way, { inbox, addresses }: Offer): void {
     const session = this.#sessions.get(inbox);
-    if (session !== undefined) return take(session, way);
+    if (session?.isDead === true) this.#end(session);
+    else if (session !== undefined) return take(session, way);
     const dialled = this.#dialled.get(inbox);
     if (dialled !== undefined) return void dialled.push(way);
     const others: Way[] = [];

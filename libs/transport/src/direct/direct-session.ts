@@ -98,6 +98,7 @@ export class DirectSession {
 
   /** Asks for permission to publish on the subject of the offer `id`. */
   take(id: string, proof: string): void {
+    this.#askIfQuiet(this.dependencies.clock.now());
     this.#control(TAKE, `${id} ${proof}`);
   }
 
@@ -129,12 +130,14 @@ export class DirectSession {
   get isSlow(): boolean {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
-    const quietMs = now - this.#heardAt;
-    if (this.#askedAt === undefined && quietMs > QUIET_MS) {
-      this.#askedAt = now;
-      this.#control(PING, "");
-    }
-    return quietMs > STALE_MS || now - (this.#askedAt ?? now) > SLOW_MS || channel.isFull;
+    this.#askIfQuiet(now);
+    return now - this.#heardAt > STALE_MS || now - (this.#askedAt ?? now) > SLOW_MS || channel.isFull;
+  }
+
+  #askIfQuiet(now: number): void {
+    if (this.#askedAt !== undefined || now - this.#heardAt <= QUIET_MS) return;
+    this.#askedAt = now;
+    this.#control(PING, "");
   }
 
   #control(subject: string, text: string): void {
@@ -144,10 +147,12 @@ export class DirectSession {
   readonly #receive = (message: LinkMessage): void => {
     if (this.#isOver) return;
     const { subject } = message;
-    // A ping is no sign of life: the other side may send it because nothing reaches it.
+    // These three are no signs of life: the other side sends them even if nothing reaches it.
     if (subject === PING) return this.#control(PONG, "");
-    this.#heardAt = this.dependencies.clock.now();
-    this.#askedAt = undefined;
+    if (subject !== TAKE && subject !== OWNER) {
+      this.#heardAt = this.dependencies.clock.now();
+      this.#askedAt = undefined;
+    }
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
     // Only who answers a subject may send answers. The broker has the same rule for applications.
