@@ -192,6 +192,8 @@ export class Simulation {
     disarmer.stop();
     // A snapshot in the smallest chunks, one at a time, takes longer than everything else.
     const endMs = this.#time.now() + AGREEMENT_MS;
+    while (!areLevel(members) && this.#time.now() < endMs) this.#advance(RECOVERY_MS / 15);
+    // The time of the watchers starts now, because their fan-out may follow the member that was behind.
     do this.#advance(RECOVERY_MS / 3);
     while (!areLevel(members) && this.#time.now() < endMs);
     const { compactRevision, revision } = this.#observer;
