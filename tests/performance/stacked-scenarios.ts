@@ -28,6 +28,12 @@ export const scenarios: readonly Scenario[] = [
     [1, 10, 100, 1000].map((callers) => calls({ ...small, operation, callers })),
   ),
   ...[2, 10, 100].map((kib) => calls({ ...large, valueBytes: kib * KIB, operation: "put", callers: 10 })),
+  ...[
+    { kib: 2, callers: 100 },
+    { kib: 10, callers: 100 },
+    { kib: 10, callers: 1000 },
+    { kib: 100, callers: 20 },
+  ].map(({ kib, callers }) => calls({ ...large, valueBytes: kib * KIB, operation: "put", callers })),
   ...[1, 10].map((callers) => calls({ ...objects, operation: "list", callers })),
   {
     name: "event of a put, 256 B by 1 caller",
