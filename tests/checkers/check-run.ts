@@ -1,7 +1,12 @@
 import { isSerializable, stepsOf, type Change, type Operation } from "./history";
 import { checkDurable, checkHashes } from "./durability";
 import { checkLeases, type HeldLease } from "./leases";
-import { checkLinearizable, SEARCH_LIMITS, type LeaseExpiry } from "./linearizability/check-linearizable";
+import {
+  checkLinearizable,
+  SEARCH_LIMITS,
+  type LeaseExpiry,
+  type SearchLimits,
+} from "./linearizability/check-linearizable";
 import { checkListAppend } from "./list-append/check-list-append";
 import type { RecordedRun } from "./recorded-run";
 import { checkRevisions, checkRevisionsWithoutLog } from "./revision-replay";
@@ -28,7 +33,7 @@ export function checkRun(run: RecordedRun, limits = SEARCH_LIMITS): readonly Ver
     ["logs agree", run.logs.length > 1, () => checkLogsAgree(run.logs)],
     ["revisions", log !== undefined, () => checkRevisions(run.operations, log!, { isForeign })],
     ["revisions without log", isUnknownFree, () => checkRevisionsWithoutLog(run.operations)],
-    ["linearizability", true, () => checkLinearizable(run.operations, run.leases.map(expiryOf), limits)],
+    ["linearizability", true, () => linearizability(run, limits)],
     ["list-append", run.listPrefix !== undefined, () => checkListAppend(onLists(run))],
     [
       "watches",
@@ -74,6 +79,26 @@ function onLists({ operations, listPrefix }: RecordedRun): readonly Operation[] 
 
 function changeFields({ revision, key, value, lease }: Change): readonly unknown[] {
   return [revision, key, value, lease];
+}
+
+/**
+ * Every write of unknown outcome multiplies the orders to try. So a first search leaves out those whose values the log
+ * lacks. Any order may leave them out, so the log needn't be trusted. Only the full search can find a violation.
+ */
+function linearizability({ operations, logs, leases }: RecordedRun, limits: SearchLimits): unknown {
+  const expiries = leases.map(expiryOf);
+  const logged = new Set(logs[0]?.map(({ value }) => value));
+  const likely = operations.filter(({ request, outcome }) => {
+    const puts = stepsOf(request).filter((step) => step.kind === "put");
+    return outcome.kind !== "unknown" || puts.length === 0 || puts.some(({ value }) => logged.has(value));
+  });
+  try {
+    if (logs.length > 0 && likely.length < operations.length)
+      return checkLinearizable(likely, expiries, limits);
+  } catch (error) {
+    if (!(error instanceof HistoryViolation || error instanceof NotCheckedError)) throw error;
+  }
+  return checkLinearizable(operations, expiries, limits);
 }
 
 function leases(run: RecordedRun, log: readonly Change[]): unknown {
