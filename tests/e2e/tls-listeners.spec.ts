@@ -78,6 +78,7 @@ describe("TLS on every listener", () => {
       "--listen-client-urls": ofMember("http", "client"),
       "--listen-client-http-urls": ofMember("http", "http"),
       "--listen-metrics-urls": ofMember("http", "metrics"),
+      "--listen-page-urls": ofMember("http", "page"),
       "--listen-nats-url": ofMember("nats", "nats"),
       "--listen-peer-urls": ofMember("nats-route", "peer"),
       // With a CRL or allowed names, the member listens itself, as above.
@@ -115,16 +116,17 @@ describe("TLS on every listener", () => {
   async function startMember(
     flags: readonly string[],
     otherFounders = "",
-  ): Promise<Readonly<Record<"client" | "http" | "metrics" | "nats" | "peer", number>>> {
+  ): Promise<Readonly<Record<"client" | "http" | "metrics" | "page" | "nats" | "peer", number>>> {
     const cluster = await MemberCluster.plan({ members: 1, isEncrypted: true });
     members.push(cluster);
     const [plan] = cluster.plans as [(typeof cluster.plans)[0]];
-    const [http = 0, metrics = 0] = await freePorts(2);
+    const [http = 0, metrics = 0, page = 0] = await freePorts(3);
     cluster.start(
       plan.name,
       ...["--initial-cluster", `${plan.name}=${plan.peerUrl}${otherFounders}`],
       ...["--listen-client-http-urls", `https://127.0.0.1:${http}`],
       ...["--listen-metrics-urls", `https://127.0.0.1:${metrics}`],
+      ...["--listen-page-urls", `https://127.0.0.1:${page}`],
       ...["--listen-nats-url", plan.natsUrl.replace("nats:", "tls:")],
       ...["--cert-file", at("cert"), "--key-file", at("key"), "--trusted-ca-file", at("ca")],
       ...["--peer-cert-file", at("cert"), "--peer-key-file", at("key"), "--peer-trusted-ca-file", at("ca")],
@@ -132,7 +134,7 @@ describe("TLS on every listener", () => {
     );
     const portOf = (url: string): number => Number(url.split(":").at(-1));
     return {
-      ...{ http, metrics },
+      ...{ http, metrics, page },
       client: portOf(plan.address),
       nats: portOf(plan.natsUrl),
       peer: portOf(plan.peerUrl),
