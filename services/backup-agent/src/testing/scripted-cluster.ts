@@ -60,7 +60,8 @@ export class ScriptedCluster {
         transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
     });
     transport.subscribe(SUBJECTS.node(member, "status"), ({ reply }) => {
-      if (!isSilent()) transport.publish(reply!, encodeNodeStatus(this.#status(member)));
+      if (reply !== undefined && !isSilent())
+        transport.publish(reply, encodeNodeStatus(this.#status(member)));
     });
     transport.subscribe(SUBJECTS.node(member, "maintenance"), ({ reply }) => {
       const { clusterId, revision, compactRevision } = this;
