@@ -8,22 +8,16 @@ import { runLoad } from "./load";
 import { startStackedMembers } from "./stacked-members";
 import { textTable } from "./text-table";
 
-const usage = `Measures what an open page and Prometheus cost: puts of 100 callers on three members, with and without them in turn.
+const usage = `Measures what an open page and Prometheus cost. Two clusters of three members get the puts of 100 callers each. They
+run at the same time, because the speed of a machine varies by more than that cost. They are looked at in turn.
 
   --rounds N      measurements of one second each (60)
-  --program DIR   also measure another build, such as one that doesn't count requests by client and prefix`;
+  --program DIR   the build of one cluster, which is never looked at: one that doesn't count by client and prefix`;
 
 const PAGE_EVERY_MS = 500;
 /** In one of this many seconds, each member is scraped and the page reads the sizes of the prefixes. */
 const SCRAPE_EVERY_SECONDS = 15;
 const LOAD = { operation: "put", callers: 100, keyCount: 10_000, valueBytes: 256, seed: 1 } as const;
-
-interface Variant {
-  readonly name: string;
-  readonly cluster: MemberCluster;
-  readonly isWatched: boolean;
-  readonly rates: number[];
-}
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -32,29 +26,36 @@ async function main(): Promise<void> {
   const rounds = Number(values.rounds);
   if (!(rounds >= 2)) throw new TypeError("It takes at least 2 rounds.");
   await using cleanUp = new AsyncDisposableStack();
-  const variants: Variant[] = [];
-  if (values.program !== undefined) {
-    const { cluster } = await startStackedMembers(cleanUp, { members: 3, build: values.program });
-    // Measured twice, so that both stores grow alike. The difference of the two shows the noise.
-    for (const name of ["other build", "other build again"])
-      variants.push({ name, cluster, isWatched: false, rates: [] });
+  const { program } = values;
+  const { cluster: first } = await startStackedMembers(cleanUp, { members: 3 });
+  const { cluster: second } = await startStackedMembers(cleanUp, {
+    members: 3,
+    ...(program !== undefined && { build: program }),
+  });
+  await Promise.all([measure(first, true, 0, 10), measure(second, program === undefined, 0, 10)]);
+  const watched: number[] = [];
+  const alone: number[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    const target = program === undefined && round % 2 === 1 ? second : first;
+    await Promise.all(
+      (round % 4 < 2 ? [first, second] : [second, first]).map(async (cluster) => {
+        (cluster === target ? watched : alone).push(await measure(cluster, cluster === target, round, 1));
+      }),
+    );
   }
-  const { cluster } = await startStackedMembers(cleanUp, { members: 3 });
-  variants.push({ name: "nobody looks", cluster, isWatched: false, rates: [] });
-  variants.push({ name: "page and Prometheus", cluster, isWatched: true, rates: [] });
-  for (const variant of variants) await measure(variant, 0, 5);
-  for (let round = 0; round < rounds; round += 1)
-    for (const variant of variants.map((_, at) => variants[(at + round) % variants.length]!))
-      variant.rates.push(await measure(variant, round, 1));
-  const rows = variants.map(({ name, rates }) => [
-    name,
-    median(rates).toFixed(0),
-    ratioText(rates, variants[0]!.rates),
-  ]);
+  const rows = [
+    [program === undefined ? "nobody looks" : "other build", median(alone).toFixed(0), ""],
+    ["page and Prometheus", median(watched).toFixed(0), ratioText(watched, alone)],
+  ];
   console.log(textTable(["variant", "puts/s", "ratio ± standard error"], rows, ["variant"]));
 }
 
-async function measure({ cluster, isWatched }: Variant, round: number, seconds: number): Promise<number> {
+async function measure(
+  cluster: MemberCluster,
+  isWatched: boolean,
+  round: number,
+  seconds: number,
+): Promise<number> {
   const { address } = cluster.planOf(await cluster.leader());
   const page = new HttpCaller(address);
   const look = async (): Promise<void> => {
