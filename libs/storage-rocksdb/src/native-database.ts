@@ -41,7 +41,7 @@ export type NativeBatch = binding.BatchHandle;
  * A RocksDB database with the checks that its binding lacks: calls after `close` and columns of other databases throw instead of
  * reaching native code, and errors are typed.
  *
- * All calls except open and close run on the calling thread.
+ * All calls except open, close and an iterator's `load` run on the calling thread.
  */
 export class NativeDatabase {
   readonly directory: string;
@@ -128,7 +128,7 @@ export class NativeDatabase {
   ): KeyValueIterator {
     const handle = this.#column(column).column;
     if (to !== undefined && compareBytes(from, to) >= 0) return new EmptyIterator(() => this.#assertOpen());
-    const { reverse = false, keysOnly = false, seeksBack = false, expect } = options;
+    const { reverse = false, keysOnly = false, seeksBack = false, loads = false, expect } = options;
     try {
       const iterator = binding.iterator_init(this.#database, {
         column: handle,
@@ -141,8 +141,9 @@ export class NativeDatabase {
         // A long scan must not replace the cached blocks that short reads need.
         fillCache: expect !== undefined && expect <= CACHED_SCAN_ROWS_MAX,
         highWaterMarkBytes: CHUNK_BYTES_MAX,
+        asyncIO: !loads,
       });
-      const opened = new NativeIterator({ from, to, reverse, expect, seeksBack }, iterator, {
+      const opened = new NativeIterator({ from, to, reverse, expect, seeksBack, loads }, iterator, {
         directory: this.directory,
         assertOpen: () => this.#assertOpen(),
         closed: (closed) => this.#iterators.delete(closed),
@@ -220,6 +221,8 @@ export class NativeDatabase {
     this.#share?.close();
     // The binding would close them on another thread while the garbage collector may free them on this one.
     this.closeIterators();
+    // Those that another thread still reads have not ended yet.
+    for (const iterator of [...this.#iterators]) await iterator.loading;
     try {
       await new Promise<void>((resolve, reject) => {
         binding.db_close(this.#database, (error) => (error ? reject(error) : resolve()));

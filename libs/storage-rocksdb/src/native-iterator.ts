@@ -1,5 +1,5 @@
-import { compareBytes, EMPTY_BYTES } from "@quorate/base";
-import { type KeyValueIterator, StorageClosedError } from "@quorate/storage";
+import { compareBytes, EMPTY_BYTES, invariant } from "@quorate/base";
+import { type KeyValueIterator, StorageClosedError, type StorageError } from "@quorate/storage";
 import * as binding from "@nxtedition/rocksdb/binding";
 import { readErrorOf } from "./native-errors";
 
@@ -11,6 +11,7 @@ export interface NativeIteratorOptions {
   readonly expect: number | undefined;
   /** See `KeyValueScanOptions`. */
   readonly seeksBack: boolean;
+  readonly loads: boolean;
 }
 
 /** The functions of the database that an iterator needs. */
@@ -40,6 +41,9 @@ export class NativeIterator implements KeyValueIterator {
   #finished = false;
   #lastKey: Uint8Array | undefined;
   #closed = false;
+  #loading: Promise<void> | undefined;
+  /** The error of a `load`. */
+  #failure: StorageError | undefined;
 
   constructor(options: NativeIteratorOptions, iterator: binding.IteratorHandle, owner: NativeIteratorOwner) {
     this.#options = options;
@@ -49,8 +53,26 @@ export class NativeIterator implements KeyValueIterator {
     this.#chunkRows = Math.min(Math.max(expect, 1), CHUNK_ROWS_MAX);
   }
 
+  /** Set while another thread reads the iterator. */
+  get loading(): Promise<void> | undefined {
+    return this.#loading;
+  }
+
+  load(loaded: () => void): boolean {
+    invariant(this.#options.loads, "a scan says at its start that it loads");
+    if (this.#failure !== undefined) return false;
+    this.#assertUsable();
+    if (this.#position < this.#chunk.length || this.#finished) return false;
+    this.#loading = this.#loadChunk().then(() => {
+      this.#loading = undefined;
+      if (this.#closed) this.#release();
+      else loaded();
+    });
+    return true;
+  }
+
   next(): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined {
-    this.#assertOpen();
+    this.#assertUsable();
     if (this.#position >= this.#chunk.length && !this.#readChunk()) return undefined;
     const key = this.#chunk[this.#position]!;
     const value = this.#chunk[this.#position + 1] ?? EMPTY_BYTES;
@@ -60,7 +82,7 @@ export class NativeIterator implements KeyValueIterator {
   }
 
   seek(target: Uint8Array): void {
-    this.#assertOpen();
+    this.#assertUsable();
     if (this.#options.seeksBack) this.#forgetPosition();
     if (this.#isPassed(target)) return;
     // Looks in the chunk first: most seeks are short, and a native seek drops the chunk.
@@ -84,9 +106,29 @@ export class NativeIterator implements KeyValueIterator {
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
+    if (this.#loading === undefined) this.#release();
+  }
+
+  #release(): void {
     this.#chunk = [];
     binding.iterator_close(this.#iterator);
     this.#owner.closed(this);
+  }
+
+  #loadChunk(): Promise<void> {
+    return new Promise((resolve) =>
+      binding.iterator_nextv(this.#iterator, CHUNK_ROWS_MAX, (error, chunk) => {
+        if (error) this.#failure = readErrorOf(this.#owner.directory, error);
+        else this.#begin(chunk);
+        resolve();
+      }),
+    );
+  }
+
+  #begin({ rows, finished }: binding.IteratorChunk): void {
+    this.#chunk = rows;
+    this.#position = 0;
+    this.#finished = finished;
   }
 
   #forgetPosition(): void {
@@ -99,10 +141,7 @@ export class NativeIterator implements KeyValueIterator {
   #readChunk(): boolean {
     if (this.#finished) return false;
     try {
-      const { rows, finished } = binding.iterator_nextv_sync(this.#iterator, this.#chunkRows);
-      this.#chunk = rows;
-      this.#position = 0;
-      this.#finished = finished;
+      this.#begin(binding.iterator_nextv_sync(this.#iterator, this.#chunkRows));
     } catch (error) {
       this.#chunk = [];
       this.#finished = true;
@@ -131,8 +170,10 @@ export class NativeIterator implements KeyValueIterator {
     return this.#options.reverse ? order > 0 : order < 0;
   }
 
-  #assertOpen(): void {
+  #assertUsable(): void {
     this.#owner.assertOpen();
     if (this.#closed) throw new StorageClosedError("Cannot read on: the iterator is closed");
+    invariant(this.#loading === undefined, "an iterator isn't used while it loads");
+    if (this.#failure !== undefined) throw this.#failure;
   }
 }

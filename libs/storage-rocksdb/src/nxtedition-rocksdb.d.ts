@@ -46,6 +46,14 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly fillCache: boolean;
     /** A chunk ends with the row that exceeds this many bytes. */
     readonly highWaterMarkBytes: number;
+    /** Reads ahead by io_uring. Each thread has its own ring, so only one thread may use such an iterator. */
+    readonly asyncIO: boolean;
+  }
+
+  export interface IteratorChunk {
+    /** Keys and values alternate. */
+    readonly rows: readonly (Uint8Array | undefined)[];
+    readonly finished: boolean;
   }
 
   /** @param place A directory, or the handle of a database that another thread has open. */
@@ -76,11 +84,13 @@ declare module "@nxtedition/rocksdb/binding" {
 
   export function iterator_init(database: DatabaseHandle, options: IteratorOptions): IteratorHandle;
   export function iterator_seek(iterator: IteratorHandle, key: Uint8Array): void;
-  /** Keys and values alternate. */
-  export function iterator_nextv_sync(
+  export function iterator_nextv_sync(iterator: IteratorHandle, rowsMax: number): IteratorChunk;
+  /** Reads on a thread of Node's pool. Until `done`, any other use of the iterator ends the process, as does closing its database. */
+  export function iterator_nextv(
     iterator: IteratorHandle,
     rowsMax: number,
-  ): { readonly rows: readonly (Uint8Array | undefined)[]; readonly finished: boolean };
+    done: (error: Error | null, chunk: IteratorChunk) => void,
+  ): void;
   export function iterator_close(iterator: IteratorHandle): void;
 
   export function batch_init(): BatchHandle;

@@ -1,5 +1,5 @@
-import { utf8 } from "@quorate/base";
-import { keyValueStoreContract } from "@quorate/storage";
+import { textOf, utf8 } from "@quorate/base";
+import { keyValueStoreContract, type KeyValueIterator } from "@quorate/storage";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,6 +16,7 @@ const root = mkdtempSync(join(tmpdir(), "quorate-rocks-"));
 let places = 0;
 const newDirectory = (): string => join(root, String((places += 1)));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
+afterEach(() => jest.restoreAllMocks());
 
 const open = (directory: string, createIfMissing = true): Promise<RocksKeyValueStore<"one" | "two">> =>
   RocksKeyValueStore.open({
@@ -25,6 +26,16 @@ const open = (directory: string, createIfMissing = true): Promise<RocksKeyValueS
     memtableBytes: 2 ** 20,
     createIfMissing,
   });
+
+async function loadedKeys(rows: KeyValueIterator): Promise<string[]> {
+  const keys: string[] = [];
+  for (;;) {
+    await new Promise<void>((resolve) => rows.load!(resolve) || resolve());
+    const row = rows.next();
+    if (row === undefined) return keys;
+    keys.push(textOf(row.key));
+  }
+}
 
 keyValueStoreContract("RocksKeyValueStore", async () => {
   const directory = newDirectory();
@@ -120,6 +131,54 @@ describe("RocksKeyValueStore", () => {
     expect(() => {
       while (rows.next() !== undefined);
     }).toThrow(corruption);
+    using loaded = store.scan("one", utf8(""), undefined, { loads: true });
+    await expect(loadedKeys(loaded)).rejects.toEqual(corruption);
+    expect(() => loaded.next()).toThrow(corruption);
+  });
+
+  it("loads the rows of a scan on another thread, as they were at its start", async () => {
+    await using store = await open(newDirectory());
+    const keys = Array.from({ length: 2_000 }, (_, row) => `key-${1000 + row}`);
+    const batch = store.batch();
+    for (const key of keys) batch.put("one", utf8(key), new Uint8Array(2000));
+    batch.write({ sync: false });
+    using rows = store.scan("one", utf8(""), undefined, { loads: true });
+    const blockingRead = jest.spyOn(binding, "iterator_nextv_sync");
+
+    const loading = loadedKeys(rows);
+    for (const key of keys) batch.del("one", utf8(key));
+    batch.write({ sync: false });
+
+    expect(() => rows.next()).toThrow(/isn't used while it loads/);
+    expect(await loading).toEqual(keys);
+    expect(blockingRead).not.toHaveBeenCalled();
+  });
+
+  it.each(["the iterator", "only the store"])("waits for a running load if %s is closed", async (what) => {
+    const store = await open(newDirectory());
+    const rows = store.scan("one", utf8(""), undefined, { loads: true });
+    const steps: string[] = [];
+    const { iterator_nextv, iterator_close, db_close } = binding;
+    jest.spyOn(binding, "iterator_nextv").mockImplementation((iterator, rowsMax, done) =>
+      iterator_nextv(iterator, rowsMax, (...result) => {
+        steps.push("read");
+        done(...result);
+      }),
+    );
+    jest.spyOn(binding, "iterator_close").mockImplementation((iterator) => {
+      steps.push("iterator closed");
+      iterator_close(iterator);
+    });
+    jest.spyOn(binding, "db_close").mockImplementation((...given) => {
+      steps.push("database closed");
+      db_close(...given);
+    });
+
+    rows.load!(() => steps.push("caller told"));
+    if (what === "the iterator") rows[Symbol.dispose]();
+    await store[Symbol.asyncDispose]();
+
+    expect(steps).toEqual(["read", "iterator closed", "database closed"]);
   });
 
   it("knows its size on disk", async () => {

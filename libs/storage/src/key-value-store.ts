@@ -1,6 +1,6 @@
 /**
- * An ordered map of bytes with named columns and atomic batches. It holds the applied state. All calls are synchronous, so a store
- * belongs to one thread.
+ * An ordered map of bytes with named columns and atomic batches. It holds the applied state. All calls but `load` are synchronous,
+ * so a store belongs to one thread.
  *
  * Its reads have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a store without importing this
  * contract.
@@ -31,6 +31,8 @@ export interface KeyValueScanOptions {
   readonly expect?: number;
   /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
   readonly seeksBack?: boolean;
+  /** The caller will use `load`. */
+  readonly loads?: boolean;
 }
 
 export interface KeyValueIterator extends Disposable {
@@ -38,6 +40,13 @@ export interface KeyValueIterator extends Disposable {
   next(): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
   /** Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without `seeksBack`. */
   seek(key: Uint8Array): void;
+  /**
+   * Reads the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is called, the iterator may only
+   * be closed, and then there is no call. `next` throws the error of a read that failed. A store without a disk lacks this method.
+   *
+   * @returns False if `next` can be called at once.
+   */
+  load?(loaded: () => void): boolean;
 }
 
 /** Writes in order, all or nothing. `put` and `del` copy the bytes. */

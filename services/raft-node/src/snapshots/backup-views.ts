@@ -41,22 +41,13 @@ export class BackupViews {
 
   /** Reports an encoded SnapshotChunk, or that there is none with this number. */
   read(id: number, transfer: number, sequence: number, since: number): void {
-    const chunk = this.#chunk(transfer, sequence, since) ?? encodeSnapshotGone(transfer, sequence);
-    this.dependencies.reports.tell({ kind: "backup-chunk", id, chunk });
-  }
-
-  #chunk(transfer: number, sequence: number, since: number): Uint8Array | undefined {
-    try {
-      const held = this.#held.get(transfer) ?? (sequence === 0 ? this.#open(transfer, since) : undefined);
-      if (held === undefined) return undefined;
-      held.timer.cancel();
-      held.timer = this.#idleTimer(transfer);
-      return held.view.chunk(sequence);
-    } catch (error) {
-      answerFailed(this.dependencies.reports, "a chunk of a backup", error);
-      this.close(transfer);
-      return undefined;
-    }
+    const answer = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
+      this.dependencies.reports.tell({ kind: "backup-chunk", id, chunk });
+    const held = this.#held.get(transfer) ?? (sequence === 0 ? this.#tryOpen(transfer, since) : undefined);
+    if (held === undefined) return answer();
+    held.timer.cancel();
+    held.timer = this.#idleTimer(transfer);
+    held.view.request(sequence, answer);
   }
 
   close(transfer: number): void {
@@ -72,6 +63,20 @@ export class BackupViews {
     for (const transfer of [...this.#held.keys()]) this.close(transfer);
   }
 
+  #tryOpen(transfer: number, since: number): Held | undefined {
+    try {
+      return this.#open(transfer, since);
+    } catch (error) {
+      this.#failed(transfer, error);
+      return undefined;
+    }
+  }
+
+  #failed(transfer: number, error: unknown): void {
+    answerFailed(this.dependencies.reports, "a chunk of a backup", error);
+    this.close(transfer);
+  }
+
   #open(transfer: number, since: number): Held | undefined {
     if (this.#held.size >= this.options.viewsMax) return undefined;
     const { store, stateMachine } = this.dependencies.state;
@@ -85,7 +90,7 @@ export class BackupViews {
             columns: INCREMENTAL_BACKUP_COLUMNS,
             from: { event: firstEventRow(store, (since + 1) as Revision) },
           },
-      { store, position },
+      { store, position, failed: (error) => this.#failed(transfer, error) },
     );
     const held = { view, timer: this.#idleTimer(transfer) };
     this.#held.set(transfer, held);

@@ -1,18 +1,31 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { AppliedPosition, StateColumn } from "@quorate/state-machine";
-import type { KeyValueIterator, KeyValueStore } from "@quorate/storage";
-import { chainChunk, encodeSnapshotChunk, encodeSnapshotRows, type ColumnRows } from "@quorate/wire";
+import type { KeyValueStore } from "@quorate/storage";
+import {
+  chainChunk,
+  encodeSnapshotChunk,
+  encodeSnapshotGone,
+  encodeSnapshotRows,
+  type ColumnRows,
+} from "@quorate/wire";
+import { ChunkRows, type ChunkRowsOptions } from "./chunk-rows";
 
-export interface SnapshotViewOptions {
+export interface SnapshotViewOptions extends ChunkRowsOptions {
   readonly transfer: number;
-  /** The columns, in the order in which they are read. */
-  readonly columns: readonly StateColumn[];
-  /** The first row of a column, if it is not read from its beginning. */
-  readonly from?: { readonly [column in StateColumn]?: Uint8Array };
-  /** Bytes of keys and values in a chunk. A larger row gets a chunk of its own. */
-  readonly chunkBytesMax: number;
   /** The newest chunks are kept in case the receiver requests them again. */
   readonly windowChunks: number;
+}
+
+export interface SnapshotViewDependencies {
+  readonly store: KeyValueStore<StateColumn>;
+  readonly position: AppliedPosition;
+  /** The state can't be read. The owner must dispose of the view. */
+  readonly failed: (error: unknown) => void;
+}
+
+interface Request {
+  readonly sequence: number;
+  readonly answer: (chunk: Uint8Array | undefined) => void;
 }
 
 /**
@@ -21,80 +34,74 @@ export interface SnapshotViewOptions {
  */
 export class SnapshotView implements Disposable {
   readonly position: AppliedPosition;
-  readonly #columns: { readonly column: StateColumn; readonly rows: KeyValueIterator }[];
+  readonly #source: ChunkRows;
   /** The last chunk of `#window` has the sequence `#produced - 1`. */
   readonly #window: Uint8Array[] = [];
+  /** The first one waits for the disk. */
+  readonly #requests: Request[] = [];
   #produced = 0;
-  #pending: { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
   #chain = EMPTY_BYTES;
-  #rows = 0;
-  #bytes = 0;
-  #finished = false;
 
   constructor(
     private readonly options: SnapshotViewOptions,
-    dependencies: { readonly store: KeyValueStore<StateColumn>; readonly position: AppliedPosition },
+    private readonly dependencies: SnapshotViewDependencies,
   ) {
     this.position = dependencies.position;
-    this.#columns = options.columns.map((column) => ({
-      column,
-      rows: dependencies.store.scan(column, options.from?.[column] ?? EMPTY_BYTES, undefined),
-    }));
+    this.#source = new ChunkRows(options, {
+      store: dependencies.store,
+      loaded: () => this.#answerRequests(),
+    });
   }
 
-  /** Returns an encoded SnapshotChunk. `undefined` if it is no longer kept, too far ahead, or after the end. */
-  chunk(sequence: number): Uint8Array | undefined {
-    // Requests may arrive out of order, but never by more than a window.
-    const isAhead = sequence < this.#produced + this.options.windowChunks;
-    while (isAhead && sequence >= this.#produced && !this.#finished) this.#produce();
-    const oldest = this.#produced - this.#window.length;
-    return this.#window[sequence - oldest];
+  /**
+   * Calls `answer` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile. There is no
+   * chunk if it is no longer kept, too far ahead, or after the end.
+   */
+  request(sequence: number, answer: Request["answer"]): void {
+    if (this.#requests.push({ sequence, answer }) === 1) this.#answerRequests();
   }
 
   [Symbol.dispose](): void {
-    for (const { rows } of this.#columns) rows[Symbol.dispose]();
+    this.#source[Symbol.dispose]();
+    for (const { sequence, answer } of this.#requests.splice(0))
+      answer(encodeSnapshotGone(this.options.transfer, sequence));
   }
 
-  #produce(): void {
+  #answerRequests(): void {
+    for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
+      try {
+        if (!this.#produceUpTo(first.sequence)) return;
+      } catch (error) {
+        return this.dependencies.failed(error);
+      }
+      this.#requests.shift();
+      const oldest = this.#produced - this.#window.length;
+      first.answer(this.#window[first.sequence - oldest]);
+    }
+  }
+
+  /** @returns False while rows are being loaded. */
+  #produceUpTo(sequence: number): boolean {
+    // Requests may arrive out of order, but never by more than a window.
+    if (sequence >= this.#produced + this.options.windowChunks) return true;
+    while (sequence >= this.#produced && this.#source.total === undefined) {
+      const columns = this.#source.next();
+      if (columns === undefined) return false;
+      this.#produce(columns);
+    }
+    return true;
+  }
+
+  #produce(columns: readonly ColumnRows[]): void {
     const { transfer, windowChunks } = this.options;
-    const rows = encodeSnapshotRows(this.#nextRows());
+    const rows = encodeSnapshotRows(columns);
     this.#chain = chainChunk(this.#chain, rows);
-    const summary = this.#finished ? { ...this.position, rows: this.#rows, bytes: this.#bytes } : undefined;
+    const { total } = this.#source;
+    const summary = total && { ...this.position, ...total };
     this.#window.push(
       encodeSnapshotChunk({ transfer, sequence: this.#produced, rows, chain: this.#chain, summary }),
     );
     if (this.#window.length > windowChunks) this.#window.shift();
     this.#produced += 1;
-  }
-
-  #nextRows(): ColumnRows[] {
-    const sections: { column: string; keys: Uint8Array[]; values: Uint8Array[] }[] = [];
-    let bytes = 0;
-    for (let at = this.#columns[0]; at !== undefined; at = this.#columns[0]) {
-      const section = { column: at.column, keys: [] as Uint8Array[], values: [] as Uint8Array[] };
-      sections.push(section);
-      for (let row = this.#take(at.rows); row !== undefined; row = this.#take(at.rows)) {
-        const size = row.key.length + row.value.length;
-        if (bytes > 0 && bytes + size > this.options.chunkBytesMax) {
-          this.#pending = row;
-          return sections;
-        }
-        section.keys.push(row.key);
-        section.values.push(row.value);
-        bytes += size;
-        this.#rows += 1;
-        this.#bytes += size;
-      }
-      at.rows[Symbol.dispose]();
-      this.#columns.shift();
-    }
-    this.#finished = true;
-    return sections;
-  }
-
-  #take(rows: KeyValueIterator): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined {
-    const pending = this.#pending;
-    this.#pending = undefined;
-    return pending ?? rows.next();
   }
 }

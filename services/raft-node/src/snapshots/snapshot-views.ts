@@ -53,9 +53,13 @@ export class SnapshotViews {
   #open(to: MemberId, transfer: number): void {
     const { store, stateMachine } = this.dependencies.state;
     const { position, membership } = stateMachine;
+    const failed = (error: unknown): void => {
+      answerFailed(this.dependencies.reports, "a chunk of a snapshot", error);
+      this.#giveUp(to);
+    };
     const view = new SnapshotView(
       { ...this.options, transfer, columns: SNAPSHOT_COLUMNS },
-      { store, position },
+      { store, position, failed },
     );
     this.#held.set(to, { transfer, view, timer: this.#idleTimer(to) });
     this.dependencies.reports.tell({ kind: "snapshot-opened", to, transfer, position, membership });
@@ -73,23 +77,12 @@ export class SnapshotViews {
   /** Reports an encoded SnapshotChunk, or that there is none with this number. */
   read(id: number, to: MemberId, transfer: number, sequence: number): void {
     const held = this.#held.get(to);
-    const isHeld = held?.transfer === transfer;
-    if (isHeld) {
-      held.timer.cancel();
-      held.timer = this.#idleTimer(to);
-    }
-    const chunk = isHeld ? this.#chunk(to, held, sequence) : encodeSnapshotGone(transfer, sequence);
-    this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
-  }
-
-  #chunk(to: MemberId, { view, transfer }: Held, sequence: number): Uint8Array | undefined {
-    try {
-      return view.chunk(sequence);
-    } catch (error) {
-      answerFailed(this.dependencies.reports, "a chunk of a snapshot", error);
-      this.#giveUp(to);
-      return encodeSnapshotGone(transfer, sequence);
-    }
+    const answer = (chunk: Uint8Array | undefined): void =>
+      this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
+    if (held?.transfer !== transfer) return answer(encodeSnapshotGone(transfer, sequence));
+    held.timer.cancel();
+    held.timer = this.#idleTimer(to);
+    held.view.request(sequence, answer);
   }
 
   #idleTimer(to: MemberId): Timer {

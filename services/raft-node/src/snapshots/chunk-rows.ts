@@ -1,0 +1,90 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import type { StateColumn } from "@quorate/state-machine";
+import type { KeyValueIterator, KeyValueStore } from "@quorate/storage";
+import type { ColumnRows } from "@quorate/wire";
+
+export interface ChunkRowsOptions {
+  /** The columns, in the order in which they are read. */
+  readonly columns: readonly StateColumn[];
+  /** The first row of a column, if it is not read from its beginning. */
+  readonly from?: { readonly [column in StateColumn]?: Uint8Array };
+  /** Bytes of keys and values in a chunk. A larger row gets a chunk of its own. */
+  readonly chunkBytesMax: number;
+}
+
+export interface ChunkRowsDependencies {
+  readonly store: KeyValueStore<StateColumn>;
+  /** Called when `next` can go on. */
+  readonly loaded: () => void;
+}
+
+interface Section {
+  readonly column: StateColumn;
+  readonly keys: Uint8Array[];
+  readonly values: Uint8Array[];
+}
+
+/** Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for it. */
+export class ChunkRows implements Disposable {
+  readonly #columns: { readonly column: StateColumn; readonly rows: KeyValueIterator }[];
+  readonly #total = { rows: 0, bytes: 0 };
+  /** The chunk that is being filled. */
+  readonly #sections: Section[] = [];
+  #chunkBytes = 0;
+  /** The row that didn't fit into the last chunk. */
+  #pending: ReturnType<KeyValueIterator["next"]>;
+
+  constructor(
+    private readonly options: ChunkRowsOptions,
+    private readonly dependencies: ChunkRowsDependencies,
+  ) {
+    this.#columns = options.columns.map((column) => ({
+      column,
+      rows: dependencies.store.scan(column, options.from?.[column] ?? EMPTY_BYTES, undefined, {
+        loads: true,
+      }),
+    }));
+  }
+
+  /** Known once `next` has returned the last chunk. */
+  get total(): { readonly rows: number; readonly bytes: number } | undefined {
+    return this.#columns.length === 0 ? this.#total : undefined;
+  }
+
+  /** Returns the rows of the next chunk; `undefined`: call it again after `loaded`. */
+  next(): readonly ColumnRows[] | undefined {
+    for (let at = this.#columns[0]; at !== undefined; at = this.#columns[0]) {
+      const { column, rows } = at;
+      if (this.#sections.at(-1)?.column !== column) this.#sections.push({ column, keys: [], values: [] });
+      if (this.#pending === undefined && rows.load?.(this.dependencies.loaded) === true) return undefined;
+      const row = this.#pending ?? rows.next();
+      this.#pending = undefined;
+      if (row === undefined) {
+        rows[Symbol.dispose]();
+        this.#columns.shift();
+      } else if (!this.#add(row.key, row.value)) {
+        this.#pending = row;
+        break;
+      }
+    }
+    this.#chunkBytes = 0;
+    return this.#sections.splice(0);
+  }
+
+  [Symbol.dispose](): void {
+    for (const { rows } of this.#columns) rows[Symbol.dispose]();
+  }
+
+  /** @returns False if the chunk is too full for this row. */
+  #add(key: Uint8Array, value: Uint8Array): boolean {
+    const size = key.length + value.length;
+    if (this.#chunkBytes > 0 && this.#chunkBytes + size > this.options.chunkBytesMax) return false;
+    const { keys, values } = this.#sections.at(-1)!;
+    keys.push(key);
+    values.push(value);
+    this.#chunkBytes += size;
+    this.#total.rows += 1;
+    this.#total.bytes += size;
+    return true;
+  }
+}
