@@ -12,6 +12,7 @@ const usage = `Measures what an open page and Prometheus cost. Two clusters of t
 run at the same time, because the speed of a machine varies by more than that cost. They are looked at in turn.
 
   --rounds N      measurements of one second each (60)
+  --viewers N     open pages, and as many Prometheus servers (1). The cost of one is smaller than the noise
   --program DIR   the build of one cluster, which is never looked at: one that doesn't count by client and prefix`;
 
 const PAGE_EVERY_MS = 500;
@@ -21,10 +22,14 @@ const LOAD = { operation: "put", callers: 100, keyCount: 10_000, valueBytes: 256
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { rounds: { type: "string", default: "60" }, program: { type: "string" } },
+    options: {
+      rounds: { type: "string", default: "60" },
+      viewers: { type: "string", default: "1" },
+      program: { type: "string" },
+    },
   });
-  const rounds = Number(values.rounds);
-  if (!(rounds >= 2)) throw new TypeError("It takes at least 2 rounds.");
+  const [rounds, viewers] = [Number(values.rounds), Number(values.viewers)];
+  if (!(rounds >= 2 && viewers >= 1)) throw new TypeError("It takes at least 2 rounds and 1 viewer.");
   await using cleanUp = new AsyncDisposableStack();
   const { program } = values;
   const { cluster: first } = await startStackedMembers(cleanUp, { members: 3 });
@@ -32,48 +37,53 @@ async function main(): Promise<void> {
     members: 3,
     ...(program !== undefined && { build: program }),
   });
-  await Promise.all([measure(first, true, 0, 10), measure(second, program === undefined, 0, 10)]);
+  await Promise.all([measure(first, 1, 0, 10), measure(second, program === undefined ? 1 : 0, 0, 10)]);
   const watched: number[] = [];
   const alone: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
     const target = program === undefined && round % 2 === 1 ? second : first;
     await Promise.all(
       (round % 4 < 2 ? [first, second] : [second, first]).map(async (cluster) => {
-        (cluster === target ? watched : alone).push(await measure(cluster, cluster === target, round, 1));
+        (cluster === target ? watched : alone).push(
+          await measure(cluster, cluster === target ? viewers : 0, round, 1),
+        );
       }),
     );
   }
   const rows = [
     [program === undefined ? "nobody looks" : "other build", median(alone).toFixed(0), ""],
-    ["page and Prometheus", median(watched).toFixed(0), ratioText(watched, alone)],
+    [`${viewers} × page and Prometheus`, median(watched).toFixed(0), ratioText(watched, alone)],
   ];
   console.log(textTable(["variant", "puts/s", "ratio ± standard error"], rows, ["variant"]));
 }
 
 async function measure(
   cluster: MemberCluster,
-  isWatched: boolean,
+  viewers: number,
   round: number,
   seconds: number,
 ): Promise<number> {
   const { address } = cluster.planOf(await cluster.leader());
   const page = new HttpCaller(address);
-  const look = async (): Promise<void> => {
+  const look = async (afterMs: number): Promise<void> => {
     for (let at = 0; at < seconds * 1000; at += PAGE_EVERY_MS)
       await Promise.all([
         pause(PAGE_EVERY_MS),
-        pause(PAGE_EVERY_MS / 2).then(() => page.post("/v3/inspection/overview", {})),
+        pause(afterMs).then(() => page.post("/v3/inspection/overview", {})),
       ]);
   };
-  const scrape = async (): Promise<void> => {
-    await pause(PAGE_EVERY_MS / 2);
+  const scrape = async (afterMs: number): Promise<void> => {
+    await pause(afterMs);
     for (const plan of cluster.plans) await new HttpCaller(plan.address).get("/metrics");
     for (const prefix of ["", btoa("bench/")]) await page.post("/v3/inspection/usage", { prefix });
   };
   const [{ callsPerSecond }] = await Promise.all([
     runLoad({ ...LOAD, target: { door: "grpc", address }, seconds, warmUpSeconds: 0.2 }),
-    isWatched && look(),
-    isWatched && round % SCRAPE_EVERY_SECONDS === 0 && scrape(),
+    ...Array.from({ length: viewers }, (_, viewer) => {
+      // Pages that ask at the same time would share one answer.
+      const afterMs = (PAGE_EVERY_MS * (viewer + 0.5)) / viewers;
+      return Promise.all([look(afterMs), (round + viewer) % SCRAPE_EVERY_SECONDS === 0 && scrape(afterMs)]);
+    }),
   ]);
   return callsPerSecond;
 }
