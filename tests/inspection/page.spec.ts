@@ -39,7 +39,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       Promise.all([scene.put("calm/a"), ...Array.from({ length: 9 }, () => scene.put("noisy/a", "", busy))]),
     );
     await tab.go("Load");
-    await tab.sees("Busiest connections", /Bytes\/s 127\.0\.0\.1:\d+ (8[5-9]|9[0-5]) %/);
+    await tab.sees("Busiest connections", /Recent key 127\.0\.0\.1:\d+ (8[5-9]|9[0-5]) % [^%]+ noisy\/a /);
     await tab.sees("Busiest prefixes", /noisy\/ (8[5-9]|9[0-5]) % .* calm\//);
     await tab.sees("Requests per second", /writes [1-9]/);
     expect(await printed("top")).toMatch(/CLIENT [^\d]+127\.0\.0\.1:\d+ \d+ %.* PREFIX [^\d]+ noisy\/ /);
@@ -51,6 +51,11 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.go("Storage");
     await tab.sees("Largest prefixes", "/registry/events/ 781.4 KiB 80 % 8");
     expect(await printed("usage")).toContain("/registry/events/ 781.4 KiB 80 % 8");
+    await tab.sees("Space", "Automatic compaction is off.");
+    expect(await printed("usage", "/registry/events/", "--limit", "3")).toMatch(
+      /Other parts hold 5 of these keys.* Automatic compaction is off/,
+    );
+    expect(await printed("usage", "/registy/")).toContain('No key begins with "/registy/".');
     await scene.put("/registry/pods/new", "x".repeat(1_000_000));
     expect(await printed("usage", "/registry/", "--sort-by", "growth", "--limit", "1")).toMatch(
       /pods\/ 1.1 MiB 60 % 3 \+/,
@@ -58,11 +63,12 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
   });
 
   it("find a certificate of another member that ends tomorrow", async () => {
-    await tab.go("Cluster");
+    await tab.page.getByRole("link", { name: /needs? attention/ }).click();
     await tab.sees("Needs attention", "m2: the certificate of --cert-file expires in 24 hours");
-    expect(await printed("doctor")).toContain(
-      "m2 warning the certificate of --cert-file expires in 24 hours",
-    );
+    await tab.sees("Needs attention", /Renew \S+cert\.pem: from 20\d\d-\d\d-\d\d \d\d:\d\d UTC on/);
+    const findings = await printed("doctor");
+    expect(findings).toContain("m2 warning the certificate of --cert-file expires in 24 hours");
+    expect(findings).not.toContain("m2 ok");
   });
 
   it("find a slow disk, and what slow requests waited for", async () => {
@@ -123,7 +129,14 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees("Changes", `config/db ${put + 2} deleted`);
     await tab.card("Changes").getByRole("link").click();
     await tab.sees("History", `Revision ${put + 2}: deleted -primary`);
+    await tab.sees("Value", `deleted at revision ${put + 2}. To bring it back, tick "Allow editing"`);
     expect(await tab.card("Value").getByRole("button").count()).toBe(0);
+    const preview = await scene.quorate("undelete", "--prefix", "", "-w", "table");
+    expect(preview.stdout).toMatch(/config\/db .* primary/);
+    expect(preview.stderr).toContain("Add --yes");
+    expect((await scene.command("audit", "--endpoints", scene.address())).stderr).toContain(
+      "Give --nats-url",
+    );
     await tab.page.getByLabel("Allow editing").check();
     await tab.press(`Bring back revision ${put}`);
     await tab.sees("Value", "primary");

@@ -23,16 +23,18 @@ export function loadText({ total }: Activity): string {
 }
 
 export function rankingTable({ rankings, total }: Activity, ranking: Ranking, rowsMax: number): TextTable {
+  const hasKeys = ranking === "connections";
   return {
-    head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s"],
+    head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
     rows: rankings[ranking]
       .slice(0, rowsMax)
-      .map(({ name, requests, writes, bytes }) => [
+      .map(({ name, requests, writes, bytes, key = "" }) => [
         shortened(name),
         shareText(requests, total.requests),
         numberText(requests / RANKED_SECONDS),
         numberText(writes / RANKED_SECONDS),
         sizeText(bytes / RANKED_SECONDS),
+        ...(hasKeys ? [shortened(key, 60)] : []),
       ]),
   };
 }

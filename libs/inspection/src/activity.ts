@@ -19,6 +19,8 @@ export interface Load {
 /** The load of one client, user, prefix or operation. */
 export interface NamedLoad extends Load {
   readonly name: string;
+  /** For a connection: the beginning of a key that it has just used. */
+  readonly key?: string | undefined;
 }
 
 /** The requests that ended within one second. */
@@ -96,10 +98,10 @@ export function byRanking<T>(make: (ranking: Ranking) => T): Record<Ranking, T> 
   return Object.fromEntries(RANKINGS.map((ranking) => [ranking, make(ranking)])) as Record<Ranking, T>;
 }
 
-/** Adds up loads with the same name, and returns those with the most requests. */
+/** Adds up loads with the same name, and returns those with the most requests. Each keeps its first key. */
 export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
   return [...Map.groupBy(loads, ({ name }) => name)]
-    .map(([name, same]) => ({ name, ...totalOf(same) }))
+    .map(([name, same]) => ({ ...same[0], name, ...totalOf(same) }))
     .sort((a, b) => b.requests - a.requests)
     .slice(0, ROWS_MAX);
 }

@@ -56,13 +56,21 @@ export interface MachineFacts {
   readonly settings: Readonly<Record<string, string>>;
 }
 
+/** One of the `settings` of a member, and its value if it is off. */
+export const COMPACTION_SETTING = "automatic compaction";
+export const NO_COMPACTION = "none";
+
 /** What a gateway knows about itself. */
 export interface GatewayFacts {
   readonly name: string;
   readonly watchers: number;
   /** Revisions by which the slowest watch client is behind. */
   readonly watchLag: number;
-  readonly certificates: readonly { readonly flag: string; readonly expiresAt: number }[];
+  readonly certificates: readonly {
+    readonly flag: string;
+    readonly path: string;
+    readonly expiresAt: number;
+  }[];
 }
 
 /** What the active backup agent knows. */

@@ -96,14 +96,14 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
 
 function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: number): Problem[] {
   const problems: Problem[] = [];
-  for (const { flag, expiresAt } of certificates) {
+  for (const { flag, path, expiresAt } of certificates) {
     const seconds = (expiresAt - time) / 1000;
     if (seconds > CERTIFICATE_SECONDS_MIN) continue;
     problems.push({
       subject: name,
       state: seconds < 0 ? "error" : "warning",
       text: `the certificate of ${flag} ${seconds < 0 ? "has expired" : `expires in ${durationText(seconds)}`}`,
-      remedy: "Renew it. Replaced files are read without a restart.",
+      remedy: `Renew ${path}: from ${minuteText(expiresAt)} on, connections that check it fail. Replaced files are read without a restart.`,
     });
   }
   if (watchLag > WATCH_LAG_MAX)
@@ -114,6 +114,10 @@ function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: n
       remedy: "Look for a client that hangs or reads slowly. A compaction may cancel its watches.",
     });
   return problems;
+}
+
+function minuteText(time: number): string {
+  return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }
 
 function settingProblems(members: readonly MemberOverview[]): Problem[] {

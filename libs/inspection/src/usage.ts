@@ -1,4 +1,5 @@
 import { durationText, sizeText } from "./amounts";
+import { COMPACTION_SETTING, NO_COMPACTION, type Overview } from "./overview";
 
 /** The size of a prefix, or of a single key. */
 export interface UsageEntry {
@@ -66,6 +67,15 @@ export async function usageTree(
   };
   await add(root, 1);
   return rows;
+}
+
+/** Explains why the store is larger than its current keys, and what removes the rest. */
+export function historyText({ members }: Overview): string {
+  const retention = members.find(({ state }) => state?.machine)?.state?.machine?.settings[COMPACTION_SETTING];
+  const text =
+    "Every write adds to the history. A compaction frees it, and deleted keys can then come back only from a backup.";
+  if (retention === undefined) return text;
+  return `${text} Automatic compaction ${retention === NO_COMPACTION ? "is off" : `keeps ${retention}`}.`;
 }
 
 export function growthText({ growth }: UsageEntry): string {

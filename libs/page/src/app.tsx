@@ -1,4 +1,4 @@
-import { verdictOf, type Overview } from "@quorate/inspection";
+import { problemsOf, verdictOf, type Overview } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { mayWrite, readOverview } from "./gateway/cluster";
@@ -64,9 +64,15 @@ export function App(): VNode {
 function Verdict({ value, error }: Loaded<Overview | undefined>): VNode {
   if (error === undefined) {
     const { state, text } = value ? verdictOf(value) : { state: "", text: "Asking the members…" };
+    const problems = value ? problemsOf(value).length : 0;
     return (
       <p role="status" class={`verdict ${state}`}>
-        {text}
+        {text}{" "}
+        {problems > 0 && (
+          <a href={linkTo({ view: "cluster" })}>
+            {problems === 1 ? "1 thing needs" : `${problems} things need`} attention.
+          </a>
+        )}
       </p>
     );
   }

@@ -35,12 +35,7 @@ export function KeyDetails({
         <Failure to="follow this key" error={error} />
         {current?.lease !== undefined && <LeaseLine id={current.lease} />}
         {current?.value && <Value value={current.value} />}
-        {history && !current && (
-          <p>
-            This key doesn't exist. If it was deleted, <code>quorate undelete KEY</code> brings it back. With
-            an audit log, <code>quorate audit --key KEY</code> tells who deleted it.
-          </p>
-        )}
+        {history && !current && <Absence versions={versions} />}
         {history && isEditing && <KeyEditor name={name} history={history} changed={changed} />}
       </Card>
       <Card title="History">
@@ -60,6 +55,27 @@ export function KeyDetails({
         )}
       </Card>
     </div>
+  );
+}
+
+function Absence({ versions }: { readonly versions: readonly Version[] }): VNode {
+  const [newest] = versions;
+  if (newest === undefined || newest.value !== undefined) return <p>This key doesn't exist.</p>;
+  const isKept = versions.some(({ value }) => value !== undefined);
+  return (
+    <p>
+      This key doesn't exist: it was deleted at revision {newest.revision}.{" "}
+      {isKept ? (
+        <>
+          To bring it back, tick "Allow editing", or run <code>quorate undelete KEY --yes</code>.
+        </>
+      ) : (
+        <>
+          Its value was compacted, but <code>quorate undelete KEY --from BACKUPS</code> may find it.
+        </>
+      )}{" "}
+      With an audit log, <code>quorate audit --key KEY</code> tells who deleted it.
+    </p>
   );
 }
 

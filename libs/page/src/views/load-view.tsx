@@ -16,16 +16,19 @@ const RANKING_ROWS = 8;
 export function LoadView({ details }: { readonly details: OverviewDetails | undefined }): VNode {
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;
   const { activity, gateways } = details;
+  // The table of connections has keys, so it needs the whole width.
+  const [connections, ...others] = RANKINGS.map((ranking) => (
+    <Card title={`Busiest ${ranking}`}>
+      <Table {...rankingTable(activity, ranking, RANKING_ROWS)} empty="No requests." />
+    </Card>
+  ));
   return (
     <>
       <Charts seconds={activity.seconds} />
       <p>{loadText(activity)}</p>
+      {connections}
       <div class="columns">
-        {RANKINGS.map((ranking) => (
-          <Card title={`Busiest ${ranking}`}>
-            <Table {...rankingTable(activity, ranking, RANKING_ROWS)} empty="No requests." />
-          </Card>
-        ))}
+        {others}
         <Card title="Watchers">
           <Table
             head={["Gateway", "Watchers", "Revisions behind"]}

@@ -2,6 +2,7 @@ import {
   alarmProblem,
   durationText,
   growthText,
+  historyText,
   numberText,
   shareText,
   shortened,
@@ -38,16 +39,17 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
   );
 }
 
-function Space({ overview: { members, alarms } }: { readonly overview: Overview }): VNode {
+function Space({ overview }: { readonly overview: Overview }): VNode {
+  const { members, alarms } = overview;
   const [fullest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
   const { usedBytes = 0, quotaBytes = 0 } = fullest ?? {};
   return (
     <Card title="Space">
       <p>
         Keys, values and history take <b>{sizeText(usedBytes)}</b>
-        {quotaBytes > 0 && `: ${shareText(usedBytes, quotaBytes)} of the quota of ${sizeText(quotaBytes)}`}. A
-        compaction frees the history.
+        {quotaBytes > 0 && `: ${shareText(usedBytes, quotaBytes)} of the quota of ${sizeText(quotaBytes)}`}.
       </p>
+      <p>{historyText(overview)}</p>
       {alarms.length === 0 && <p class="quiet">No alarm is active.</p>}
       {alarms.map(({ type, memberId }) => {
         const { text, remedy } = alarmProblem(type, memberId);

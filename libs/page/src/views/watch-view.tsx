@@ -52,10 +52,15 @@ function Changes({ request }: { readonly request: WatchRequest }): VNode {
     version.revision,
     version.value ? <code>{previewOf(version.value)}</code> : <span class="badge error">deleted</span>,
   ]);
+  const keys = request.key === "" ? "any key" : `a key that begins with "${shortened(request.key)}"`;
+  const empty =
+    request.onlyDeletes === true
+      ? `The history is searched from its beginning. So far it has no deletion of ${keys}.`
+      : "Watching. Nothing so far.";
   return (
     <>
       <Failure to="watch" error={error} />
-      {rows && <Table head={["Key", "Revision", "Value"]} rows={rows} empty="Watching. Nothing so far." />}
+      {rows && <Table head={["Key", "Revision", "Value"]} rows={rows} empty={empty} />}
       {rows?.length === CHANGES_MAX && <p class="quiet">These are the newest {CHANGES_MAX}.</p>}
       {value?.since !== undefined && (
         <p class="quiet">The history before revision {value.since} was compacted.</p>

@@ -41,6 +41,19 @@ describe("ActivityMeter", () => {
     expect(meter.report().seconds).toEqual([]);
   });
 
+  it("tells a recent key of each connection", () => {
+    const { clock, meter, put } = build();
+    for (const key of ["old", "new"]) {
+      put(`a/${key}`, "host:1");
+      put(`b/${key}`, "host:2");
+      clock.advance(1000);
+    }
+    expect(meter.report().rankings.connections).toMatchObject([
+      { name: "host:1", key: "a/new" },
+      { name: "host:2", key: "b/new" },
+    ]);
+  });
+
   it("keeps a busy prefix exact among any number of others, with a bounded number of labels", () => {
     const { clock, meter, put } = build();
     for (let at = 0; at < 20_000; at += 1) put(at % 10 === 0 ? "busy/k" : `${at}/k`, "host:1");

@@ -80,7 +80,7 @@ export class ActivityMeter implements CallListener {
       if (ms >= SLOW_MS) second.slowest = { ...describe(call, now), at: second.at };
     }
     const { tallies } = second;
-    tallies.connections.add(address, writes, bytes);
+    tallies.connections.add(address, writes, bytes).key ??= keyOf(call);
     tallies.hosts.add(this.#hostOf(address), writes, bytes);
     tallies.users.add(userOf(call), writes, bytes);
     tallies.prefixes.add(this.#prefixes.of(call.key), writes, bytes);
@@ -150,12 +150,16 @@ function describe(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"
   const rest = Object.values(inMember).reduce((left, ms) => left - ms, now - sentAt);
   return {
     operation: operationOf(call),
-    key: keyText(call.key.subarray(0, PREFIX_BYTES_MAX)),
+    key: keyOf(call),
     client: call.address ?? "",
     user: userOf(call),
     ms: tenths(now - startedAt),
     waits: { queue: tenths(sentAt - startedAt), network: tenths(Math.max(0, rest)), ...inMember },
   };
+}
+
+function keyOf({ key }: RoutedCall): string {
+  return keyText(key.subarray(0, PREFIX_BYTES_MAX));
 }
 
 function operationOf({ kind }: RoutedCall): string {

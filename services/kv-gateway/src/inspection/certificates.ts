@@ -22,11 +22,12 @@ export class Certificates {
     if (this.clock.now() - this.#readAt < READ_AGAIN_MS) return this.#known;
     this.#readAt = this.clock.now();
     this.#known = Object.entries(this.files).flatMap(([flag, path]) => {
-      const ends = path === undefined ? [] : endsIn(path);
+      if (path === undefined) return [];
+      const ends = endsIn(path);
       // The process goes on with the last good certificate if a file is damaged.
       if (ends.length === 0) return this.#known.filter((each) => each.flag === flag);
       // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
-      return [{ flag, expiresAt: flag.endsWith("ca-file") ? maxOf(ends) : minOf(ends) }];
+      return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(ends) : minOf(ends) }];
     });
     return this.#known;
   }

@@ -9,11 +9,12 @@ export class Tally {
   readonly #byName = new Map<string, Counted>();
 
   /** @param writes 1 for a write, else 0. */
-  add(name: string, writes: number, bytes: number): void {
+  add(name: string, writes: number, bytes: number): Counted {
     const counted = this.#byName.get(name) ?? this.#open(name);
     counted.requests += 1;
     counted.writes += writes;
     counted.bytes += bytes;
+    return counted;
   }
 
   /** The busiest come first. */

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { keyText } from "@quorate/inspection";
 import { type AuditQuery } from "@quorate/kv-gateway";
 import { parseDurationMs } from "@quorate/process";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
 import { usageError } from "../command-error";
 import { brokerOptions, type OutputFlags } from "../kv/cluster-command";
@@ -38,7 +38,12 @@ export function auditCommand(): Command {
     .option("--limit <count>", "largest number of entries; the newest are shown", "1000")
     .option("--json", "print the entries as they are in the log")
     .option("--file <files...>", "read these audit logs on this machine, with the files FILE.1, FILE.2, …")
+    .addOption(new Option("--endpoints <urls>").hideHelp())
     .action(async (flags: Flags) => {
+      if (flags.endpoints !== undefined)
+        throw usageError(
+          "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
+        );
       const query = queryOf(flags, Date.now());
       const { entries, grants, warnings } = await withSource(flags, (source) => findEntries(query, source));
       const isJson = flags.json === true || flags.writeOut === "json";

@@ -49,8 +49,10 @@ export function diagnose(facts: ClusterFacts): Finding[] {
     ...facts.shape.map((advice) => warning("members", advice)),
     ...facts.others,
   ];
+  const troubled = new Set(facts.others.filter(({ state }) => state !== "ok").map(({ subject }) => subject));
   return findings
     .filter((finding) => finding !== undefined)
+    .filter(({ state, subject }) => state !== "ok" || !troubled.has(subject))
     .sort((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
 }
 

@@ -1,6 +1,7 @@
 import { utf8 } from "@quorate/base";
 import {
   growthText,
+  historyText,
   keyOfText,
   keyText,
   numberText,
@@ -16,6 +17,7 @@ import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { withClient } from "../kv/connection";
 import { table, textLine } from "../kv/output-format";
+import { tellTerminal, withProgress } from "../progress-notice";
 import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
 
 interface UsageFlags extends OutputFlags {
@@ -50,16 +52,32 @@ export function usageCommand(): Command {
       await withClient(flags, async (client) => {
         // These calls have the short timeout, so a cluster without a majority is reported soon.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
-        const rows = await usageTree(keyText(utf8(prefix ?? "")), options, (name) =>
-          client.inspection.usage(keyOfText(name), wait).catch(explainLack),
+        const rows = await withProgress(
+          (seconds) => tellTerminal(`The member is still counting its keys (${seconds} s).`),
+          usageTree(keyText(utf8(prefix ?? "")), options, (name) =>
+            client.inspection.usage(keyOfText(name), wait).catch(explainLack),
+          ),
         );
-        process.stdout.write(isJson ? textLine(JSON.stringify({ usedBytes, rows })) : renderUsage(rows));
-        if (!isJson)
-          process.stdout.write(
-            `These are current keys and values. With history, the whole store has ${sizeText(usedBytes)}.\n`,
-          );
+        if (isJson) return void process.stdout.write(textLine(JSON.stringify({ usedBytes, rows })));
+        process.stdout.write(renderUsage(rows));
+        const notes = [
+          ...restNotes(rows),
+          `These are current keys and values. With history, the whole store has ${sizeText(usedBytes)}.`,
+          historyText(await client.inspection.overview()),
+        ];
+        for (const note of notes) process.stdout.write(textLine(note));
       });
     });
+}
+
+/** Tells what the table leaves out. */
+function restNotes([total, ...parts]: readonly UsageRow[]): string[] {
+  const { name, keys } = total!;
+  if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${shortened(name)}".`];
+  const rest = parts.reduce((left, part) => (part.depth === 1 ? left - part.keys : left), keys);
+  return rest > 0
+    ? [`Other parts hold ${numberText(rest)} of these keys. A higher --limit shows more of them.`]
+    : [];
 }
 
 function renderUsage(rows: readonly UsageRow[]): Uint8Array {

@@ -30,7 +30,7 @@ const WRITES = 100;
 export function undeleteCommand(command: Command): Command {
   return command
     .description("show the keys that the last deletion removed, and bring them back with --yes")
-    .argument("<key>")
+    .argument("<key>", 'if you don\'t know it: --prefix ""')
     .option(
       "--rev <revision>",
       "all keys that were deleted after this revision, in place of the last deletion",
@@ -54,7 +54,7 @@ export function undeleteCommand(command: Command): Command {
           : inBackup(range, { ...flags, from }, client));
         const written = flags.yes === true ? await bringBack(keys, client) : undefined;
         process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
-        if (format !== "simple") return;
+        if (format !== "simple" && format !== "table") return;
         for (const line of advice(written)) process.stderr.write(`${line}\n`);
         if (keys.length === 0 && range.end === undefined)
           process.stderr.write(

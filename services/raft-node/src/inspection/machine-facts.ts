@@ -1,5 +1,5 @@
 import { statfsSync } from "node:fs";
-import { sizeText, type MachineFacts } from "@quorate/inspection";
+import { COMPACTION_SETTING, NO_COMPACTION, sizeText, type MachineFacts } from "@quorate/inspection";
 import type { ThreadMeters } from "../metrics/thread-meters";
 import type { NodeOptions } from "../options";
 
@@ -12,14 +12,14 @@ export function machineFacts(options: NodeOptions, meters: ThreadMeters): Machin
     settings: {
       quota: Number.isFinite(quotaBytes) ? sizeText(quotaBytes) : "no limit",
       "election timeout": `${electionTimeoutMs} ms`,
-      "automatic compaction": retentionText(autoCompaction),
+      [COMPACTION_SETTING]: retentionText(autoCompaction),
       "clearing of alarms": alarmClear,
     },
   };
 }
 
 function retentionText(compaction: NodeOptions["autoCompaction"]): string {
-  if (compaction === undefined) return "none";
+  if (compaction === undefined) return NO_COMPACTION;
   return compaction.mode === "periodic"
     ? `${compaction.periodMs / 1000} s`
     : `${compaction.revisions} revisions`;
