@@ -82,7 +82,12 @@ export class SnapshotViews {
     if (held?.transfer !== transfer) return answer(encodeSnapshotGone(transfer, sequence));
     held.timer.cancel();
     held.timer = this.#idleTimer(to);
-    held.view.request(sequence, answer);
+    held.view.request(sequence, (chunk) => {
+      if (chunk !== undefined || sequence > 0) return answer(chunk);
+      // The receiver has begun again after a failure. A view can't go back, so Raft must offer a new one.
+      this.#giveUp(to);
+      answer(encodeSnapshotGone(transfer, sequence));
+    });
   }
 
   #idleTimer(to: MemberId): Timer {

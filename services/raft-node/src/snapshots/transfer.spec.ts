@@ -86,14 +86,17 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
     },
   );
   put(sender.state, 1, options.rows);
-  const fetch = (): void => {
-    sender.tell({ kind: "snapshot-open", to: RECEIVER, transfer: TRANSFER });
+  const fetchOffered = (): void => {
     const { index, term } = sender.state.stateMachine.position;
     const configuration = { incoming: [SENDER, RECEIVER], outgoing: [], learners: [] };
     const snapshot = { index: index as LogIndex, term: term as Term, chain: 5, configuration };
     fetcher.fetch({ kind: "fetch-snapshot", from: SENDER, transfer: TRANSFER, snapshot });
   };
-  return { time, network, sender, receiver, fetcher, fetch, outcomes, sent };
+  const fetch = (): void => {
+    sender.tell({ kind: "snapshot-open", to: RECEIVER, transfer: TRANSFER });
+    fetchOffered();
+  };
+  return { time, network, sender, receiver, fetcher, fetch, fetchOffered, outcomes, sent };
 }
 
 function put(state: AppliedState, index: number, count: number): void {
@@ -261,6 +264,22 @@ describe("a snapshot on its way", () => {
     network.faults.cut("sender", "receiver");
     time.advance(10_000);
     expect(outcomes).toEqual(["snapshot-failed", "snapshot-failed"]);
+  });
+
+  it("is closed by its sender if the receiver begins again, and the first chunk is no longer kept", () => {
+    const { time, network, fetch, fetchOffered, outcomes, sent } = build({ rows: 2000 });
+    fetch();
+    time.advance(100);
+    network.disconnect("receiver");
+    time.advance(5000);
+    network.reconnect("receiver");
+    expect(outcomes).toEqual(["snapshot-failed"]);
+
+    fetchOffered();
+    time.advance(100);
+
+    expect(outcomes).toEqual(["snapshot-failed", "snapshot-failed"]);
+    expect(sent).toContainEqual({ kind: "snapshot-closed", to: RECEIVER, transfer: TRANSFER });
   });
 
   it("waits until its sender has a free view, without closing that of another receiver", () => {
