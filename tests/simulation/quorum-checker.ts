@@ -47,8 +47,8 @@ export class QuorumChecker {
   readonly #leaderships = new Map<MemberId, Leadership>();
   readonly #matches: AcknowledgedMatches;
   /**
-   * The commit index of a member at the time when another member restarted. The restarted one's acknowledgements are
-   * forgotten then, but the member may not have applied these entries yet.
+   * The last entry that a member could commit when another member restarted. The restarted one's acknowledgements are
+   * forgotten then, but the member may not have handled them, or applied these entries, yet.
    */
   readonly #settled = new Map<MemberId, LogIndex>();
 
@@ -63,12 +63,13 @@ export class QuorumChecker {
   }
 
   /** `member` receives this message. Requests to other members than the leader don't matter. */
-  receives({ id, node, state }: Leader, { subject, reply, payload }: InboundMessage): void {
+  receives(member: Leader, { subject, reply, payload }: InboundMessage): void {
+    const { id, node, state } = member;
     if (subject.includes(".raft.")) {
       this.#heardAt.set(subject, this.dependencies.now());
-      const hasRestarted = this.#matches.receives(payload, state!.stateMachine.membership.removed);
-      if (hasRestarted) this.#settled.set(id, node!.status().commitIndex);
-      return;
+      return this.#matches.receives(payload, state!.stateMachine.membership.removed, () =>
+        this.#settle(member),
+      );
     }
     const kind = /\.node\..*\.(read|lease)$/.exec(subject)?.[1] as PendingRequest["kind"] | undefined;
     if (kind === undefined || reply === undefined) return;
@@ -109,11 +110,9 @@ export class QuorumChecker {
   committed(member: Leader, entry: EntryId): void {
     const { id, name, node } = member;
     const { term, index } = entry;
-    const { leader, term: own, clusterId } = node!.status();
+    const { leader, term: own } = node!.status();
     if (leader !== id || own !== term || index <= (this.#settled.get(id) ?? 0)) return;
-    const hasTold = (other: MemberId): boolean =>
-      other === id ? member.holds(entry) : this.#matches.match(clusterId, id, other, term) >= index;
-    if (!this.dependencies.commits.isQuorum(hasTold))
+    if (!this.#hasQuorum(member, entry))
       throw new HistoryViolation(`${name} commits entry ${index} without the acknowledgements of a quorum`);
   }
 
@@ -130,6 +129,22 @@ export class QuorumChecker {
       throw new HistoryViolation(
         `${name} still leads term ${term}, but has not heard from a quorum since ${leadership.heardAt}`,
       );
+  }
+
+  #settle(member: Leader): void {
+    const { commitIndex, term } = member.node!.status();
+    let index = commitIndex;
+    while (this.#hasQuorum(member, { term, index: (index + 1) as LogIndex })) index = (index + 1) as LogIndex;
+    this.#settled.set(member.id, index);
+  }
+
+  #hasQuorum(member: Leader, entry: EntryId): boolean {
+    const { clusterId } = member.node!.status();
+    return this.dependencies.commits.isQuorum((other) =>
+      other === member.id
+        ? member.holds(entry)
+        : this.#matches.match(clusterId, member.id, other, entry.term) >= entry.index,
+    );
   }
 
   /**
