@@ -166,6 +166,31 @@ describe("DirectLink", () => {
     expect(place.ask("3")).toBe("no-responders");
   });
 
+  it("keeps a request that went through the broker when the other side ends a silent connection", () => {
+    const place = new Place();
+    const replies: string[] = [];
+    const subscription = place.node.subscribe("own.y", ({ reply }) => void replies.push(reply ?? ""));
+    place.gateway.publish("own.y", utf8("1"));
+    place.time.advance(3000);
+    expect(place.gateway.isDirect("own.y")).toBe(true);
+    // This kills one direction of the connection for good.
+    place.network.faults.cut("gateway", "node");
+    place.gateway.publish("own.y", utf8("2"));
+    place.time.advance(100);
+    place.network.faults.clear();
+    const results: string[] = [];
+    place.gateway.request("own.y", utf8("3"), { timeoutMs: 1000 }, ({ kind }) => results.push(kind));
+    place.time.advance(100);
+
+    subscription.unsubscribe();
+    place.time.advance(100);
+    place.node.publish(replies.at(-1)!, utf8("answer"));
+    place.time.advance(100);
+
+    expect(place.gateway.isDirect("own.y")).toBe(false);
+    expect(results).toEqual(["answer"]);
+  });
+
   it("asks the broker again once a subscription has ended", () => {
     const place = new Place();
     const subscription = place.node.subscribe("own.y", () => {});

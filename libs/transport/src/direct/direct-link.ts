@@ -257,8 +257,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         },
         ended: () => {
           this.#forget(session);
-          // Whoever was asked there won't answer any more.
-          if (session.subjects.size > 0) this.#answerersLost(session.subjects);
+          // Whoever was asked there won't answer any more. But recent requests have avoided a silent connection.
+          if (session.subjects.size > 0 && !session.isSilent) this.#answerersLost(session.subjects);
         },
       },
     );

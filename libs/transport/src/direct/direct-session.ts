@@ -123,6 +123,11 @@ export class DirectSession {
     return this.#askedAt !== undefined && this.dependencies.clock.now() - this.#askedAt > DEAD_MS;
   }
 
+  /** True if the other side has sent nothing for long, although it was asked for a sign of life. */
+  get isSilent(): boolean {
+    return this.#askedAt !== undefined && this.dependencies.clock.now() - this.#heardAt > STALE_MS;
+  }
+
   /**
    * True if messages have to take the way through the broker. Asks the other side for a sign of life if it has been quiet. This needs
    * no timer, because only a side that sends has to know whether the other one still receives.
@@ -131,7 +136,7 @@ export class DirectSession {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
     this.#askIfQuiet(now);
-    return now - this.#heardAt > STALE_MS || now - (this.#askedAt ?? now) > SLOW_MS || channel.isFull;
+    return this.isSilent || now - (this.#askedAt ?? now) > SLOW_MS || channel.isFull;
   }
 
   #askIfQuiet(now: number): void {
