@@ -1,4 +1,4 @@
-import { type Prng, randomInteger, VirtualTime } from "@quorate/base";
+import { maxOf, type Prng, randomInteger, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { MemoryNetwork } from "@quorate/transport";
 import { etcdserverpb } from "@quorate/wire";
@@ -128,6 +128,7 @@ export class Simulation {
     this.#advance(FAULTS_MS);
     this.#nemesis.stop();
     this.#recover();
+    this.#outlastLateHeartbeats();
     this.#serveAgain();
     this.#agree();
     for (const client of watchClients) client.finish();
@@ -155,6 +156,20 @@ export class Simulation {
     for (const caller of writers) caller.stop();
     // Nobody writes any more, so that compaction or the operator can clear the last alarm.
     if (this.#options.quota !== undefined) this.#advance(RECOVERY_MS / 3);
+  }
+
+  /**
+   * Reordered messages arrive after the faults have ended. Late heartbeats of a former leader make its followers refuse
+   * their votes, so the time for an election starts after the last of them.
+   */
+  #outlastLateHeartbeats(): void {
+    const delays = this.schedule.map((item) =>
+      item.kind === "network-quality" && item.reorderChance > 0 ? item.reorderMs : 0,
+    );
+    const endMs = FAULTS_MS + maxOf([0, ...delays]) + RECOVERY_MS / 3;
+    const { members } = this.#participants;
+    while (this.#time.now() < endMs && !members.some(({ node, id }) => node?.status().leader === id))
+      this.#advance(RECOVERY_MS / 15);
   }
 
   /** Checks liveness: without faults, every key can be read and written within the recovery time. */
