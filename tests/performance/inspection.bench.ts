@@ -16,8 +16,8 @@ run at the same time, because the speed of a machine varies by more than that co
   --program DIR   the build of one cluster, which is never looked at: one that doesn't count by client and prefix`;
 
 const PAGE_EVERY_MS = 500;
-/** In one of this many seconds, each member is scraped and the page reads the sizes of the prefixes. */
 const SCRAPE_EVERY_SECONDS = 15;
+const SIZES_EVERY_SECONDS = 60;
 const LOAD = { operation: "put", callers: 100, keyCount: 10_000, valueBytes: 256, seed: 1 } as const;
 
 async function main(): Promise<void> {
@@ -75,6 +75,9 @@ async function measure(
   const scrape = async (afterMs: number): Promise<void> => {
     await pause(afterMs);
     for (const plan of cluster.plans) await new HttpCaller(plan.address).get("/metrics");
+  };
+  const readSizes = async (afterMs: number): Promise<void> => {
+    await pause(afterMs);
     for (const prefix of ["", btoa("bench/")]) await page.post("/v3/inspection/usage", { prefix });
   };
   const [{ callsPerSecond }] = await Promise.all([
@@ -82,7 +85,12 @@ async function measure(
     ...Array.from({ length: viewers }, (_, viewer) => {
       // Pages that ask at the same time would share one answer.
       const afterMs = (PAGE_EVERY_MS * (viewer + 0.5)) / viewers;
-      return Promise.all([look(afterMs), (round + viewer) % SCRAPE_EVERY_SECONDS === 0 && scrape(afterMs)]);
+      const isDue = (everySeconds: number): boolean => (round + viewer) % everySeconds === 0;
+      return Promise.all([
+        look(afterMs),
+        isDue(SCRAPE_EVERY_SECONDS) && scrape(afterMs),
+        isDue(SIZES_EVERY_SECONDS) && readSizes(afterMs),
+      ]);
     }),
   ]);
   return callsPerSecond;

@@ -19,7 +19,8 @@ import { useLoaded } from "../loading";
 import { Card, Failure, Table } from "../parts/layout";
 import { linkTo } from "../place";
 
-const PREFIXES_EVERY_MS = 15_000;
+/** Measuring costs a member more than anything else on the page. */
+const PREFIXES_EVERY_MS = 60_000;
 const LEASES_MAX = 10;
 
 type Order = UsageTreeOptions["order"];
