@@ -12,8 +12,7 @@ const usage = `Measures what an open page and Prometheus cost. Two clusters of t
 run at the same time, because the speed of a machine varies by more than that cost. They are looked at in turn.
 
   --rounds N      measurements of one second each (60)
-  --viewers N     open pages, and as many Prometheus servers (1). The cost of one is smaller than the noise
-  --program DIR   the build of one cluster, which is never looked at: one that doesn't count by client and prefix`;
+  --viewers N     open pages, and as many Prometheus servers (1). The cost of one is smaller than the noise`;
 
 const PAGE_EVERY_MS = 500;
 const SCRAPE_EVERY_SECONDS = 15;
@@ -25,23 +24,18 @@ async function main(): Promise<void> {
     options: {
       rounds: { type: "string", default: "60" },
       viewers: { type: "string", default: "1" },
-      program: { type: "string" },
     },
   });
   const [rounds, viewers] = [Number(values.rounds), Number(values.viewers)];
   if (!(rounds >= 2 && viewers >= 1)) throw new TypeError("It takes at least 2 rounds and 1 viewer.");
   await using cleanUp = new AsyncDisposableStack();
-  const { program } = values;
   const { cluster: first } = await startStackedMembers(cleanUp, { members: 3 });
-  const { cluster: second } = await startStackedMembers(cleanUp, {
-    members: 3,
-    ...(program !== undefined && { build: program }),
-  });
-  await Promise.all([measure(first, 1, 0, 10), measure(second, program === undefined ? 1 : 0, 0, 10)]);
+  const { cluster: second } = await startStackedMembers(cleanUp, { members: 3 });
+  await Promise.all([measure(first, 1, 0, 10), measure(second, 1, 0, 10)]);
   const watched: number[] = [];
   const alone: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
-    const target = program === undefined && round % 2 === 1 ? second : first;
+    const target = round % 2 === 1 ? second : first;
     await Promise.all(
       (round % 4 < 2 ? [first, second] : [second, first]).map(async (cluster) => {
         (cluster === target ? watched : alone).push(
@@ -51,7 +45,7 @@ async function main(): Promise<void> {
     );
   }
   const rows = [
-    [program === undefined ? "nobody looks" : "other build", median(alone).toFixed(0), ""],
+    ["nobody looks", median(alone).toFixed(0), ""],
     [`${viewers} × page and Prometheus`, median(watched).toFixed(0), ratioText(watched, alone)],
   ];
   console.log(textTable(["variant", "puts/s", "ratio ± standard error"], rows, ["variant"]));
