@@ -165,6 +165,8 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await scene.client.deleteRange({ key: Buffer.from("saved/"), rangeEnd: Buffer.from("saved1") });
     await scene.put("saved/b", "newer");
     await scene.client.compact({ revision: await scene.put("elsewhere") });
+    await tab.openKey("saved/a");
+    await tab.sees("Value", "quorate undelete KEY --from BACKUPS");
     const undelete = [
       "undelete",
       "--prefix",

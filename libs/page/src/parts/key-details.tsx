@@ -60,18 +60,18 @@ export function KeyDetails({
 
 function Absence({ versions }: { readonly versions: readonly Version[] }): VNode {
   const [newest] = versions;
-  if (newest === undefined || newest.value !== undefined) return <p>This key doesn't exist.</p>;
+  const deletion = newest?.value === undefined ? newest : undefined;
   const isKept = versions.some(({ value }) => value !== undefined);
   return (
     <p>
-      This key doesn't exist: it was deleted at revision {newest.revision}.{" "}
+      This key doesn't exist{deletion && `: it was deleted at revision ${deletion.revision}`}.{" "}
       {isKept ? (
         <>
           To bring it back, tick "Allow editing", or run <code>quorate undelete KEY --yes</code>.
         </>
       ) : (
         <>
-          Its value was compacted, but <code>quorate undelete KEY --from BACKUPS</code> may find it.
+          If its value was compacted, <code>quorate undelete KEY --from BACKUPS</code> may find it.
         </>
       )}{" "}
       With an audit log, <code>quorate audit --key KEY</code> tells who deleted it.
