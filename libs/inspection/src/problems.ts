@@ -103,7 +103,7 @@ function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: n
       subject: name,
       state: seconds < 0 ? "error" : "warning",
       text: `the certificate of ${flag} ${seconds < 0 ? "has expired" : `expires in ${durationText(seconds)}`}`,
-      remedy: `Renew ${path}: from ${minuteText(expiresAt)} on, connections that check it fail. Replaced files are read without a restart.`,
+      remedy: `Renew ${path}: from ${minuteText(expiresAt)} on, new TLS connections that use it fail. Replaced files are read without a restart.`,
     });
   }
   if (watchLag > WATCH_LAG_MAX)

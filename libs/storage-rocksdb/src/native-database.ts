@@ -221,7 +221,7 @@ export class NativeDatabase {
     this.#share?.close();
     // The binding would close them on another thread while the garbage collector may free them on this one.
     this.closeIterators();
-    // Those that another thread still reads have not ended yet.
+    // An iterator that is loading ends only after its read.
     for (const iterator of [...this.#iterators]) await iterator.loading;
     try {
       await new Promise<void>((resolve, reject) => {

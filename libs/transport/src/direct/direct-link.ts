@@ -257,7 +257,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         },
         ended: () => {
           this.#forget(session);
-          // Whoever was asked there won't answer any more. But recent requests have avoided a silent connection.
+          // Requests on this connection get no answer any more. If it was silent, recent ones went through the broker.
           if (session.subjects.size > 0 && !session.isSilent) this.#answerersLost(session.subjects);
         },
       },
