@@ -10,10 +10,15 @@ function build() {
   const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { homeMember: undefined });
   nodes[1].leads(5);
   time.advance(1000);
-  const status = (withinMs: number): unknown => {
+  const status = (withinMs: number, timeoutMs = Infinity): unknown => {
     const outcomes: CallOutcome[] = [];
-    gateway.maintenance.status(EMPTY_BYTES, CONTEXT, (outcome) => void outcomes.push(copied(outcome)));
+    gateway.maintenance.status(
+      EMPTY_BYTES,
+      { ...CONTEXT, timeoutMs },
+      (outcome) => void outcomes.push(copied(outcome)),
+    );
     time.advance(withinMs);
+    expect(outcomes.length).toBeLessThan(2);
     const [outcome] = outcomes;
     return outcome?.kind === "ok" ? messageToJson("etcdserverpb.StatusResponse", outcome.bytes) : outcome;
   };
@@ -53,6 +58,33 @@ describe("the status of a gateway of the whole cluster", () => {
     const { nodes, status } = build();
     nodes[1].tellsStatus = false;
     expect(status(2000)).toMatchObject({ header: { member_id: expect.stringMatching(/^[13]$/) as string } });
+  });
+
+  it("is the new leader's before the gateway and a follower have heard of it", () => {
+    const { nodes, status, advance } = build();
+    for (const node of nodes) node.follows(undefined, 6);
+    advance(10);
+    for (const node of [nodes[1], nodes[2]]) node.leader = nodes[2].options.member;
+    expect(status(10)).toMatchObject({ header: { member_id: "3" }, leader: "3", raftTerm: "6" });
+  });
+
+  it("is not that of a leader that was replaced and doesn't know it", () => {
+    const { nodes, status, advance } = build();
+    nodes[0].follows(undefined, 6);
+    advance(10);
+    expect(status(10)).toMatchObject({
+      header: { member_id: "1" },
+      raftTerm: "6",
+      errors: ["etcdserver: no leader"],
+    });
+  });
+
+  it("comes within the caller's time while no member leads and one hangs", () => {
+    const { nodes, status, advance } = build();
+    for (const node of nodes) node.follows(undefined, 6);
+    advance(10);
+    nodes[2].tellsStatus = false;
+    expect(status(290, 300)).toMatchObject({ header: { member_id: "1" }, errors: ["etcdserver: no leader"] });
   });
 
   it("is an error if no member answers", () => {

@@ -9,6 +9,7 @@ import {
   type NodeStatus,
   type RawMaintenanceQuery,
 } from "@quorate/wire";
+import { LeaderStatus } from "../routing/leader-status";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberId } from "../routing/leader-view";
 import type { MemberDirectory } from "../routing/member-directory";
@@ -43,12 +44,19 @@ const ASK_AGAIN_MS = 100;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
 export class MaintenanceApi {
+  readonly #leaderStatus: LeaderStatus;
+
   constructor(
     private readonly options: MaintenanceApiOptions,
     private readonly dependencies: MaintenanceApiDependencies,
-  ) {}
+  ) {
+    this.#leaderStatus = new LeaderStatus(options, dependencies);
+  }
 
-  /** Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. */
+  /**
+   * Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. A gateway without
+   * a home member returns the leader's view.
+   */
   readonly status: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.StatusRequest, request, reply)) return undefined;
     if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
@@ -121,19 +129,11 @@ export class MaintenanceApi {
 
   #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, reply: Reply): undefined {
     const deadline = this.dependencies.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
-    this.#askStatus(this.#candidates(), encode, deadline, reply);
-    return undefined;
-  }
-
-  /** Asks each candidate once, until one answers. */
-  #askStatus(candidates: readonly MemberId[], encode: StatusEncoder, deadline: number, reply: Reply): void {
-    const [member, ...others] = candidates;
-    const leftMs = deadline - this.dependencies.clock.now();
-    if (member === undefined || leftMs <= 0) return fail(reply, "member-unreachable");
-    this.dependencies.queries.status(member, Math.min(leftMs, this.options.answerMs), (status) => {
-      if (status === undefined) this.#askStatus(others, encode, deadline, reply);
+    this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
+      if (status === undefined) fail(reply, "member-unreachable");
       else reply({ kind: "ok", bytes: encode(status) });
     });
+    return undefined;
   }
 
   /** Sends a query that may take long to the home member, or else to the leader. */

@@ -1,0 +1,71 @@
+import type { Clock } from "@quorate/base";
+import type { NodeStatus } from "@quorate/wire";
+import type { MemberId } from "./leader-view";
+import type { NodeQueries } from "./node-queries";
+
+export interface LeaderStatusOptions {
+  /** The time for a member to return its status before the next one is asked, in milliseconds. */
+  readonly answerMs: number;
+}
+
+export interface LeaderStatusDependencies {
+  readonly queries: NodeQueries;
+  readonly clock: Clock;
+}
+
+type StatusReply = (status: NodeStatus | undefined) => void;
+
+/**
+ * Finds the status of the leader. Right after an election the gateway may not know the new leader, and a follower may not
+ * know it either. So a follower's status is only used if no candidate leads.
+ */
+export class LeaderStatus {
+  constructor(
+    private readonly options: LeaderStatusOptions,
+    private readonly dependencies: LeaderStatusDependencies,
+  ) {}
+
+  /**
+   * @param candidates The most likely leader comes first.
+   * @param reply Called once, with `undefined` if no candidate answered before `deadline`.
+   */
+  find(candidates: readonly MemberId[], deadline: number, reply: StatusReply): void {
+    const { queries, clock } = this.dependencies;
+    const [member, ...others] = candidates;
+    const leftMs = deadline - clock.now();
+    if (member === undefined || leftMs <= 0) return reply(undefined);
+    queries.status(member, Math.min(leftMs, this.options.answerMs), (status) => {
+      if (status === undefined) this.find(others, deadline, reply);
+      else if (leads(status)) reply(status);
+      else this.#askAll(others, status, deadline, reply);
+    });
+  }
+
+  /** Replies with the status of the first member that leads, or else with the one of the highest term. */
+  #askAll(members: readonly MemberId[], known: NodeStatus, deadline: number, reply: StatusReply): void {
+    const { queries, clock } = this.dependencies;
+    // Half of the time, so that the caller still gets the known status if a member hangs.
+    const timeoutMs = Math.min(Math.floor((deadline - clock.now()) / 2), this.options.answerMs);
+    if (members.length === 0 || timeoutMs <= 0) return reply(known);
+    let newest = known;
+    let awaited = members.length;
+    for (const member of members) {
+      queries.status(member, timeoutMs, (status) => {
+        if (awaited === 0) return;
+        awaited -= 1;
+        if (status !== undefined && isNewer(status, newest)) newest = status;
+        if (leads(newest)) awaited = 0;
+        if (awaited === 0) reply(newest);
+      });
+    }
+  }
+}
+
+function leads({ leader, memberId }: NodeStatus): boolean {
+  return leader === memberId;
+}
+
+/** The term counts first, because a leader of an earlier term may not know that it was replaced. */
+function isNewer(status: NodeStatus, other: NodeStatus): boolean {
+  return status.term > other.term || (status.term === other.term && leads(status));
+}
