@@ -1,5 +1,6 @@
 // Bundles each program into one file, which replaces the output of tsc for its `main.ts`. A process then starts in half the time, because it
 // loads one module in place of a thousand. The bundles stay readable, so they need no source maps, which are slow to load.
+import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -60,10 +61,11 @@ let page;
  */
 export async function bundle(entryPoints, outdir, { plugins = [], ...options }) {
   const { script, style } = await (page ??= bundlePage());
-  await build({
+  const { metafile } = await build({
     absWorkingDir: root,
     entryPoints,
     outdir,
+    metafile: true,
     bundle: true,
     platform: "node",
     target: "node24",
@@ -74,6 +76,21 @@ export async function bundle(entryPoints, outdir, { plugins = [], ...options }) 
     logLevel: "warning",
     ...options,
   });
+  const scripts = Object.keys(metafile.outputs).filter((path) => path.endsWith(".js"));
+  await Promise.all(scripts.map((path) => escapeComments(resolve(root, path))));
+}
+
+/**
+ * V8 keeps the source of a program in memory, with two bytes for each character unless all of them fit into one. esbuild escapes
+ * other characters in strings, but not in comments.
+ */
+async function escapeComments(path) {
+  const escape = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  const text = await readFile(path, "utf8");
+  await writeFile(
+    path,
+    text.replace(/^ *(?:\/?\*|\/\/).*$/gm, (comment) => comment.replace(/[^\0-\x7f]/g, escape)),
+  );
 }
 
 /** The client library as other projects install it: one file, without the packages of this workspace. */

@@ -22,7 +22,7 @@ import {
 } from "@quorate/kv-gateway";
 import { STORE_SETTINGS } from "@quorate/raft-node";
 
-const DURATION = /(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+|0/;
+const DURATION = /(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+|0/;
 const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
 
 /** The options of `quorate member`. Those of etcd have its names. */
