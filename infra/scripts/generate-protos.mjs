@@ -55,6 +55,7 @@ function generate() {
       "--out",
       module,
     ]);
+    writeFileSync(module, withFastOneOfs(readFileSync(module, "utf8")));
     // The JSON names are the names in the protos; the static module's are camel case.
     run(sources, ["--target", "json", "--keep-case", "--out", join(building, "protocol.json")]);
     for (const name of ["protocol.js", "protocol.d.ts", "protocol.json"]) {
@@ -64,6 +65,21 @@ function generate() {
   } finally {
     rmSync(building, { recursive: true, force: true });
   }
+}
+
+/**
+ * After each field of a `oneof` that it decodes, protobufjs deletes all others. They are hardly ever there, and each `delete` is a slow
+ * call into V8. The setter here deletes only those that the message has.
+ */
+function withFastOneOfs(code) {
+  const setter = `
+function $oneOfSetter(fields) {
+    return function(name) {
+        for (var key of Object.keys(this)) if (key !== name && fields.includes(key)) delete this[key];
+    };
+}
+`;
+  return code.replaceAll("$util.oneOfSetter(", () => "$oneOfSetter(") + setter;
 }
 
 /**

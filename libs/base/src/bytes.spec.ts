@@ -56,6 +56,11 @@ describe("bytes", () => {
     );
   });
 
+  it.each([0, 1, 40, 41, 256, 200_000])("are a binary string of the same %i characters", (length) => {
+    const bytes = Uint8Array.from({ length: length + 1 }, (_, at) => 256 - at).subarray(1);
+    expect(binaryString(bytes)).toBe(Buffer.from(bytes).toString("latin1"));
+  });
+
   it("have no key between a key and its successor", () => {
     fc.assert(
       fc.property(anyBytes, anyBytes, (key, other) => {

@@ -57,11 +57,15 @@ export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 }
 
+/** Up to this length, making a `Buffer` takes longer than converting the bytes one by one. */
+const SHORT_BYTES_MAX = 40;
+
 /**
  * Converts bytes to a string with one character (0 to 255) per byte. Such strings are ordered like the bytes under
  * `<`, can be keys of a `Map`, and need a quarter of the memory of a small `Uint8Array`.
  */
 export function binaryString(bytes: Uint8Array): string {
+  if (bytes.length <= SHORT_BYTES_MAX) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
