@@ -30,6 +30,13 @@ describe("createLogger", () => {
     ]);
   });
 
+  it("writes each key once, with the value that was given last", () => {
+    const { logger, lines, records } = recording({ service: "quorate" });
+    logger.child({ service: "kv-gateway", term: 1 }).info("started", { term: 2 });
+    expect(lines[0]!.match(/"(service|term)"/g)).toEqual(['"service"', '"term"']);
+    expect(records()).toMatchObject([{ service: "kv-gateway", name: "n1", term: 2 }]);
+  });
+
   it("appends to all files that are named as outputs", () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-logger-"));
     try {

@@ -48,41 +48,47 @@ export interface LogDestination {
 export function createLogger(options: LoggerOptions, destination?: LogDestination): Logger {
   const settings: pino.LoggerOptions = {
     level: options.level,
-    base: { service: options.service, name: options.name },
+    base: null,
     messageKey: "message",
     errorKey: "error",
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (level) => ({ level }) },
     serializers: { error: pino.stdSerializers.errWithCause },
   };
-  return new PinoLogger(pino(settings, streamFor(options, destination)));
+  return new PinoLogger(pino(settings, streamFor(options, destination)), {
+    service: options.service,
+    name: options.name,
+  });
 }
 
+/** Merges the facts itself. A child logger of pino would repeat a key in the line, and some log stores refuse such JSON. */
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
+  readonly #facts: LogFacts;
 
-  constructor(logger: pino.Logger) {
+  constructor(logger: pino.Logger, facts: LogFacts) {
     this.#pino = logger;
+    this.#facts = facts;
   }
 
   trace(message: string, facts?: LogFacts): void {
-    if (this.#pino.isLevelEnabled("trace")) this.#pino.trace(printable(facts), message);
+    this.#write("trace", message, facts);
   }
 
   debug(message: string, facts?: LogFacts): void {
-    if (this.#pino.isLevelEnabled("debug")) this.#pino.debug(printable(facts), message);
+    this.#write("debug", message, facts);
   }
 
   info(message: string, facts?: LogFacts): void {
-    if (this.#pino.isLevelEnabled("info")) this.#pino.info(printable(facts), message);
+    this.#write("info", message, facts);
   }
 
   warn(message: string, facts?: LogFacts): void {
-    if (this.#pino.isLevelEnabled("warn")) this.#pino.warn(printable(facts), message);
+    this.#write("warn", message, facts);
   }
 
   error(message: string, facts?: LogFacts): void {
-    if (this.#pino.isLevelEnabled("error")) this.#pino.error(printable(facts), message);
+    this.#write("error", message, facts);
   }
 
   isEnabled(level: Exclude<LogLevel, "silent">): boolean {
@@ -90,12 +96,16 @@ class PinoLogger implements Logger {
   }
 
   child(facts: LogFacts): Logger {
-    return new PinoLogger(this.#pino.child(printable(facts)));
+    return new PinoLogger(this.#pino, { ...this.#facts, ...facts });
   }
 
   withTrace(context: TraceContext | undefined): Logger {
     const ids = context === undefined ? undefined : traceIdsOf(context);
     return ids === undefined ? this : this.child({ trace_id: ids.traceId, span_id: ids.spanId });
+  }
+
+  #write(level: Exclude<LogLevel, "silent">, message: string, facts: LogFacts | undefined): void {
+    if (this.isEnabled(level)) this.#pino[level](printable({ ...this.#facts, ...facts }), message);
   }
 }
 
