@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 
@@ -86,8 +86,11 @@ describe("the start of a development cluster", () => {
     const dataDir = join(folder.path, "data");
     const where = ["--client-urls", `http://127.0.0.1:${port}`, "--broker-port", `${brokerPort}`];
     const flags = ["dev", "--members", "1", "--data-dir", dataDir, ...where];
-    const begun = async (...more: readonly string[]): Promise<CapturedOutput & { stop(): Promise<void> }> => {
-      const child = spawn(nodeExecutable, [serviceMain("quorate"), ...flags, ...more]);
+    const begun = (
+      more: readonly string[],
+      env = process.env,
+    ): CapturedOutput & { stop(): Promise<void> } => {
+      const child = spawn(nodeExecutable, [serviceMain("quorate"), ...flags, ...more], { env });
       const output = new CapturedOutput(child);
       const ended = new Promise<void>((resolve) => void child.once("exit", () => resolve()));
       const stop = async (): Promise<void> => {
@@ -102,12 +105,19 @@ describe("the start of a development cluster", () => {
     };
     const isStarting = async (): Promise<boolean> =>
       (await quorate("dev", "status", "--data-dir", dataDir)).stdout.includes("raft-node");
-    const background = await begun("--detach");
+    // The gateway hangs before it starts, so that the start can't be over before it is interrupted.
+    const hangingGateway = join(folder.path, "hanging-gateway.cjs");
+    writeFileSync(
+      hangingGateway,
+      `if (process.argv[1].includes("kv-gateway")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${WITHIN_MS});`,
+    );
+    const background = begun(["--detach"], { ...process.env, NODE_OPTIONS: `--require ${hangingGateway}` });
     await eventually("a process to run", { withinMs: WITHIN_MS }, isStarting);
     await background.stop();
+    expect(background.stderr).toContain("The start was interrupted. No process is left.");
     expect((await quorate("dev", "status", "--data-dir", dataDir)).exitCode).toBe(1);
 
-    const foreground = await begun();
+    const foreground = begun([]);
     await eventually("the next start to work", { withinMs: WITHIN_MS }, () =>
       foreground.stdout.includes("Stop it with Ctrl-C."),
     );

@@ -61,7 +61,8 @@ export async function runDetached(options: DevOptions): Promise<string> {
     (seconds) => tellTerminal(`Still starting after ${seconds} s ...`),
     reported,
   );
-  if (report.kind === "failed") {
+  // The supervisor may have been ready just before the signal reached it. It stops all the same.
+  if (report.kind === "failed" || isInterrupted) {
     await exited(child.exitCode === null && child.signalCode === null ? child : undefined);
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);
   }
