@@ -11,7 +11,7 @@ const root = resolve(__dirname, "..");
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules/.cache/node-compile");
 
 const common = {
-  testEnvironment: "node",
+  testEnvironment: join(__dirname, "fast-globals.cjs"),
   transform: {
     "^.+\\.(t|m?j)s$": [
       "@swc/jest",
