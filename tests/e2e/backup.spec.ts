@@ -232,7 +232,7 @@ describe("backups of a cluster under load", () => {
   }, 100_000);
 
   it("are made by one of two agents, also after one is killed, and restore a revision in their middle", async () => {
-    const load = scene.load("load/", 2);
+    const load = scene.load("load/", 2, { pace: "calm" });
     const first = startAgent("first");
     await untilMoreThan(1);
     startAgent("second");

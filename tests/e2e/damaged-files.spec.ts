@@ -60,7 +60,7 @@ describe("a cluster of three with damaged disks", () => {
     client = new EtcdClient({ address: cluster.address() });
     // The second start moves data from write-ahead logs to tables, so that both exist.
     for (const name of cluster.members) await restart(name);
-    load = new WriteLoad({ prefix: "corruption/", writers: 4 }, client);
+    load = new WriteLoad({ prefix: "corruption/", writers: 4, pace: "calm" }, client);
     await load.untilAcknowledged(100, recoveryMaxMs);
   }, 120_000);
 

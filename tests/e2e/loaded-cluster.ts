@@ -4,7 +4,7 @@ import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { leaderOf, settledMemberStates } from "../harness/member-states";
 import { QuorateCluster, type QuorateOptions } from "../harness/quorate-cluster";
-import { WriteLoad } from "./write-load";
+import { WriteLoad, type WriteLoadOptions } from "./write-load";
 
 const WRITERS_OF_LARGE_VALUES = 8;
 
@@ -25,8 +25,8 @@ export class LoadedCluster implements AsyncDisposable {
   }
 
   /** Starts writers. They end with the cluster at the latest. */
-  load(prefix: string, writers: number): WriteLoad {
-    const load = new WriteLoad({ prefix, writers }, this.client);
+  load(prefix: string, writers: number, options: Pick<WriteLoadOptions, "pace"> = {}): WriteLoad {
+    const load = new WriteLoad({ ...options, prefix, writers }, this.client);
     this.#loads.push(load);
     return load;
   }

@@ -110,7 +110,7 @@ describe("members that are a process each, with a broker of their own", () => {
     const lost = await leader();
     const rest = members.founders.filter((name) => name !== lost);
     via = () => rest[0]!;
-    load = new WriteLoad({ prefix: "stacked/", writers: 4 }, client(rest[0]!));
+    load = new WriteLoad({ prefix: "stacked/", writers: 4, pace: "calm" }, client(rest[0]!));
     await load.untilAcknowledged(100, WITHIN_MS);
     await members.kill(lost);
     await load.untilAcknowledged(100, WITHIN_MS);

@@ -40,7 +40,7 @@ describe("a cluster needs a majority and no more", () => {
       const { members } = cluster;
       expect(members).toHaveLength(size);
       const mayBeLost = Math.ceil(size / 2) - 1;
-      const load = scene.load(`quorum/${size}/`, WRITERS);
+      const load = scene.load(`quorum/${size}/`, WRITERS, { pace: "calm" });
       await load.untilAcknowledged(WRITERS, WITHIN_MS);
 
       const killed = members.slice(0, mayBeLost + 1);

@@ -120,7 +120,8 @@ describe("the operator's manual", () => {
       };
       const client = new EtcdClient({ address: `127.0.0.1:${ports}179` });
       let load: WriteLoad | undefined;
-      const startLoad = (): WriteLoad => new WriteLoad({ prefix: "operations/", writers: 2 }, client);
+      const startLoad = (): WriteLoad =>
+        new WriteLoad({ prefix: "operations/", writers: 2, pace: "calm" }, client);
       try {
         await run(command(". infra/operations/practice.sh"));
         await runSection("README.md", "What the commands assume");

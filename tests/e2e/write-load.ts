@@ -25,6 +25,21 @@ export type WritingClient = Pick<EtcdClient, "put" | "range">;
 
 /** A writer pauses after a failure, so that others can run. */
 const pauseAfterFailureMs = 20;
+/** The pause between two puts of a calm writer. */
+const calmPauseMs = 100;
+/** The time for which calm writers keep their full speed after a wait for them, so that the next fault hits puts in progress. */
+const fullSpeedMs = 1000;
+
+export interface WriteLoadOptions {
+  /** The prefix of all written keys. No other load may use it. */
+  readonly prefix: string;
+  readonly writers: number;
+  /**
+   * "calm": the writers slow down while the test doesn't wait for them. For tests that mostly wait for processes to start,
+   * where writers at full speed would take most of the processor time. Default: "full".
+   */
+  readonly pace?: "full" | "calm";
+}
 
 /**
  * Writers that put unique values to their own keys, one call at a time, until they are stopped. They record
@@ -37,10 +52,11 @@ export class WriteLoad {
   readonly #prefix: string;
   readonly #writers: readonly Promise<void>[];
   #stopped = false;
+  #fullSpeedUntil: number;
 
-  /** @param prefix The prefix of all written keys. No other load may use it. */
-  constructor(options: { readonly prefix: string; readonly writers: number }, client: WritingClient) {
+  constructor(options: WriteLoadOptions, client: WritingClient) {
     this.#client = client;
+    this.#fullSpeedUntil = options.pace === "calm" ? 0 : Infinity;
     this.#prefix = options.prefix;
     this.#writers = Array.from({ length: options.writers }, (_, writer) => this.#write(writer));
   }
@@ -48,11 +64,10 @@ export class WriteLoad {
   /** Waits until `count` more puts are acknowledged. */
   async untilAcknowledged(count: number, withinMs: number): Promise<void> {
     const target = this.acknowledged.length + count;
-    await eventually(
-      `${count} more acknowledged writes`,
-      { withinMs },
-      () => this.acknowledged.length >= target,
-    );
+    await eventually(`${count} more acknowledged writes`, { withinMs }, () => {
+      this.#fullSpeedUntil = Math.max(this.#fullSpeedUntil, performance.now() + fullSpeedMs);
+      return this.acknowledged.length >= target;
+    });
   }
 
   /** Waits for the puts that have begun, and starts no more. */
@@ -107,6 +122,7 @@ export class WriteLoad {
         const { header } = await this.#client.put({ key: Buffer.from(key), value: Buffer.from(value) });
         const revision = Number(header?.revision);
         this.acknowledged.push({ key, value, revision, calledAt, returnedAt: performance.now() });
+        if (performance.now() > this.#fullSpeedUntil) await pause(calmPauseMs);
       } catch (error) {
         if (!(error instanceof CallError)) throw error;
         this.failed.push({ code: error.code, text: error.text, calledAt, returnedAt: performance.now() });

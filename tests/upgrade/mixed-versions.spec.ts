@@ -83,7 +83,7 @@ describe.each(DIRECT_MODES)(
 
     /** Runs a step under load. Then checks that no write is lost and that all members are equal. */
     async function underLoad(doIt: () => Promise<void>): Promise<void> {
-      const load = new WriteLoad({ prefix: `step${loads.length}/`, writers: 8 }, client);
+      const load = new WriteLoad({ prefix: `step${loads.length}/`, writers: 8, pace: "calm" }, client);
       loads.push(load);
       await load.untilAcknowledged(50, recoveryMaxMs);
       await doIt();

@@ -118,7 +118,7 @@ export class RecordedLoad {
       if (everyMs > 0) await pause(everyMs);
       if (await this.#call(client, store, request, seen)) continue;
       const read = { kind: "range", key: randomPick(prng, this.#keys) } as const;
-      do await pause(PAUSE_AFTER_FAILURE_MS);
+      do await pause(Math.max(everyMs, PAUSE_AFTER_FAILURE_MS));
       while (!this.#stopped && !(await this.#call(client, store, read, seen)));
     }
   }
