@@ -4,8 +4,11 @@ import type { SourceId } from "@quorate/watch";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { SmallCluster } from "./small-cluster";
 
+/** The fan-out follows the node by then, but is not elected yet. */
+const FIRST_WRITES_MS = 1500;
+
 describe("the fan-out that publishes event subjects", () => {
-  it("publishes events again that were lost with its broker connection", async () => {
+  it("publishes events from before its election, and those that were lost with its broker connection", async () => {
     const cluster = new SmallCluster(1);
     const { network, subjects, time } = cluster;
     const published = new Set<string>();
@@ -31,7 +34,7 @@ describe("the fan-out that publishes event subjects", () => {
       },
     );
     await fanout.start();
-    await cluster.pass(6000);
+    await cluster.pass(FIRST_WRITES_MS);
     const written: ReadonlySet<string>[] = [];
     const write = async (prefix: string): Promise<void> => {
       written.push(cluster.writeMany(prefix, 5));
@@ -41,6 +44,7 @@ describe("the fan-out that publishes event subjects", () => {
       written.flatMap((keys) => [...keys]).filter((key) => !published.has(subjects.event("put", utf8(key))!));
 
     await write("before/");
+    await cluster.pass(4000);
     expect(missing()).toEqual([]);
     network.disconnect("fanout");
     await write("meanwhile/");

@@ -28,6 +28,7 @@ class Bench {
         flush: () => (this.flushes += 1),
       },
     );
+    this.publisher.hubOpened(at as Revision);
   }
 
   elect(held: boolean, published = 0): void {
@@ -82,13 +83,31 @@ function events(from: number, to: number): string[] {
 describe("EventPublisher", () => {
   it("publishes every event once, in order, while it is elected", () => {
     const bench = new Bench(10);
-    bench.feed(11, 12);
     bench.elect(true);
+    bench.feed(11, 12);
+    bench.confirm();
     bench.feed(13, 15);
-    expect(bench.takePublished()).toEqual(events(13, 15));
+    expect(bench.takePublished()).toEqual(events(11, 15));
     bench.elect(false);
     bench.feed(16, 17);
     expect(bench.takePublished()).toEqual([]);
+  });
+
+  it("begins with the events from before the first election", () => {
+    const bench = new Bench(10);
+    bench.feed(11, 12);
+    bench.elect(true);
+    expect(bench.takePublished()).toEqual(events(11, 12));
+  });
+
+  it("leaves out the events of the time in which it was silenced", () => {
+    const bench = new Bench(10);
+    bench.elect(true, 10);
+    bench.publisher.silence(bench.hub, 10 as Revision);
+    bench.feed(11, 14);
+    bench.publisher.silence(bench.hub, 13 as Revision);
+    bench.elect(true, 10);
+    expect(bench.takePublished()).toEqual(events(14, 14));
   });
 
   it("adds no watcher to the hub while another fan-out is elected", () => {

@@ -51,6 +51,8 @@ interface PublishedPosition {
  */
 export class EventPublisher {
   #published = 0 as Revision;
+  /** The lowest revision at which this fan-out has begun to follow a node. */
+  #firstSeen: Revision | undefined;
   #open = false;
   #sent: PublishedPosition = { sequence: 0, revision: 0 as Revision };
   /** The position that the running flush will confirm. "void": its stream was closed meanwhile. */
@@ -64,6 +66,16 @@ export class EventPublisher {
   /** Events up to this revision are published. 0: unknown. */
   get published(): Revision {
     return this.#published;
+  }
+
+  /** A new hub begins at `revision`. The first election takes seconds, and the events of that time must not be left out. */
+  hubOpened(revision: Revision): void {
+    if (this.#firstSeen === undefined || revision < this.#firstSeen) this.#firstSeen = revision;
+  }
+
+  /** Stops publishing. The events up to `revision` are not published later either. */
+  silence(hub: WatchHub | undefined, revision: Revision): void {
+    this.elected(hub, { kind: "publisher-election", held: false, published: revision });
   }
 
   elected(hub: WatchHub | undefined, { held, published }: PublisherElectionMessage): void {
@@ -104,10 +116,11 @@ export class EventPublisher {
   }
 
   #begin(hub: WatchHub): void {
-    const next = (this.#published === 0 ? 0 : this.#published + 1) as Revision;
+    const after = this.#published === 0 ? (this.#firstSeen ?? hub.revision) : this.#published;
+    const next = (after + 1) as Revision;
     this.dependencies.logger.info("publishing event subjects", { from: next });
     this.#open = true;
-    this.#sent = { sequence: 0, revision: this.#published };
+    this.#sent = { sequence: 0, revision: after };
     hub.open(EVENT_STREAM, this.options.windowBytes, true);
     const spec = { range: EVERY_KEY, prevKv: false, noPut: false, noDelete: false };
     hub.command(EVENT_STREAM, 1, [{ kind: "create", watcher: WATCHER, spec, next, seen: 0 as Revision }]);

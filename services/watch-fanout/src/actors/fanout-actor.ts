@@ -60,8 +60,6 @@ export interface FanoutActorDependencies extends Omit<
   readonly turnDone: () => void;
 }
 
-const NOT_PUBLISHER = { kind: "publisher-election", held: false, published: 0 as Revision } as const;
-
 /**
  * The hub that matches events to the streams of all subscribers, and the feed that it gets. Each turn sends at most one message per
  * stream. While no node is followed there is no hub. Then new streams are refused, and existing ones are ended when
@@ -197,10 +195,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const isSameNode = this.#origin.memberId === memberId;
     this.#origin = { clusterId, memberId, term };
     this.#streams.follow(position.isAuthEnabled);
-    if (this.arePermissionsNeeded) this.#eventPublisher.elected(this.#hub, NOT_PUBLISHER);
+    if (this.arePermissionsNeeded) this.#eventPublisher.silence(this.#hub, revision);
     if (this.#hub === undefined) {
       this.dependencies.logger.info("serving watches", { revision });
       this.#hub = new WatchHub(this.options, position);
+      this.#eventPublisher.hubOpened(revision);
       return;
     }
     // A raft-node in the same process sends positions directly, but its events travel through the broker. So a position may arrive
