@@ -1,9 +1,9 @@
 import { parseArgs } from "node:util";
 
 import { threadUsage, usedSince } from "../harness/thread-usage";
-import { generateLoad } from "./generate-load";
+import { generateLoad, generateWatchLoad } from "./generate-load";
 import { startStackedMembers } from "./stacked-members";
-import { scenarios } from "./stacked-scenarios";
+import { scenarios, type CallLoad, type Scenario } from "./stacked-scenarios";
 import { textTable } from "./text-table";
 
 const usage = `Measures the processor time of a call on each kind of thread, in three \`quorate member\` processes together.
@@ -24,24 +24,18 @@ async function main(): Promise<void> {
   });
   const seconds = Number(values.seconds);
   const texts = values.only.split(",");
-  const chosen = scenarios.filter(
-    ({ name, kind }) => kind === "calls" && texts.some((text) => name.includes(text)),
-  );
+  const chosen = scenarios.filter(({ name }) => texts.some((text) => name.includes(text)));
   if (!(seconds > 0) || chosen.length === 0) throw new TypeError("an option has a wrong value");
   await using cleanUp = new AsyncDisposableStack();
   const environment = { QUORATE_BALLAST_BYTES: "0" };
   const { cluster, pids } = await startStackedMembers(cleanUp, { members: 3, environment });
   const { address } = cluster.planOf(await cluster.leader());
-  const target = { door: "grpc", address } as const;
   const columns: ReadonlyMap<string, number>[] = [];
   for (const scenario of chosen) {
-    if (scenario.kind !== "calls") continue;
-    const load = { target, seed: 1, ...scenario.load };
-    if (scenario.load.operation !== "put")
-      await generateLoad({ ...load, operation: "fill", callers: 100, seconds: 0, warmUpSeconds: 0 });
-    await generateLoad({ ...load, seconds: WARM_UP_SECONDS, warmUpSeconds: 0 });
+    if (scenario.kind === "calls" && scenario.load.operation !== "put") await fill(scenario.load, address);
+    await run(scenario, address, WARM_UP_SECONDS);
     const before = threadUsage(pids());
-    const { calls } = await generateLoad({ ...load, seconds, warmUpSeconds: 0 });
+    const calls = await run(scenario, address, seconds);
     const used = usedSince(before, threadUsage(pids()));
     columns.push(new Map([...used].map(([name, { cpuMs }]) => [name, (cpuMs * 1000) / calls])));
   }
@@ -51,6 +45,31 @@ async function main(): Promise<void> {
     .filter(([, ...figures]) => figures.some((us) => us > 0))
     .map((row) => row.map(String));
   console.log(textTable(["µs of a call on", ...chosen.map(({ name }) => name)], rows, ["µs of a call on"]));
+}
+
+async function fill(load: CallLoad, address: string): Promise<void> {
+  const target = { door: "grpc", address } as const;
+  await generateLoad({
+    ...load,
+    target,
+    seed: 1,
+    operation: "fill",
+    callers: 100,
+    seconds: 0,
+    warmUpSeconds: 0,
+  });
+}
+
+/** @returns The number of calls. For watchers it is the number of puts. */
+async function run(scenario: Scenario, address: string, seconds: number): Promise<number> {
+  if (scenario.kind === "watch") {
+    const puts = Math.ceil(scenario.load.putsPerSecond * seconds);
+    await generateWatchLoad({ ...scenario.load, address, puts });
+    return puts;
+  }
+  const target = { door: "grpc", address } as const;
+  const { calls } = await generateLoad({ target, seed: 1, ...scenario.load, seconds, warmUpSeconds: 0 });
+  return calls;
 }
 
 main().catch((error: unknown) => {

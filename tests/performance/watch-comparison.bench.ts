@@ -2,6 +2,7 @@ import { parseArgs } from "node:util";
 
 import { EtcdServer, etcdProgram } from "../harness/etcd-server";
 import { QuorateCluster } from "../harness/quorate-cluster";
+import { threadUsage, usedSince } from "../harness/thread-usage";
 import { median } from "./figures";
 import { generateWatchLoad } from "./generate-load";
 import { textTable } from "./text-table";
@@ -13,6 +14,7 @@ interface Scenario {
 }
 
 const VALUE_BYTES = 256;
+const SERVICES = ["raft-node", "watch-fanout", "kv-gateway", "nats-server"] as const;
 
 /** Each scenario has up to five million events, or as many puts as fit into half a minute. */
 const scenarios: readonly Scenario[] = [
@@ -60,32 +62,53 @@ async function main(): Promise<void> {
   const rounds = Number(values.rounds);
   if (!(rounds >= 1) || chosen.length === 0) throw new TypeError("There is nothing to measure.");
   await using cleanUp = new AsyncDisposableStack();
-  const targets = await startTargets(cleanUp);
+  const quorate = cleanUp.use(await QuorateCluster.start({ members: 3 }));
+  const targets: Targets = [["quorate", quorate.address()], ...(await startEtcd(cleanUp))];
+  const costs = new Map<string, readonly (readonly number[])[]>();
   const results = new Map<string, WatchLoadResult[]>();
   for (let round = 0; round < rounds; round += 1) {
     for (const { name, load } of chosen) {
       // The order changes with every round.
       for (const [target, address] of round % 2 === 0 ? targets : targets.toReversed()) {
+        const usedMs = processorTimer(quorate);
         const result = await generateWatchLoad({ ...load, address });
+        if (target === "quorate")
+          costs.set(name, [...(costs.get(name) ?? []), usedMs().map((ms) => (ms * 1000) / load.puts)]);
         const cell = `${name}/${target}`;
         results.set(cell, [...(results.get(cell) ?? []), result]);
         process.stderr.write(`round ${round + 1}/${rounds}  ${name} ${target}: ${describe(result)}\n`);
       }
     }
   }
-  console.log(report(chosen, targets, results));
+  console.log(`${report(chosen, targets, results)}\n\n${costReport(costs)}`);
 }
 
 type Targets = readonly (readonly [name: string, address: string])[];
 
-async function startTargets(cleanUp: AsyncDisposableStack): Promise<Targets> {
-  const quorate = cleanUp.use(await QuorateCluster.start({ members: 3 }));
-  if (etcdProgram() === undefined) return [["quorate", quorate.address()]];
+/** Returns no target if etcd is not installed. */
+async function startEtcd(cleanUp: AsyncDisposableStack): Promise<Targets> {
+  if (etcdProgram() === undefined) return [];
   const etcd = cleanUp.use(await EtcdServer.start(3));
-  return [
-    ["quorate", quorate.address()],
-    ["etcd", await etcd.leaderAddress()],
-  ];
+  return [["etcd", await etcd.leaderAddress()]];
+}
+
+/** @returns A function that tells the processor time of each of the {@link SERVICES} since this call, in milliseconds. */
+function processorTimer({ processes }: QuorateCluster): () => readonly number[] {
+  const timers = SERVICES.map((wanted) => {
+    const pids = processes.flatMap(({ service, pid }) => (service === wanted ? (pid ?? []) : []));
+    const before = threadUsage(pids);
+    return () => usedSince(before, threadUsage(pids)).get("all")?.cpuMs ?? 0;
+  });
+  return () => timers.map((timer) => timer());
+}
+
+/** @param costs For each scenario and round, the microseconds of each service for one put. They include the creation of the watchers. */
+function costReport(costs: ReadonlyMap<string, readonly (readonly number[])[]>): string {
+  const rows = [...costs].map(([name, rounds]) => [
+    name,
+    ...SERVICES.map((_, at) => median(rounds.map((round) => round[at]!)).toFixed(0)),
+  ]);
+  return textTable(["µs for a put", ...SERVICES], rows, ["µs for a put"]);
 }
 
 function describe({ createdPerSecond, eventsPerSecond, latency }: WatchLoadResult): string {
