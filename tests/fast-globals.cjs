@@ -4,18 +4,25 @@ const { TestEnvironment } = require("jest-environment-node");
 
 /** Globals that hot loops use. `Date`, `performance` and timers are missing, because fake timers replace them. */
 const NAMES = [
-  ...[
-    "Array",
-    "ArrayBuffer",
-    "BigInt",
-    "Boolean",
-    "Buffer",
-    "DataView",
-    "Error",
-    "Float64Array",
-    "Int32Array",
-  ],
-  ...["JSON", "Map", "Math", "Number", "Object", "Promise", "Set", "String", "Uint8Array", "Uint32Array"],
+  "Array",
+  "ArrayBuffer",
+  "BigInt",
+  "Boolean",
+  "Buffer",
+  "DataView",
+  "Error",
+  "Float64Array",
+  "Int32Array",
+  "JSON",
+  "Map",
+  "Math",
+  "Number",
+  "Object",
+  "Promise",
+  "Set",
+  "String",
+  "Uint8Array",
+  "Uint32Array",
 ];
 
 /**
