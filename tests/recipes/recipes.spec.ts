@@ -1,3 +1,4 @@
+import { connect, headers } from "nats";
 import { prefix, QuorateClient } from "@quorate/client";
 import { run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
@@ -130,6 +131,33 @@ describe("the recipes", () => {
           candidates.some((program) => program !== first && program.lines.length > 0),
         );
       expect(programs.map(({ errors }) => errors).join("")).toBe("");
+    },
+    3 * RECOVERY_MS,
+  );
+
+  // A call is repeated when its answer is lost. The second revoke then finds no lease.
+  it(
+    "go on if the lease of a lock is already gone when they revoke it",
+    async () => {
+      const broker = await connect({ servers: cluster.brokerUrl });
+      try {
+        const refusal = headers();
+        refusal.set("Nats-Service-Error", "etcdserver: requested lease not found");
+        refusal.set("Nats-Service-Error-Code", "5");
+        // The gateway still revokes the lease, but its answer comes later than this one.
+        const revokes = broker.subscribe(`quorate.${cluster.name}.lease.revoke`, {
+          callback: (_error, message) => void message.respond(undefined, { headers: refusal }),
+        });
+        await broker.flush();
+        for (const { command, environment } of languages) {
+          const [program, ...args] = command("lock") as [string, ...string[]];
+          const finished = await run(program, args, { timeoutMs: RECOVERY_MS, environment });
+          expect(finished).toMatchObject({ exitCode: 0, stderr: "" });
+        }
+        expect(revokes.getReceived()).toBeGreaterThan(0);
+      } finally {
+        await broker.close();
+      }
     },
     3 * RECOVERY_MS,
   );
