@@ -27,7 +27,7 @@ export type WritingClient = Pick<EtcdClient, "put" | "range">;
 const pauseAfterFailureMs = 20;
 /** The pause between two puts of a calm writer. */
 const calmPauseMs = 100;
-/** The time for which calm writers keep their full speed after a wait for them, so that the next fault hits puts in progress. */
+/** Calm writers keep their full speed for this time after `untilAcknowledged`. So the next fault hits puts in progress. */
 const fullSpeedMs = 1000;
 
 export interface WriteLoadOptions {
@@ -35,8 +35,8 @@ export interface WriteLoadOptions {
   readonly prefix: string;
   readonly writers: number;
   /**
-   * "calm": the writers slow down while the test doesn't wait for them. For tests that mostly wait for processes to start,
-   * where writers at full speed would take most of the processor time. Default: "full".
+   * "calm": the writers slow down, except during `untilAcknowledged` and shortly after it. This saves processor time in
+   * tests that mostly wait for processes to start. Default: "full".
    */
   readonly pace?: "full" | "calm";
 }
