@@ -17,5 +17,6 @@ export * from "./fixed-integers";
 export * from "./histogram";
 export * from "./invariant";
 export * from "./lent-memory";
+export * from "./printable";
 export * from "./prng";
 export * from "./timers";

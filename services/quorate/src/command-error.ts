@@ -1,19 +1,22 @@
+import { printable } from "@quorate/base";
+
 /** A command failed. The message is one line for the user: what failed, why, and what to do. */
 export class CommandError extends Error {
   override readonly name = "CommandError";
 
   constructor(
-    message: string,
+    /** One line, or several. They may quote what others chose. */
+    message: string | readonly string[],
     /** 1: the command failed. 2: a flag or an argument has an invalid value. */
     readonly exitCode: 1 | 2 = 1,
     options?: ErrorOptions,
   ) {
-    super(message, options);
+    super([message].flat().map(printable).join("\n"), options);
   }
 }
 
 /** Makes the error for an invalid flag or argument. */
-export function usageError(message: string): CommandError {
+export function usageError(message: string | readonly string[]): CommandError {
   return new CommandError(message, 2);
 }
 

@@ -1,3 +1,4 @@
+import { printable } from "@quorate/base";
 import { QuorateError } from "@quorate/client";
 import { CommandError, messageOf } from "./command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
@@ -32,12 +33,12 @@ main().catch(async (error: unknown) => {
 async function describe(error: unknown): Promise<string> {
   if (error instanceof QuorateError) {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
-    const text = `Error: ${error.code}: ${error.message}${hint}`;
+    const text = `Error: ${error.code}: ${printable(error.message)}${hint}`;
     // Loaded only after a failure.
     const { adviceOn, needsLook } = await import("./kv/error-advice.js");
     const { reasonForNoAnswer } = await import("./kv/no-answer.js");
     const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
-    return advice === undefined ? text : `${text}\n${advice}`;
+    return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof CommandError) {
     if (!error.message.startsWith("etcdserver: ")) return `Error: ${error.message}`;
@@ -46,7 +47,11 @@ async function describe(error: unknown): Promise<string> {
   }
   const { syscall, path } = error as NodeJS.ErrnoException;
   if (syscall !== undefined && path !== undefined)
-    return `Error: Cannot use ${path}: ${systemReason(error, path)}.`;
+    return printable(`Error: Cannot use ${path}: ${systemReason(error, path)}.`);
   // The stack helps to find the cause of an unexpected error.
-  return error instanceof Error && error.stack !== undefined ? error.stack : `Error: ${messageOf(error)}`;
+  const text = (error instanceof Error ? error.stack : undefined) ?? `Error: ${messageOf(error)}`;
+  return text
+    .split(/\n(?= {4}at )/)
+    .map(printable)
+    .join("\n");
 }

@@ -87,6 +87,17 @@ describe("createLogger", () => {
     expect(records()[1]).not.toHaveProperty("trace_id");
   });
 
+  it.each([true, false])(
+    "keeps control characters and forged lines out of the log (pretty: %s)",
+    (pretty) => {
+      const chosen = "x\x1b[31m\x9b\u202e\nFORGED";
+      const { logger, lines } = recording({ pretty });
+      logger.warn(chosen, { user: chosen, names: [chosen], error: new Error(chosen) });
+      expect(lines[0]).toContain("FORGED");
+      expect(lines[0]).not.toMatch(/(?!\n)[\p{Cc}\p{Cf}]|^\s*FORGED/mu);
+    },
+  );
+
   it("writes readable text on request", () => {
     const { logger, lines } = recording({ pretty: true });
     logger.warn("slow disk", { tookMs: 12 });

@@ -1,5 +1,5 @@
 import { isatty } from "node:tty";
-import { hexId } from "@quorate/base";
+import { hexId, printable } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
 import { traceIdsOf, type TraceContext } from "./trace-context";
@@ -54,6 +54,8 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (level) => ({ level }) },
     serializers: { error: pino.stdSerializers.errWithCause },
+    // JSON leaves some control characters as they are, and people read these lines in terminals, too.
+    hooks: { streamWrite: (line) => `${printable(line.trimEnd())}\n` },
   };
   return new PinoLogger(pino(settings, streamFor(options, destination)), {
     service: options.service,
@@ -105,7 +107,7 @@ class PinoLogger implements Logger {
   }
 
   #write(level: Exclude<LogLevel, "silent">, message: string, facts: LogFacts | undefined): void {
-    if (this.isEnabled(level)) this.#pino[level](printable({ ...this.#facts, ...facts }), message);
+    if (this.isEnabled(level)) this.#pino[level](withHexIds({ ...this.#facts, ...facts }), message);
   }
 }
 
@@ -114,7 +116,7 @@ function streamFor(options: LoggerOptions, destination: LogDestination | undefin
   const outputs = [...new Set((options.outputs ?? ["stdout"]).map(fileOf))];
   const [only] = outputs;
   if (outputs.length === 1 && typeof only === "number" && (options.pretty ?? isatty(only)))
-    return pretty({ ...LAYOUT, destination: only, sync: true });
+    return prettyStream(outputStream(only), pretty.isColorSupported);
   const streams = outputs.map((dest) => outputStream(dest));
   const all =
     streams.length === 1
@@ -130,9 +132,20 @@ const LAYOUT = {
 };
 
 /** pino's own transports run in a worker thread, whose file a bundled program lacks. */
-function prettyStream(destination: LogDestination): pino.DestinationStream {
-  const format = pretty.prettyFactory({ ...LAYOUT, colorize: false });
-  return { write: (line) => destination.write(format(line)) };
+function prettyStream(destination: LogDestination, colorize = false): pino.DestinationStream {
+  const format = pretty.prettyFactory({ ...LAYOUT, colorize });
+  return { write: (line) => destination.write(format(JSON.parse(line, printableField))) };
+}
+
+/** Only the frames of a stack get lines of their own. */
+function printableField(name: string, value: unknown): unknown {
+  if (typeof value !== "string") return value;
+  return name === "stack"
+    ? value
+        .split(/\n(?= {4}at )/)
+        .map(printable)
+        .join("\n")
+    : printable(value);
 }
 
 /** Returns a file descriptor or a path. */
@@ -151,7 +164,7 @@ function outputStream(dest: number | string): ReturnType<typeof pino.destination
   return file;
 }
 
-function printable(facts: LogFacts | undefined): Record<string, unknown> {
+function withHexIds(facts: LogFacts | undefined): Record<string, unknown> {
   const printed: Record<string, unknown> = {};
   for (const name in facts) {
     const value = facts[name];

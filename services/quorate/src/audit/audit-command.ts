@@ -12,6 +12,7 @@ import type { AuditSource } from "./audit-source";
 import { fileSource } from "./file-source";
 import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
+import { textLine } from "../kv/output-format";
 
 interface Flags extends OutputFlags {
   readonly key?: string;
@@ -48,9 +49,9 @@ export function auditCommand(): Command {
       const { entries, grants, warnings } = await withSource(flags, (source) => findEntries(query, source));
       const isJson = flags.json === true || flags.writeOut === "json";
       const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grants)));
-      for (const line of lines) process.stdout.write(`${line}\n`);
+      for (const line of lines) process.stdout.write(textLine(line));
       if (entries.length === 0 && !isJson) process.stderr.write("No entry fits.\n");
-      for (const warning of new Set(warnings)) process.stderr.write(`warning: ${warning}.\n`);
+      for (const warning of new Set(warnings)) process.stderr.write(textLine(`warning: ${warning}.`));
     });
 }
 

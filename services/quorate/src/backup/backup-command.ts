@@ -21,7 +21,7 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../command-error";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { clusterAddressOf } from "../kv/connection";
-import { jsonLine, type JsonObject } from "../kv/output-format";
+import { jsonLine, textLine, type JsonObject } from "../kv/output-format";
 import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
@@ -76,9 +76,10 @@ function nowCommand(): Command {
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
         if (isJson)
           return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(notice)) as JsonObject));
-        if (notice.kind === "made") process.stdout.write(`Backed up: ${summaryText(notice.backup)}\n`);
+        if (notice.kind === "made")
+          process.stdout.write(textLine(`Backed up: ${summaryText(notice.backup)}`));
         if (notice.kind === "nothing-new")
-          process.stdout.write(`Nothing has changed since ${summaryText(notice.since)}\n`);
+          process.stdout.write(textLine(`Nothing has changed since ${summaryText(notice.since)}`));
       }),
     );
 }
@@ -122,8 +123,8 @@ function listCommand(): Command {
       explained(async () => {
         const isJson = isJsonWanted(flags);
         const { manifests, problems } = await withRepository(flags, (repository) => repository.list());
-        for (const { error } of problems) process.stderr.write(`${error.message}\n`);
-        for (const note of jumpNotes(manifests)) process.stderr.write(`${note}\n`);
+        for (const { error } of problems) process.stderr.write(textLine(error.message));
+        for (const note of jumpNotes(manifests)) process.stderr.write(textLine(note));
         process.stdout.write(renderBackups(manifests, Date.now(), isJson));
         if (problems.length > 0) process.exitCode = 1;
       }),
@@ -149,7 +150,7 @@ function verifyCommand(): Command {
 async function verify(repository: BackupRepository, id: string | undefined, all: boolean): Promise<void> {
   const { manifests, problems } = await repository.list();
   const faults = problems.filter((problem) => all || id === undefined || problem.id === id);
-  for (const { error } of faults) process.stderr.write(`${error.message}\n`);
+  for (const { error } of faults) process.stderr.write(textLine(error.message));
   const last = id ?? manifests.at(-1)?.id;
   if (id !== undefined && faults.length === 0) await repository.find(id);
   const wanted: readonly Manifest[] = all
@@ -163,11 +164,11 @@ async function verify(repository: BackupRepository, id: string | undefined, all:
     try {
       if (!links.has(manifest.id)) chainOf(manifests, manifest.id); // throws an error that names the missing backup
       await repository.verify(manifest);
-      process.stdout.write(`${manifest.id} is whole, ${sizeText(manifest.data.bytes)}\n`);
+      process.stdout.write(textLine(`${manifest.id} is whole, ${sizeText(manifest.data.bytes)}`));
     } catch (error) {
       if (!isExpected(error)) throw error;
       failed += 1;
-      process.stderr.write(`${error.message}\n`);
+      process.stderr.write(textLine(error.message));
     }
   }
   if (failed > 0) throw new CommandError(`${failed} of the backups can't be used.`);

@@ -67,9 +67,9 @@ function planned(service: CheckPlan["service"], argv: readonly string[]): Planne
   try {
     return PLANS[service](argv);
   } catch (error) {
-    if (error instanceof ConfigurationError) throw usageError(error.message);
+    if (error instanceof ConfigurationError) throw usageError(error.message.split("\n"));
     if (error instanceof InformationRequest)
-      throw usageError(`quorate check ${service} takes the flags below.\n${error.text}`);
+      throw usageError([`quorate check ${service} takes the flags below.`, ...error.text.split("\n")]);
     throw error;
   }
 }

@@ -1,3 +1,4 @@
+import { printable } from "@quorate/base";
 import { jsonLine, table } from "../kv/output-format";
 import type { Finding } from "./finding";
 
@@ -15,7 +16,7 @@ export function renderFindings(findings: readonly Finding[], format: "table" | "
   const rows = findings.map(({ subject, state, text, remedy }) => [
     subject,
     state,
-    wrapped(remedy === undefined ? text : `${text}.\n${remedy}`),
+    (remedy === undefined ? [text] : [`${text}.`, remedy]).flatMap(wrapped),
   ]);
   return table(["WHAT", "STATE", "WHY, AND WHAT TO DO"], rows);
 }
@@ -23,9 +24,8 @@ export function renderFindings(findings: readonly Finding[], format: "table" | "
 const WIDTH = 80;
 
 /** Breaks lines after up to {@link WIDTH} characters. Longer words stay whole. */
-function wrapped(text: string): string {
-  return text
-    .split("\n")
-    .map((line) => line.replace(new RegExp(`(?![^\\n]{1,${WIDTH}}$)([^\\n]{1,${WIDTH}})\\s`, "g"), "$1\n"))
-    .join("\n");
+function wrapped(text: string): string[] {
+  return printable(text)
+    .replace(new RegExp(`(?!.{1,${WIDTH}}$)(.{1,${WIDTH}})\\s`, "g"), "$1\n")
+    .split("\n");
 }

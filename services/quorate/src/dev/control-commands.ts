@@ -23,7 +23,7 @@ export async function controlCommand(dataDir: string, request: ControlRequest): 
     (seconds) => tellTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
     requestSupervisor(path, request),
   );
-  if (!response.ok) throw new CommandError(response.message);
+  if (!response.ok) throw new CommandError(response.message.split("\n"));
   return response.message;
 }
 

@@ -1,3 +1,5 @@
+import { printable } from "@quorate/base";
+
 export interface LogLineOptions {
   readonly color: boolean;
   /** Column width of the process names. */
@@ -57,7 +59,7 @@ export function renderLogLine(name: string, line: string, options: LogLineOption
   const painted =
     options.color && record.level !== undefined ? `\u001b[${COLORS[record.level]}m${level}\u001b[0m` : level;
   const time = record.time === undefined ? " ".repeat(12) : timeOfDay(record.time);
-  return `${time} ${name.padEnd(options.nameWidth)} ${painted} ${record.message}`;
+  return `${time} ${name.padEnd(options.nameWidth)} ${painted} ${printable(record.message)}`;
 }
 
 function pinoRecord(line: string): LogRecord | undefined {

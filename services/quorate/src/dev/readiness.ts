@@ -31,7 +31,7 @@ export async function waitUntilReady(
   let last: string | undefined;
   while (performance.now() < deadline) {
     const reason = failure(last);
-    if (reason !== undefined) throw new CommandError(reason);
+    if (reason !== undefined) throw new CommandError(reason.split("\n"));
     try {
       await attempt(options);
       return;

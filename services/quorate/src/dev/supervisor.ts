@@ -113,7 +113,7 @@ export class Supervisor {
     const deadline = this.dependencies.clock.now() + BROKER_TIMEOUT_MS;
     while (!(await accepts(host, port, 500))) {
       const reason = this.#startFailure();
-      if (reason !== undefined) throw new CommandError(reason);
+      if (reason !== undefined) throw new CommandError(reason.split("\n"));
       if (this.dependencies.clock.now() > deadline) {
         throw new CommandError(
           `The broker did not listen on ${this.options.natsUrl} within ${BROKER_TIMEOUT_MS / 1000} s.`,

@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { hexId, hexOf, parseHexId } from "@quorate/base";
+import { hexId, hexOf, parseHexId, printable } from "@quorate/base";
 import type { KeyValueFields } from "@quorate/client";
 import * as z from "zod";
 
@@ -164,7 +164,7 @@ export function decodeLine(line: string): ExportLine {
 }
 
 function lineOf(json: object): string {
-  return `${JSON.stringify(json)}\n`;
+  return `${printable(JSON.stringify(json))}\n`;
 }
 
 function base64Of(bytes: Uint8Array): string {

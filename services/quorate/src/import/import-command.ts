@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { CommandError } from "../command-error";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { withClient } from "../kv/connection";
-import { parseOutputFormat, renderCounts } from "../kv/output-format";
+import { parseOutputFormat, renderCounts, textLine } from "../kv/output-format";
 import { EtcdContents } from "./etcd-contents";
 import { ExportedContents, isExport } from "./exported-contents";
 import type { CurrentKey, ImportSource } from "./import-source";
@@ -98,7 +98,7 @@ async function importContents(
   if (users === undefined) return;
   const kept = await writeUsers(client, users);
   if (kept.length > 0)
-    process.stderr.write(`These were there already, and stay as they are: ${kept.join(", ")}.\n`);
+    process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
   if (users.authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");
 }
 

@@ -1,4 +1,4 @@
-import { pause } from "@quorate/base";
+import { pause, printable } from "@quorate/base";
 import { QuorateError, type QuorateClient } from "@quorate/client";
 import { ROWS_MAX } from "@quorate/inspection";
 import type { Command } from "commander";
@@ -7,6 +7,7 @@ import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { withClient } from "../kv/connection";
 import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
 import { topLines } from "./top-output";
+import { textLines } from "../kv/output-format";
 
 interface TopFlags extends OutputFlags {
   readonly once?: boolean;
@@ -34,7 +35,7 @@ export function topCommand(): Command {
       const { stdout } = process;
       await withClient(flags, async (client) => {
         let lines = await look(client);
-        if (isJson || flags.once === true || !stdout.isTTY) return void stdout.write(`${lines.join("\n")}\n`);
+        if (isJson || flags.once === true || !stdout.isTTY) return void stdout.write(textLines(lines));
         for (;;) {
           const fitting = lines
             .slice(0, (stdout.rows || Infinity) - 1)
@@ -50,5 +51,5 @@ export function topCommand(): Command {
 /** The display goes on while the cluster is in trouble, because people watch it exactly then. */
 function failureLines(error: unknown): string[] {
   if (!(error instanceof QuorateError)) throw error;
-  return [`No answer: ${error.message}. Asking again.`];
+  return [`No answer: ${printable(error.message)}. Asking again.`];
 }

@@ -1,4 +1,4 @@
-import { maxOf } from "@quorate/base";
+import { maxOf, printable } from "@quorate/base";
 import {
   loadText,
   problemsOf,
@@ -19,15 +19,15 @@ export function topLines(overview: Overview, activity: Activity, rowsMax: number
     loadText(activity),
     ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax))),
     ...aligned([slowTable(activity, rowsMax)]),
-    // Clients choose some of these names. They must not control the terminal.
-  ].map((line) => line.replace(/\p{Cc}/gu, "?"));
+  ].map(printable);
 }
 
 /** Gives the columns of all tables the same widths, and leaves out empty tables. */
 function aligned(tables: readonly TextTable[]): string[] {
   const lines = tables
     .filter(({ rows }) => rows.length > 0)
-    .flatMap(({ head, rows }) => [[], head.map((title) => title.toUpperCase()), ...rows]);
+    .flatMap(({ head, rows }) => [[], head.map((title) => title.toUpperCase()), ...rows])
+    .map((cells) => cells.map(printable));
   const widthOf = (column: number): number => maxOf(lines.map((cells) => cells[column]?.length ?? 0));
   return lines.map((cells) =>
     cells

@@ -1,4 +1,4 @@
-import { exactly, type QuorateClient } from "@quorate/client";
+import { exactly, type QuorateClient, type RangeResult } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, messageOf, usageError } from "../command-error";
 import { clusterCommand, ttlSecondsOf, type OutputFlags } from "./cluster-command";
@@ -6,6 +6,7 @@ import { withClient } from "./connection";
 import { anyAborted, interruptible } from "./interruption";
 import { renderRange } from "./kv-output";
 import { parseOutputFormat, type OutputFormat } from "./output-format";
+import { shownBy } from "./simple-text";
 
 interface ElectFlags extends OutputFlags {
   readonly listen?: boolean;
@@ -43,7 +44,7 @@ async function campaign(
   signal: AbortSignal,
 ): Promise<number> {
   await using leadership = await client.election(name, { ttlSeconds }).campaign(value, { signal });
-  process.stdout.write(renderRange(await client.range(exactly(leadership.key), { signal }), format));
+  printLeader(await client.range(exactly(leadership.key), { signal }), format);
   await anyAborted(signal, leadership.lost);
   if (leadership.lost.aborted) throw new CommandError(messageOf(leadership.lost.reason));
   return 0;
@@ -58,7 +59,11 @@ async function listen(
   for await (const leader of client.election(name).observe({ signal })) {
     const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
     const result = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
-    process.stdout.write(renderRange(result, format));
+    printLeader(result, format);
   }
   return 0;
+}
+
+function printLeader(result: RangeResult, format: OutputFormat): void {
+  process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
 }

@@ -68,7 +68,7 @@ export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8A
         versions.map(({ type, revision: at, keyValue }) => [
           String(at),
           type,
-          keyValue.text,
+          keyValue.text.split("\n"),
           type === "put" ? String(keyValue.version) : "",
         ]),
       );

@@ -16,7 +16,7 @@ import { leaseCommand } from "./lease-commands";
 import { lockCommand } from "./lock-command";
 import { memberCommand, memberListCommand, moveLeaderCommand } from "./member-commands";
 import { renderStatus } from "./member-output";
-import { parseOutputFormat } from "./output-format";
+import { parseOutputFormat, textLine } from "./output-format";
 import { keyRange, rangeOptions, wholeNumber, type GetFlags, type KeyFlags } from "./range-flags";
 import { hexOption, shownBy, valueLines, type HexFlags } from "./simple-text";
 import { readTransaction } from "./transaction-input";
@@ -190,7 +190,7 @@ function statusCommand(): Command {
       });
       process.stdout.write(renderStatus(status, format));
       // Standard error, so that scripts that read the output are not affected.
-      for (const { text, remedy } of advice) process.stderr.write(`warning: ${text}. ${remedy}\n`);
+      for (const { text, remedy } of advice) process.stderr.write(textLine(`warning: ${text}. ${remedy}`));
     });
 }
 

@@ -13,7 +13,7 @@ import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./outp
 
 const NEWLINE = Buffer.from("\n");
 
-/** Writes the result of a read. "simple" has the unchanged bytes of keys and values. */
+/** Writes the result of a read. "simple" has the bytes of keys and values as they are given: see `shownBy`. */
 export function renderRange(result: RangeResult, format: OutputFormat, countOnly = false): Uint8Array {
   switch (format) {
     case "json":
@@ -78,14 +78,14 @@ function renderOperation(result: OperationResult, format: OutputFormat): Uint8Ar
   }
 }
 
-function keyValueLines(kv: KeyValue): Uint8Array[] {
+export function keyValueLines(kv: KeyValue): Uint8Array[] {
   return [kv.key, NEWLINE, kv.value, NEWLINE];
 }
 
 function keyValueTable(keyValues: readonly KeyValue[]): Uint8Array {
   const rows = keyValues.map((kv) => [
     kv.keyText,
-    kv.text,
+    kv.text.split("\n"),
     String(kv.createRevision),
     String(kv.modRevision),
     String(kv.version),

@@ -7,6 +7,7 @@ import {
   jsonLine,
   table,
   textLine,
+  textLines,
   type Field,
   type JsonObject,
   type OutputFormat,
@@ -74,14 +75,7 @@ export function renderTimeToLive(
     case "table":
       return table(
         ["LEASE", "GRANTED TTL", "REMAINING", "KEYS"],
-        [
-          [
-            leaseText(id),
-            `${granted}`,
-            `${remaining}`,
-            keys.map((key) => Buffer.from(key).toString()).join("\n"),
-          ],
-        ],
+        [[leaseText(id), `${granted}`, `${remaining}`, keys.map((key) => Buffer.from(key).toString())]],
       );
   }
 }
@@ -97,7 +91,7 @@ export function renderLeases(
     case "fields":
       return fieldLines([...fieldsOf(header), ...ids.map((id): Field => ["ID", id])]);
     case "simple":
-      return textLine([`found ${ids.length} leases`, ...ids.map(leaseText)].join("\n"));
+      return textLines([`found ${ids.length} leases`, ...ids.map(leaseText)]);
     case "table":
       return table(
         ["LEASE"],

@@ -7,6 +7,7 @@ import { runCommand } from "./run-command";
 import { anyAborted, interruptible } from "./interruption";
 import { renderRange } from "./kv-output";
 import { parseOutputFormat, type OutputFormat } from "./output-format";
+import { shownBy } from "./simple-text";
 
 interface LockFlags extends OutputFlags {
   readonly ttl: string;
@@ -41,7 +42,8 @@ async function hold(
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<void> {
-  process.stdout.write(renderRange(await client.range(exactly(lock.key), { signal }), format));
+  const result = await client.range(exactly(lock.key), { signal });
+  process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
   await anyAborted(signal, lock.lost);
 }
 

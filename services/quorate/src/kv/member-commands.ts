@@ -8,7 +8,7 @@ import { memberRunCommand } from "../member/member-command";
 import { clusterCommand, type OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { renderAddition, renderChange, renderMembers } from "./member-output";
-import { parseOutputFormat } from "./output-format";
+import { parseOutputFormat, textLine } from "./output-format";
 
 interface PeerUrlFlags extends OutputFlags {
   readonly peerUrls?: string;
@@ -104,7 +104,9 @@ function recoverCommand(): Command {
           aside === undefined
             ? ""
             : ` The damaged state is in ${aside}. Delete it once you don't need it any more.`;
-        process.stdout.write(`Start the member again: it fetches its state from the others.${where}\n`);
+        process.stdout.write(
+          textLine(`Start the member again: it fetches its state from the others.${where}`),
+        );
       } catch (error) {
         if (error instanceof RecoveryRefusedError) throw new CommandError(error.message);
         throw error;

@@ -8,6 +8,7 @@ import {
   jsonLine,
   table,
   textLine,
+  textLines,
   withoutZeros,
   type Field,
   type OutputFormat,
@@ -52,11 +53,7 @@ export function renderStatus(status: MemberStatus, format: OutputFormat): Uint8A
         ...status.errors.map((error) => ["Error", error] as const),
       ]);
     case "simple":
-      return textLine(
-        statusRows(status)
-          .map(([field, value]) => `${field!.padEnd(13)} ${value!}`)
-          .join("\n"),
-      );
+      return textLines(statusRows(status).map(([field, value]) => `${field!.padEnd(13)} ${value!}`));
     case "table":
       return table(["FIELD", "VALUE"], statusRows(status));
   }
@@ -81,12 +78,7 @@ export function renderMembers(
         ...members.flatMap((member) => [fieldLines(memberFields(member)), textLine("")]),
       ]);
     case "simple":
-      return textLine(
-        members
-          .map(memberRow)
-          .map((row) => row.join(", "))
-          .join("\n"),
-      );
+      return textLines(members.map((member) => memberRow(member).join(", ")));
     case "table":
       return table(
         ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
@@ -103,18 +95,16 @@ export function renderAddition(name: string, added: NamedAddition, format: Outpu
   if (format !== "simple") return renderChange(member.id, "", added, format, member);
   // The peers of a raft-node are reached through a broker.
   const areRaftNodes = members.some(({ peerUrls }) => peerUrls.some((url) => !url.startsWith("http")));
-  return textLine(
-    [
-      `Member ${padded(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${padded(header.clusterId)}`,
-      "",
-      `QUORATE_NAME="${name}"`,
-      `QUORATE_MEMBER_ID="${hexId(member.id)}"`,
-      `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
-      `QUORATE_INITIAL_CLUSTER_STATE="join"`,
-      ...(areRaftNodes ? [] : startOf(name, added)),
-      ...majorityNote(name, members),
-    ].join("\n"),
-  );
+  return textLines([
+    `Member ${padded(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${padded(header.clusterId)}`,
+    "",
+    `QUORATE_NAME="${name}"`,
+    `QUORATE_MEMBER_ID="${hexId(member.id)}"`,
+    `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
+    `QUORATE_INITIAL_CLUSTER_STATE="join"`,
+    ...(areRaftNodes ? [] : startOf(name, added)),
+    ...majorityNote(name, members),
+  ]);
 }
 
 /** Returns the command that starts an added member. */

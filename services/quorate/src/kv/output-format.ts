@@ -1,3 +1,4 @@
+import { printable } from "@quorate/base";
 import Table from "cli-table3";
 import { usageError } from "../command-error";
 import { goQuoted } from "./go-quote";
@@ -88,12 +89,20 @@ export function renderCounts(
   }
 }
 
+/** Writes one line, whatever the text holds. All text for people goes through here or through {@link table}. */
 export function textLine(text: string): Uint8Array {
-  return Buffer.from(`${text}\n`, "utf8");
+  return textLines([text]);
 }
 
-export function table(head: readonly string[], rows: readonly (readonly string[])[]): Uint8Array {
+export function textLines(lines: readonly string[]): Uint8Array {
+  return Buffer.from(lines.map((line) => `${printable(line)}\n`).join(""), "utf8");
+}
+
+/** One line, or several. */
+type Cell = string | readonly string[];
+
+export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): Uint8Array {
   const rendered = new Table({ head: [...head], style: { head: [], border: [], compact: true } });
-  for (const row of rows) rendered.push([...row]);
-  return textLine(rendered.toString());
+  for (const row of rows) rendered.push(row.map((cell) => [cell].flat().map(printable).join("\n")));
+  return Buffer.from(`${rendered.toString()}\n`, "utf8");
 }

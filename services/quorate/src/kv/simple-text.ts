@@ -1,3 +1,4 @@
+import { printable } from "@quorate/base";
 import {
   KeyValue,
   type DeleteResult,
@@ -23,24 +24,31 @@ export function hexOption(command: Command): Command {
   return command.option("--hex", "print the bytes of keys and values in hexadecimal; only for -w simple");
 }
 
-/** Returns the function that prepares results for the output. As in etcdctl, the other formats ignore `--hex`. */
+/**
+ * Returns the function that prepares results for the output. As in etcdctl, a pipe gets the bytes of keys and values, and the other
+ * formats ignore `--hex`. A terminal gets no control characters.
+ */
 export function shownBy(
   { hex = goBoolean(process.env["ETCDCTL_HEX"] ?? "") ?? false }: HexFlags,
   format: OutputFormat,
+  isTerminal = process.stdout.isTTY,
 ): <T extends AnyResult>(result: T) => T {
-  return hex && format === "simple" ? inHex : (result) => result;
+  if (format !== "simple" || !(hex || isTerminal)) return (result) => result;
+  return (result) => spelled(result, hex ? inHex : forTerminal);
 }
 
-/** Replaces all keys and values by their bytes in hexadecimal, as `etcdctl --hex` prints them: `\x61\x62`. */
-function inHex<T extends AnyResult>(result: T): T {
+type Spelling = (kv: KeyValue) => { readonly key: string; readonly value: string };
+
+function spelled<T extends AnyResult>(result: T, spelling: Spelling): T {
+  const one = (kv: KeyValue | undefined): KeyValue | undefined => kv && spelledKeyValue(kv, spelling);
   return {
     ...result,
-    ...("keyValue" in result && { keyValue: keyValueInHex(result.keyValue) }),
-    ...("keyValues" in result && { keyValues: result.keyValues.map(keyValueInHex) }),
+    ...("keyValue" in result && { keyValue: one(result.keyValue) }),
+    ...("keyValues" in result && { keyValues: result.keyValues.map(one) }),
     ...("previous" in result && {
-      previous: isList(result.previous) ? result.previous.map(keyValueInHex) : keyValueInHex(result.previous),
+      previous: isList(result.previous) ? result.previous.map(one) : one(result.previous),
     }),
-    ...("results" in result && { results: result.results.map(inHex) }),
+    ...("results" in result && { results: result.results.map((inner) => spelled(inner, spelling)) }),
   };
 }
 
@@ -50,20 +58,29 @@ export function valueLines({ keyValues }: RangeResult): Uint8Array {
   return Buffer.concat(keyValues.flatMap(({ value }) => [value, newline]));
 }
 
-function keyValueInHex<T extends KeyValue | undefined>(kv: T): T {
-  if (kv === undefined) return kv;
+function spelledKeyValue(kv: KeyValue, spelling: Spelling): KeyValue {
+  const { key, value } = spelling(kv);
   return new KeyValue({
-    key: hexOf(kv.key),
-    value: hexOf(kv.value),
+    key: Buffer.from(key),
+    value: Buffer.from(value),
     createRevision: kv.createRevision,
     modRevision: kv.modRevision,
     version: kv.version,
     lease: kv.lease,
-  }) as T;
+  });
 }
 
-function hexOf(bytes: Uint8Array): Uint8Array {
-  return Buffer.from(Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join(""));
+/** A value may be a document, so it keeps its lines and tabs. */
+const forTerminal: Spelling = ({ keyText, text }) => ({
+  key: printable(keyText),
+  value: text.replace(/[^\n\t]+/g, printable),
+});
+
+/** As `etcdctl --hex` prints them: `\x61\x62`. */
+const inHex: Spelling = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
+
+function hexOf(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
 }
 
 function isList(previous: KeyValue | readonly KeyValue[] | undefined): previous is readonly KeyValue[] {

@@ -12,7 +12,14 @@ import type { OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { keyValueFields } from "./kv-fields";
 import { keyValueJson } from "./kv-json";
-import { fieldLines, jsonLine, parseOutputFormat, table, type OutputFormat } from "./output-format";
+import {
+  fieldLines,
+  jsonLine,
+  parseOutputFormat,
+  table,
+  textLines,
+  type OutputFormat,
+} from "./output-format";
 import { keyRange, wholeNumber, type KeyFlags } from "./range-flags";
 
 interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
@@ -152,9 +159,7 @@ export function renderDeleted(
 ): Uint8Array {
   switch (format) {
     case "simple":
-      return Buffer.concat(
-        keys.flatMap(({ key, revision }) => [Buffer.from(`${revision} `), key, Buffer.from("\n")]),
-      );
+      return textLines(keys.map(({ revision, previous }) => `${revision} ${previous.keyText}`));
     case "json":
       return jsonLine({
         deleted: keys.map(({ revision, previous }) => ({ revision, prev_kv: keyValueJson(previous) })),
@@ -168,7 +173,7 @@ export function renderDeleted(
     case "table":
       return table(
         [revisionTitle, "KEY", "VALUE"],
-        keys.map(({ revision, previous }) => [String(revision), previous.keyText, previous.text]),
+        keys.map(({ revision, previous }) => [String(revision), previous.keyText, previous.text.split("\n")]),
       );
   }
 }

@@ -5,11 +5,13 @@ import type { OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { keyValueFields } from "./kv-fields";
 import { keyValueJson } from "./kv-json";
+import { keyValueLines } from "./kv-output";
 import {
   fieldLines,
   jsonLine,
   parseOutputFormat,
   table,
+  textLine,
   type JsonObject,
   type OutputFormat,
 } from "./output-format";
@@ -56,8 +58,8 @@ export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array
   const { type, revision, keyValue, previous } = event;
   switch (format) {
     case "simple": {
-      const before = previous === undefined ? "" : `${previous.keyText}\n${previous.text}\n`;
-      return Buffer.from(`${type.toUpperCase()}\n${before}${keyValue.keyText}\n${keyValue.text}\n`);
+      const before = previous === undefined ? [] : keyValueLines(previous);
+      return Buffer.concat([textLine(type.toUpperCase()), ...before, ...keyValueLines(keyValue)]);
     }
     case "json":
       return jsonLine({
@@ -77,7 +79,7 @@ export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array
     case "table":
       return table(
         ["TYPE", "KEY", "VALUE", "REVISION"],
-        [[type.toUpperCase(), keyValue.keyText, keyValue.text, String(revision)]],
+        [[type.toUpperCase(), keyValue.keyText, keyValue.text.split("\n"), String(revision)]],
       );
   }
 }

@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { printable } from "@quorate/base";
 import type { RestorePoint } from "@quorate/backup";
 import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
@@ -118,12 +119,12 @@ function report(result: {
   const others =
     layout.places.length === layout.members.length
       ? ""
-      : ` Every other member must be restored from the same backup, with the same flags${commands.map((line, at) => `${at === 0 ? ":" : ""}\n  ${line}`).join("") || "."}`;
+      : ` Every other member must be restored from the same backup, with the same flags${commands.map((line, at) => `${at === 0 ? ":" : ""}\n  ${printable(line)}`).join("") || "."}`;
   return (
-    `Restored revision ${revision} of ${clusterOf} into ${flags.dataDir}, from ${chain.map(({ id }) => id).join(", ")}.\n` +
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${chain.map(({ id }) => id).join(", ")}.\n` +
     `It had been written by ${timeText(time)}.\n` +
     `${bumped}HashKV at revision ${revision}: ${hash}.${others}\n` +
-    `Start it:\n  ${layout.next}\n`
+    `Start it:\n  ${printable(layout.next)}\n`
   );
 }
 

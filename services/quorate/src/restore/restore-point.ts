@@ -12,6 +12,7 @@ import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../command-error";
 import { notesOn } from "./point-notes";
 import { selectionOf, type BackupChoice, type RestoreSelection } from "./restore-flags";
+import { textLine } from "../kv/output-format";
 
 export interface OpenRestorePoint extends AsyncDisposable {
   readonly clusterOf: string;
@@ -43,10 +44,10 @@ export async function openRestorePoint(
 /** Finds the backups for the requested state. @throws {CommandError} No readable backup has it. */
 async function pointFor(repository: BackupRepository, wanted: RestoreSelection): Promise<RestorePoint> {
   const { manifests, problems } = await repository.list();
-  for (const { error } of problems) process.stderr.write(`${error.message}\n`);
+  for (const { error } of problems) process.stderr.write(textLine(error.message));
   if (wanted.kind === "moment") {
     const point = chainTo(manifests, wanted.target);
-    for (const note of notesOn(manifests, wanted.target, point)) process.stderr.write(`${note}\n`);
+    for (const note of notesOn(manifests, wanted.target, point)) process.stderr.write(textLine(note));
     return point;
   }
   const problem = problems.find(({ id }) => id === wanted.id);

@@ -1,4 +1,4 @@
-import { afterPrefix, equalBytes } from "@quorate/base";
+import { afterPrefix, equalBytes, printable } from "@quorate/base";
 import type { AuthStatus, KeyPermission, KeyRange, ResponseHeader } from "@quorate/client";
 import { goQuoted } from "../kv/go-quote";
 import { headerFields } from "../kv/kv-fields";
@@ -8,6 +8,7 @@ import {
   jsonLine,
   table,
   textLine,
+  textLines,
   withoutZeros,
   type JsonObject,
   type OutputFormat,
@@ -42,7 +43,7 @@ export function renderNames(
         names.map((name) => [name]),
       );
     case "simple":
-      return Buffer.from(names.map((name) => `${name}\n`).join(""));
+      return textLines(names);
   }
 }
 
@@ -52,9 +53,9 @@ export function renderUser(
   format: OutputFormat,
   header: ResponseHeader,
 ): Uint8Array {
-  if (format === "table") return table(["USER", "ROLES"], [[user, roles.join("\n")]]);
+  if (format === "table") return table(["USER", "ROLES"], [[user, roles]]);
   if (format !== "simple") return renderNames("roles", roles, format, header);
-  return textLine(`User: ${user}\nRoles:${roles.map((role) => ` ${role}`).join("")}`);
+  return textLines([`User: ${user}`, ["Roles:", ...roles].join(" ")]);
 }
 
 export function renderRole(
@@ -89,9 +90,15 @@ export function renderRole(
       const linesFor = (access: "read" | "write"): string[] =>
         permissions
           .filter((permission) => permission.access === access || permission.access === "readwrite")
-          .map(({ range }) => `\t${rangeText(range)}${prefixNote(range)}`);
-      const lines = [`Role ${role}`, "KV Read:", ...linesFor("read"), "KV Write:", ...linesFor("write")];
-      return textLine(lines.join("\n"));
+          .map(({ range }) => `\t${printable(rangeText(range) + prefixNote(range))}`);
+      const lines = [
+        `Role ${printable(role)}`,
+        "KV Read:",
+        ...linesFor("read"),
+        "KV Write:",
+        ...linesFor("write"),
+      ];
+      return Buffer.from(`${lines.join("\n")}\n`);
     }
   }
 }
@@ -112,7 +119,7 @@ export function renderAuthStatus(
     case "table":
       return table(["ENABLED", "AUTH REVISION"], [[`${enabled}`, `${revision}`]]);
     case "simple":
-      return textLine(`Authentication Status: ${enabled}\nAuthRevision: ${revision}`);
+      return textLines([`Authentication Status: ${enabled}`, `AuthRevision: ${revision}`]);
   }
 }
 

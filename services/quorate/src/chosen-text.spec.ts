@@ -1,0 +1,93 @@
+import {
+  KeyValue,
+  type Member,
+  type MemberStatus,
+  type RangeResult,
+  type ResponseHeader,
+} from "@quorate/client";
+import { renderFindings } from "./check/check-output";
+import { warning } from "./check/finding";
+import { CommandError } from "./command-error";
+import { renderLogLine } from "./dev/log-line";
+import { renderHistory } from "./kv/history-command";
+import { renderRange } from "./kv/kv-output";
+import { renderTimeToLive } from "./kv/lease-output";
+import { renderAddition, renderMembers, renderStatus } from "./kv/member-output";
+import type { OutputFormat } from "./kv/output-format";
+import { shownBy } from "./kv/simple-text";
+import { renderDeleted } from "./kv/undelete-command";
+import { renderEvent } from "./kv/watch-command";
+import { renderDone, renderNames, renderRole, renderUser } from "./users/auth-output";
+
+const CHOSEN = "x\x1b[31m\x9b\u202e\r\nFORGED";
+const bytes = Buffer.from(CHOSEN);
+const header = { clusterId: 1n, memberId: 2n, revision: 3, term: 4 } as ResponseHeader;
+const numbers = { createRevision: 1, modRevision: 1, version: 1, lease: 0n };
+const keyValue = new KeyValue({ key: bytes, value: Buffer.from("\x1b]0;title\x07"), ...numbers });
+const range = { header, revision: 3, count: 1, more: false, keyValues: [keyValue] } as RangeResult;
+const event = { type: "put", revision: 3, keyValue, previous: keyValue } as const;
+const member: Member = { id: 2n, name: CHOSEN, peerUrls: [], clientUrls: [CHOSEN], isLearner: false };
+const status = {
+  ...header,
+  leaderId: 2n,
+  storageVersion: "1",
+  version: CHOSEN,
+  errors: [CHOSEN],
+} as unknown as MemberStatus;
+const atTerminal = (format: OutputFormat) => shownBy({ hex: false }, format, true);
+
+const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | string | undefined>> = {
+  get: (format) => renderRange(atTerminal(format)(range), format),
+  watch: (format) => renderEvent(atTerminal(format)(event), format),
+  history: (format) =>
+    renderHistory(
+      { revision: 3, compactRevision: 0, more: false, versions: [atTerminal(format)(event)] },
+      format,
+    ),
+  undelete: (format) => renderDeleted([{ key: bytes, revision: 3, previous: keyValue }], format),
+  "lease timetolive": (format) =>
+    renderTimeToLive(1n, { id: 1n, remainingSeconds: 1, grantedSeconds: 1, keys: [bytes] }, true, format),
+  "member list": (format) => renderMembers([member], format),
+  "member add": (format) => renderAddition(CHOSEN, { header, member, members: [member] }, format),
+  status: (format) => renderStatus(status, format),
+  "user add": (format) => renderDone(`User ${CHOSEN} created`, format, header),
+  "user list": (format) => renderNames("users", [CHOSEN], format, header),
+  "user get": (format) => renderUser(CHOSEN, [CHOSEN], format, header),
+  "role get": (format) =>
+    renderRole(CHOSEN, [{ access: "read", range: { start: bytes, end: bytes } }], format, header),
+  "doctor and check": (format) =>
+    renderFindings([warning(CHOSEN, { text: CHOSEN, remedy: CHOSEN })], format === "json" ? format : "table"),
+  "an error": () => new CommandError(`No user is called ${CHOSEN}.`).message,
+  "the log of dev": () =>
+    renderLogLine("g1", JSON.stringify({ message: CHOSEN, user: CHOSEN }), { color: false, nameWidth: 2 }),
+};
+
+describe("text that users chose", () => {
+  it.each(Object.entries(OUTPUTS))("%s prints no control character and no forged line", (_name, render) => {
+    for (const format of ["simple", "table", "json", "fields"] as const) {
+      const text = Buffer.from(render(format)!).toString();
+      expect(text).not.toMatch(/(?![\n\t])[\p{Cc}\p{Cf}]/u);
+      expect(text).not.toMatch(/(?:^|│ )FORGED/m);
+    }
+  });
+
+  it("reaches a pipe byte for byte from get and watch, as from etcdctl", () => {
+    const binary = new KeyValue({ key: bytes, value: Buffer.of(0xff, 0x1b), ...numbers });
+    const lines = Buffer.concat([bytes, Buffer.of(10, 0xff, 0x1b, 10)]);
+    const piped = shownBy({ hex: false }, "simple", false);
+    expect(renderRange(piped({ ...range, keyValues: [binary] }), "simple")).toEqual(lines);
+    expect(renderEvent(piped({ ...event, keyValue: binary, previous: undefined }), "simple")).toEqual(
+      Buffer.concat([Buffer.from("PUT\n"), lines]),
+    );
+  });
+
+  it("keeps the lines and tabs of a value on a terminal", () => {
+    const document = new KeyValue({
+      key: Buffer.from("a\nb"),
+      value: Buffer.from("c:\n\td\x1b"),
+      ...numbers,
+    });
+    const shown = atTerminal("simple")({ ...range, keyValues: [document] });
+    expect(Buffer.from(renderRange(shown, "simple")).toString()).toBe("a\\nb\nc:\n\td\\u001b\n");
+  });
+});
