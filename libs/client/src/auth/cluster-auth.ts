@@ -201,9 +201,11 @@ function nameOf(what: "user" | "role", name: string): string {
 function secretOf(
   password: string | { readonly hash: string },
 ): Pick<etcdserverpb.AuthUserAddRequest.$Properties, "password" | "hashedPassword"> {
-  if (typeof password === "object" && typeof password?.hash === "string")
-    return { hashedPassword: Buffer.from(password.hash).toString("base64") };
-  return { password: passwordOf(password as string) };
+  if (typeof password !== "object" || typeof password?.hash !== "string")
+    return { password: passwordOf(password as string) };
+  // The cluster would take it for the empty password.
+  if (password.hash === "") throw invalidArgument("The hash of a password must not be empty");
+  return { hashedPassword: Buffer.from(password.hash).toString("base64") };
 }
 
 function passwordOf(password: string): string {

@@ -96,26 +96,25 @@ export class AuthApi {
     this.dependencies.calls.checked(context, reply, () => {
       const { AuthUserAddRequest } = etcdserverpb;
       const request = decodeMessage("AuthUserAddRequest", AuthUserAddRequest, bytes);
-      const { name, password, options, hashedPassword } = request;
+      const { name, options } = request;
       const noPassword = options?.noPassword ?? false;
       const add = (passwordHash: string): void =>
         this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, reply);
-      const givenHash = Buffer.from(hashedPassword, "base64").toString("latin1");
       if (noPassword) add("");
-      else if (password === "" && BCRYPT_HASH.test(givenHash)) add(givenHash);
-      else if (password === "" && hashedPassword !== "")
-        fail(reply, "malformed", "hashedPassword is no hash of bcrypt in base64");
-      else this.#hashed(password, context, reply, add);
+      else this.#hashOf(request, context, reply, add);
       return NOTHING_TO_ABANDON;
     });
 
   readonly userChangePassword: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
       const { AuthUserChangePasswordRequest: type } = etcdserverpb;
-      const { name, password } = decodeMessage("AuthUserChangePasswordRequest", type, bytes);
-      this.#hashed(password, context, reply, (passwordHash) =>
-        this.#propose({ action: "user-change-password", name, passwordHash }, context, reply),
-      );
+      const request = decodeMessage("AuthUserChangePasswordRequest", type, bytes);
+      const { name, password, hashedPassword } = request;
+      const change = (passwordHash: string): void =>
+        this.#propose({ action: "user-change-password", name, passwordHash }, context, reply);
+      // As in etcd, no password logs in after a change to the empty one.
+      if (password === "" && hashedPassword === "") change("");
+      else this.#hashOf(request, context, reply, change);
       return NOTHING_TO_ABANDON;
     });
 
@@ -137,9 +136,9 @@ export class AuthApi {
         if (!state.isEnabled) return fail(reply, "auth-not-enabled");
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(reply, "no-password-user");
-        const hash = user?.passwordHash ?? hashForUnknown(name, state.users.values());
+        const hash = user?.passwordHash || hashForUnknown(name, state.users.values());
         const isAsked = passwords.compare(client, password, hash, (isRight) => {
-          if (!isRight || user === undefined) {
+          if (!isRight || hash !== user?.passwordHash) {
             attempts.failed(name, client);
             return fail(reply, "authentication-failed");
           }
@@ -237,7 +236,19 @@ export class AuthApi {
     proposer.tell(call);
   }
 
-  #hashed(password: string, context: CallContext, reply: Reply, next: (hash: string) => void): void {
+  /** As in etcd, `hashedPassword` only counts without a `password`. */
+  #hashOf(
+    { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
+    context: CallContext,
+    reply: Reply,
+    next: (hash: string) => void,
+  ): void {
+    if (password === "" && hashedPassword !== "") {
+      const hash = Buffer.from(hashedPassword, "base64").toString("latin1");
+      return BCRYPT_HASH.test(hash)
+        ? next(hash)
+        : fail(reply, "malformed", "hashedPassword is no hash of bcrypt in base64");
+    }
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
       return fail(reply, "internal", "bcrypt: password length exceeds 72 bytes");
     const isAsked = this.dependencies.passwords.hash(hostOf(context), password, (hash) => {

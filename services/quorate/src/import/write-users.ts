@@ -22,7 +22,8 @@ export async function writeUsers(
   }
   for (const { name, passwordHash, roles: granted } of users) {
     if (existingUsers.includes(name)) continue;
-    await auth.addUser(name, passwordHash === undefined ? undefined : { hash: passwordHash }, options);
+    // etcd has an empty hash for a user whom no password logs in.
+    await auth.addUser(name, passwordHash ? { hash: passwordHash } : undefined, options);
     for (const role of granted) await auth.grantRole(name, role, options);
   }
   if (authentication) await auth.enable(options);

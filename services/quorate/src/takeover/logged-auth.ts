@@ -39,7 +39,13 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
     case "user-change-password": {
       const type = pb.AuthUserChangePasswordRequest;
       const request = decodeMessage("AuthUserChangePasswordRequest", type, data);
-      return { action: "user-change-password", name: request.name, passwordHash: hashOf(request) };
+      // No password logs in after a change to the empty one.
+      const isEmpty = request.password === "" && request.hashedPassword === "";
+      return {
+        action: "user-change-password",
+        name: request.name,
+        passwordHash: isEmpty ? "" : hashOf(request),
+      };
     }
     case "user-grant-role": {
       const { user, role } = decodeMessage("AuthUserGrantRoleRequest", pb.AuthUserGrantRoleRequest, data);
