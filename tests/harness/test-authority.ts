@@ -7,13 +7,12 @@ const DAY_MS = 86_400_000;
 export class TestAuthority {
   readonly pair: CertificatePair;
 
-  constructor(commonName: string) {
-    this.pair = issueCertificate({
-      commonName,
-      hosts: [],
-      uses: "authority",
-      validUntil: Date.now() + DAY_MS,
-    });
+  /** @param parent Signs this CA, which is then an intermediate one. Default: it is a root. */
+  constructor(commonName: string, parent?: TestAuthority) {
+    this.pair = issueCertificate(
+      { commonName, hosts: [], uses: "authority", validUntil: Date.now() + DAY_MS },
+      parent?.pair,
+    );
   }
 
   issue(request: Partial<CertificateRequest> = {}): CertificatePair {

@@ -109,7 +109,7 @@ export {
   type AutoTlsSettings,
   type TlsSettings,
 } from "./tls/tls-settings";
-export { hasAllowedName, isRevoked, type AllowedNames } from "./tls/certificate-checks";
+export { commonNameOf, hasAllowedName, type AllowedNames } from "./tls/certificate-checks";
 export {
   issueCertificate,
   issueRevocations,
@@ -121,14 +121,9 @@ export { replaceFile } from "./tls/replace-file";
 export { readRevocations, RevocationListError, type Revocations } from "./tls/revocations";
 export { selfSignedCertificate, type SelfSignedRequest } from "./tls/self-signed-certificate";
 export { selfSignedFiles } from "./tls/self-signed-files";
-export {
-  certificatesIn,
-  readTlsFiles,
-  TlsFilesError,
-  TlsFileWatch,
-  type TlsFiles,
-  type TlsSecrets,
-} from "./tls/tls-files";
+export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/transport-nats";
+export { ServerRefusedError, TlsDialer, type TlsDialerOptions } from "./tls/tls-dialer";
+export { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls/tls-files";
 export { HANDSHAKE_MS, TlsTermination, type TlsDependencies, type TlsOptions } from "./tls/tls-termination";
 export { onUnexpectedError } from "./unexpected-errors";
 export { QUORATE_VERSION } from "./version";

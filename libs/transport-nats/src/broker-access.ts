@@ -1,15 +1,19 @@
+import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import {
   checkServerIdentity,
-  createSecureContext,
   type ConnectionOptions,
   type PeerCertificate,
+  type SecureContext,
 } from "node:tls";
 import type { Authenticator, TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
 import type { NatsTransportOptions } from "./options";
+import { readCertificates, TlsFilesError, type CertificateFiles } from "./tls/certificate-files";
+import { isForServer } from "./tls/host-names";
+import { secureContextOf } from "./tls/secure-context";
 import { UserKey } from "./user-key";
 
 /**
@@ -41,6 +45,11 @@ export interface BrokerAccess extends Pick<
 const LOGIN_CHARACTERS = 16;
 /** The token in a creds file. */
 const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
+const TLS_FLAGS = {
+  cert: "--broker-cert-file",
+  key: "--broker-key-file",
+  trustedCa: "--broker-trusted-ca-file",
+};
 const USER_NAME = /^[A-Za-z0-9_-]{1,64}$/;
 
 /**
@@ -132,38 +141,46 @@ function keyIn(content: string, path: string): UserKey {
   return key;
 }
 
-/** The library reads the files again for each connection, so replaced ones count from the next one on. */
+/** The files are read again for each connection, so replaced ones count from the next one on. */
 function tlsOf(settings: BrokerSettings): TlsOptions | undefined {
-  const { natsUrl, brokerTrustedCaFile: ca, brokerCertFile: cert, brokerKeyFile: key } = settings;
-  if ((cert === undefined) !== (key === undefined))
+  const { natsUrl, brokerTrustedCaFile: ca, brokerCertFile: certFile, brokerKeyFile: keyFile } = settings;
+  if ((certFile === undefined) !== (keyFile === undefined))
     throw new BrokerAccessError("Give both --broker-cert-file and --broker-key-file, or neither");
-  const files = { ca, cert, key };
-  const given = Object.entries(files).flatMap(([kind, path]) =>
-    path === undefined ? [] : [[kind, path] as const],
-  );
-  if (given.length === 0) return undefined;
-  const contents = Object.fromEntries(given.map(([kind, path]) => [kind, pemIn(path)]));
-  try {
-    createSecureContext(contents);
-  } catch (cause) {
-    const paths = given.map(([, path]) => path).join(", ");
-    throw new BrokerAccessError(`Cannot use the certificates in ${paths} (${(cause as Error).message})`, {
-      cause,
-    });
-  }
-  const options: TlsOptions & Pick<ConnectionOptions, "checkServerIdentity"> = {
-    ...Object.fromEntries(given.map(([kind, path]) => [`${kind}File`, resolve(path)])),
+  if (ca === undefined && certFile === undefined) return undefined;
+  const [trustedCa, cert, key] = [ca, certFile, keyFile].map((path) => path && resolve(path));
+  const files = { trustedCa, cert, key, flags: TLS_FLAGS };
+  let context = contextOf(files);
+  const options: TlsOptions & Pick<ConnectionOptions, "checkServerIdentity" | "secureContext"> = {
+    // The library copies these options for each connection.
+    get secureContext() {
+      context = contextOf(files, context);
+      return context;
+    },
     checkServerIdentity: identityCheck(natsUrl),
   };
   return options;
 }
 
+/** @param last Stays in use while the files are being replaced. */
+function contextOf(files: CertificateFiles, last?: SecureContext): SecureContext {
+  try {
+    return secureContextOf(readCertificates(files));
+  } catch (cause) {
+    if (!(cause instanceof TlsFilesError)) throw cause;
+    if (last === undefined) throw new BrokerAccessError(cause.message, { cause });
+    return last;
+  }
+}
+
 /** The library doesn't tell Node the IP address of a broker, so Node would look for `localhost` in its certificate. */
 function identityCheck(urls: readonly string[]): typeof checkServerIdentity {
   const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
-  return (host: string, certificate: PeerCertificate) => {
-    const isForAddress = addresses.some((address) => checkServerIdentity(address, certificate) === undefined);
-    return host === "localhost" && isForAddress ? undefined : checkServerIdentity(host, certificate);
+  return (host: string, shown: PeerCertificate) => {
+    const certificate = new X509Certificate(shown.raw);
+    const hosts = host === "localhost" ? [host, ...addresses] : [host];
+    return hosts.some((each) => isForServer(certificate, each))
+      ? undefined
+      : checkServerIdentity(host, shown);
   };
 }
 
@@ -172,14 +189,6 @@ function hostOf(url: string): string {
     .server.replace(/^[a-z]+:\/\//, "")
     .replace(/:\d+$/, "")
     .replace(/^\[|\]$/g, "");
-}
-
-function pemIn(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (cause) {
-    throw new BrokerAccessError(`Cannot read ${path} (${(cause as Error).message})`, { cause });
-  }
 }
 
 /** Removes the user from a URL. The `nats` package doesn't do it, and would show the password in errors. */

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { testCertificate } from "@quorate/testing";
-import { hasAllowedName, isRevoked, type AllowedNames } from "./certificate-checks";
+import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
 import { selfSignedCertificate } from "./self-signed-certificate";
 
 const hosts = ["m1.example", "*.members.example", "10.0.0.1", "fd00::1"];
@@ -39,10 +39,14 @@ describe("hasAllowedName", () => {
   });
 });
 
-describe("isRevoked", () => {
+describe("revokedIn", () => {
   it("compares the serial number", () => {
     const listed = (...serials: readonly string[]): boolean =>
-      isRevoked(member, { serials: new Set(serials), nextUpdate: undefined });
+      revokedIn([member], [], {
+        serials: new Set(serials),
+        serialsByIssuer: new Map(),
+        nextUpdate: undefined,
+      }) === member;
     expect(listed(member.serialNumber)).toBe(true);
     expect(listed(root.serialNumber)).toBe(false);
   });

@@ -1,5 +1,6 @@
 import type { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
+import { isForHost } from "@quorate/transport-nats";
+import { fieldsOf } from "./certificate-fields";
 import type { Revocations } from "./revocations";
 
 /** The names that a client's or member's certificate may have. */
@@ -16,29 +17,35 @@ export function hasAllowedName(
   { commonNames, hostnames }: AllowedNames,
 ): boolean {
   if (commonNames !== undefined && !commonNames.includes(commonNameOf(certificate) ?? "")) return false;
-  return hostnames === undefined || hostnames.some((host) => isFor(certificate, host));
+  return hostnames === undefined || hostnames.some((host) => isForHost(certificate, host));
 }
 
-/** Returns whether a certificate or one of its issuers is revoked. As in etcd, only serial numbers are compared. */
-export function isRevoked(certificate: X509Certificate, { serials }: Revocations): boolean {
-  for (let at: X509Certificate | undefined = certificate; at !== undefined; at = at.issuerCertificate) {
-    // A root certificate can't be revoked, and many have a small number that another CA has used, too.
-    if (at !== certificate && at.checkIssued(at)) return false;
-    if (serials.has(at.serialNumber)) return true;
-  }
-  return false;
+/**
+ * Returns the revoked certificate of a chain, if there is one.
+ *
+ * @param shown The certificates that the other side has sent, its own first. As in etcd, only their serial numbers are compared.
+ * @param trusted An intermediate CA among them counts, too. Otherwise its clients would get in by not sending it.
+ */
+export function revokedIn(
+  shown: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+  { serials, serialsByIssuer }: Revocations,
+): X509Certificate | undefined {
+  // A root certificate can't be revoked, and many have a small number that another CA has used, too.
+  const isRoot = (certificate: X509Certificate): boolean => certificate.checkIssued(certificate);
+  const revoked = shown.find((each, at) => serials.has(each.serialNumber) && (at === 0 || !isRoot(each)));
+  if (revoked !== undefined) return revoked;
+  // A set also visits what is added during the loop.
+  const chain = new Set(shown);
+  for (const certificate of chain)
+    for (const ca of trusted) if (!isRoot(ca) && certificate.checkIssued(ca)) chain.add(ca);
+  return trusted.find(
+    (ca) => chain.has(ca) && serialsByIssuer.get(fieldsOf(ca).issuer)?.has(ca.serialNumber),
+  );
 }
 
 /** If there are several, Go takes the last one, and so does etcd. */
-function commonNameOf(certificate: X509Certificate): string | undefined {
-  const names: unknown = certificate.toLegacyObject().subject.CN;
+export function commonNameOf(certificate: X509Certificate): string | undefined {
+  const names: unknown = (certificate.toLegacyObject().subject as { readonly CN?: unknown } | undefined)?.CN;
   return Array.isArray(names) ? (names as string[]).at(-1) : (names as string | undefined);
-}
-
-function isFor(certificate: X509Certificate, host: string): boolean {
-  const address = host.replace(/^\[(.*)\]$/, "$1");
-  if (isIP(address) !== 0) return certificate.checkIP(address) !== undefined;
-  // OpenSSL would take a name that begins with a dot for all names below it.
-  if (host.startsWith(".")) return false;
-  return certificate.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined;
 }

@@ -1,7 +1,11 @@
+import { DER, DerError, DerReader } from "./der-reader";
+
 /** The serial numbers of revoked certificates, from one list (CRL) or several. */
 export interface Revocations {
   /** In hexadecimal, as in Node's `X509Certificate.serialNumber`. */
   readonly serials: ReadonlySet<string>;
+  /** The same numbers, by the name of the CA that has revoked them: its DER in hexadecimal. */
+  readonly serialsByIssuer: ReadonlyMap<string, ReadonlySet<string>>;
   /** When the CA has to have published the next list. `undefined` if no list names a time. */
   readonly nextUpdate: Date | undefined;
 }
@@ -14,10 +18,7 @@ export class RevocationListError extends Error {
 
 const PEM = /-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/g;
 
-const INTEGER = 0x02;
-const UTC_TIME = 0x17;
-const GENERALIZED_TIME = 0x18;
-const SEQUENCE = 0x30;
+const { integer: INTEGER, utcTime: UTC_TIME, generalizedTime: GENERALIZED_TIME, sequence: SEQUENCE } = DER;
 
 /**
  * Reads a CRL (RFC 5280) in DER, or any number of them in PEM. Signatures are not checked, as in etcd.
@@ -31,21 +32,29 @@ export function readRevocations(file: Uint8Array): Revocations {
   const blocks = Array.from(text.matchAll(PEM), ([, base64]) => Buffer.from(base64!, "base64"));
   if (blocks.length !== text.split("-----BEGIN X509 CRL-----").length - 1)
     throw new RevocationListError("the list of revoked certificates is incomplete");
-  const serials = new Set<string>();
+  const serialsByIssuer = new Map<string, Set<string>>();
   let nextUpdate: Date | undefined;
-  for (const list of blocks.length > 0 ? blocks : [file]) {
-    const next = readList(list, serials);
-    if (next !== undefined && (nextUpdate === undefined || next < nextUpdate)) nextUpdate = next;
+  try {
+    for (const list of blocks.length > 0 ? blocks : [file]) {
+      const next = readList(list, serialsByIssuer);
+      if (next !== undefined && (nextUpdate === undefined || next < nextUpdate)) nextUpdate = next;
+    }
+  } catch (error) {
+    throw error instanceof DerError ? notAList() : error;
   }
-  return { serials, nextUpdate };
+  const lists = [...serialsByIssuer.values()];
+  const serials = lists.length === 1 ? lists[0]! : new Set(lists.flatMap((list) => [...list]));
+  return { serials, serialsByIssuer, nextUpdate };
 }
 
 /** Adds the serial numbers of a list in DER. @returns Its `nextUpdate`. */
-function readList(der: Uint8Array, serials: Set<string>): Date | undefined {
+function readList(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): Date | undefined {
   const list = new DerReader(der).enter(SEQUENCE).enter(SEQUENCE);
   if (list.next === INTEGER) list.read(INTEGER); // version
   list.read(SEQUENCE); // signature algorithm
-  list.read(SEQUENCE); // issuer
+  const issuer = list.readHex(SEQUENCE);
+  const serials = serialsByIssuer.get(issuer) ?? new Set();
+  serialsByIssuer.set(issuer, serials);
   list.read(list.next === UTC_TIME ? UTC_TIME : GENERALIZED_TIME); // thisUpdate
   const nextUpdate =
     list.next === UTC_TIME || list.next === GENERALIZED_TIME
@@ -55,37 +64,6 @@ function readList(der: Uint8Array, serials: Set<string>): Date | undefined {
   const revoked = list.enter(SEQUENCE);
   while (revoked.next !== undefined) serials.add(serialOf(revoked.enter(SEQUENCE).read(INTEGER)));
   return nextUpdate;
-}
-
-/** Steps through the values of a DER encoding. */
-class DerReader {
-  #at = 0;
-
-  constructor(private readonly bytes: Uint8Array) {}
-
-  /** The tag of the next value, or `undefined` at the end. */
-  get next(): number | undefined {
-    return this.bytes[this.#at];
-  }
-
-  /** The content of the next value, which must have this tag. */
-  read(tag: number): Uint8Array {
-    let length = this.bytes[this.#at + 1];
-    let start = this.#at + 2;
-    if (this.next !== tag || length === undefined) throw notAList();
-    if (length >= 0x80) {
-      const end = start + (length & 0x7f);
-      if (end === start || end > start + 4) throw notAList();
-      for (length = 0; start < end; start += 1) length = length * 256 + (this.bytes[start] ?? NaN);
-    }
-    this.#at = start + length;
-    if (!(this.#at <= this.bytes.length)) throw notAList();
-    return this.bytes.subarray(start, this.#at);
-  }
-
-  enter(tag: number): DerReader {
-    return new DerReader(this.read(tag));
-  }
 }
 
 function notAList(): RevocationListError {

@@ -2,8 +2,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testKey } from "@quorate/testing";
+import { TlsFilesError } from "@quorate/transport-nats";
 import { selfSignedFiles } from "./self-signed-files";
-import { readTlsFiles, TlsFilesError } from "./tls-files";
+import { readTlsFiles } from "./tls-files";
 
 describe("selfSignedFiles", () => {
   const root = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));

@@ -1,9 +1,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { TlsFilesError } from "@quorate/transport-nats";
 import { replaceFile } from "./replace-file";
 import { selfSignedCertificate, type SelfSignedRequest } from "./self-signed-certificate";
-import { TlsFilesError } from "./tls-files";
 
 /**
  * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with etcd. As in etcd, they are

@@ -49,6 +49,8 @@ export interface CertificateRequest {
   readonly commonName?: string;
   /** Host names and IP addresses of the owner. */
   readonly hosts: readonly string[];
+  /** The start of its validity, in milliseconds since 1970. Default: an hour ago. */
+  readonly validFrom?: number;
   /** The end of its validity, in milliseconds since 1970. */
   readonly validUntil: number;
   /** What the owner may be, or whether it signs certificates itself. */
@@ -95,7 +97,7 @@ export function signCertificate(request: CertificateRequest, issuer?: Certificat
     issuer: authority?.subject ?? subject,
     subject,
     validity: new Validity({
-      notBefore: new Date(Math.min(now, request.validUntil) - CLOCK_SKEW_MS),
+      notBefore: new Date(request.validFrom ?? Math.min(now, request.validUntil) - CLOCK_SKEW_MS),
       notAfter: new Date(request.validUntil),
     }),
     subjectPublicKeyInfo: AsnConvert.parse(publicKey, SubjectPublicKeyInfo),

@@ -1,32 +1,25 @@
-import { X509Certificate } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
-import { createSecureContext, type SecureContextOptions } from "node:tls";
+import { statSync } from "node:fs";
+import {
+  readCertificates,
+  readTlsFile,
+  type CertificateFiles,
+  type Certificates,
+} from "@quorate/transport-nats";
 import { readRevocations, type Revocations } from "./revocations";
 
-/** Paths of files. All but `crl` are in PEM. */
-export interface TlsFiles {
-  /** The certificate with its intermediate certificates, and its key. They need each other. */
-  readonly cert?: string;
-  readonly key?: string;
-  /** The CAs that sign the certificates of the other side. */
-  readonly trustedCa?: string;
+/** Paths of files. */
+export interface TlsFiles extends CertificateFiles {
   /** Revoked certificates, in PEM or DER. */
-  readonly crl?: string;
+  readonly crl?: string | undefined;
 }
 
 /** The contents of the files. */
-export interface TlsSecrets extends Pick<SecureContextOptions, "cert" | "key" | "ca"> {
+export interface TlsSecrets extends Certificates {
   readonly revocations?: Revocations;
 }
 
-/** A file can't be read, or certificate and key don't match. */
-export class TlsFilesError extends Error {
-  override readonly name = "TlsFilesError";
-  readonly code = "tls-files";
-}
-
 /** The shortest interval between two checks of the files. */
-const CHECK_INTERVAL_MS = 1000;
+export const CHECK_INTERVAL_MS = 1000;
 
 /** Detects certificates that were replaced on disk, which happens before they expire. */
 export class TlsFileWatch {
@@ -59,55 +52,27 @@ export class TlsFileWatch {
 }
 
 /** @throws {TlsFilesError} */
-export function readTlsFiles({ cert, key, trustedCa, crl }: TlsFiles): TlsSecrets {
+export function readTlsFiles(files: TlsFiles): TlsSecrets {
+  const { crl, flags } = files;
   return {
-    ...(cert !== undefined && key !== undefined && readPair(cert, key)),
-    ...(trustedCa !== undefined && { ca: readAs(trustedCa, authorities) }),
-    ...(crl !== undefined && { revocations: readAs(crl, readRevocations) }),
+    ...readCertificates(files),
+    ...(crl !== undefined && {
+      revocations: readTlsFile(flags?.crl ?? "--client-crl-file", crl, readRevocations),
+    }),
   };
 }
 
-function readPair(cert: string, key: string): TlsSecrets {
-  try {
-    const pair = { cert: readFileSync(cert), key: readFileSync(key) };
-    createSecureContext(pair); // throws if certificate and key don't match
-    return pair;
-  } catch (error) {
-    throw new TlsFilesError(`Cannot use the certificate ${cert}: ${(error as Error).message}`, {
-      cause: error,
-    });
-  }
-}
-
-function readAs<Content>(path: string, parse: (file: Buffer) => Content): Content {
-  try {
-    return parse(readFileSync(path));
-  } catch (error) {
-    throw new TlsFilesError(`Cannot use the file ${path}: ${(error as Error).message}`, { cause: error });
-  }
-}
-
-/** OpenSSL ignores certificates that it can't read. A file that is half written would then lock out everybody. */
-function authorities(file: Buffer): string[] {
-  return certificatesIn(file).map(String);
-}
-
-/** @throws {Error} The file has no certificate in PEM, or a damaged one. */
-export function certificatesIn(file: Buffer): X509Certificate[] {
-  const blocks = file
-    .toString("latin1")
-    .split(/(?=-----BEGIN (?:TRUSTED )?CERTIFICATE-----)/)
-    .filter((block) => block.startsWith("-----BEGIN"));
-  if (blocks.length === 0) throw new Error("it holds no certificate in PEM");
-  return blocks.map((block) => new X509Certificate(block));
-}
-
 /** Returns a text that changes when a file is written or replaced. */
-function stampOf(files: TlsFiles): string {
-  return Object.values(files)
-    .map((path: string) => {
-      const stat = statSync(path, { throwIfNoEntry: false });
-      return `${stat?.ino}:${stat?.size}:${stat?.mtimeMs}`;
+function stampOf({ cert, key, trustedCa, crl }: TlsFiles): string {
+  return [cert, key, trustedCa, crl]
+    .filter((path) => path !== undefined)
+    .map((path) => {
+      try {
+        const { ino, size, mtimeMs, ctimeMs } = statSync(path);
+        return `${ino}:${size}:${mtimeMs}:${ctimeMs}`;
+      } catch {
+        return "unreadable"; // reading the file says why
+      }
     })
     .join(" ");
 }

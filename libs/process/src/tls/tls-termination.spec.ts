@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { X509Certificate } from "node:crypto";
 import { testCertificate, testKey, type TestCertificateName } from "@quorate/testing";
+import { TlsFilesError } from "@quorate/transport-nats";
 import { selfSignedCertificate } from "./self-signed-certificate";
 import { sampleRevocations } from "./testing/sample-revocations";
-import { TlsFilesError, TlsFileWatch } from "./tls-files";
+import { TlsFileWatch } from "./tls-files";
 import { TlsTermination, type TlsOptions } from "./tls-termination";
 
 const ca = readFileSync(testCertificate("authority"));
@@ -101,7 +102,7 @@ describe("replaced files", () => {
     rmSync(path("key"));
     expect(await shownName()).toBe("replacement");
     expect(logged).toEqual([
-      expect.stringMatching(/^cannot use replaced certificate files yet.*Cannot use the certificate/),
+      expect.stringMatching(/^cannot use replaced certificate files yet.*--key-file .* does not belong/),
       expect.stringMatching(/^replaced certificate files are in use/),
       expect.stringMatching(/^cannot use replaced certificate files yet.*ENOENT/),
     ]);
@@ -142,7 +143,7 @@ describe("a list of revoked certificates", () => {
   });
 
   it.each(["TLSv1.2", "TLSv1.3"] as const)(
-    "counts for a client that resumes a session of %s",
+    "counts for a client that tries to resume a session of %s",
     async (version) => {
       install("ca", testCertificate("authority"));
       install("crl", sampleRevocations([]));
@@ -157,7 +158,7 @@ describe("a list of revoked certificates", () => {
       expect([await resume(), await resume()]).toEqual(["seen", "seen"]);
       install("crl", sampleRevocations([serial]));
       expect(await resume()).toBe("");
-      expect(isResumed.slice(0, 2)).toEqual([false, true]);
+      expect(isResumed.slice(0, 2)).toEqual([false, false]);
     },
   );
 });
@@ -226,7 +227,7 @@ describe("TlsFileWatch", () => {
     now += 999;
     expect(watch.changed()).toBeUndefined();
     now += 1;
-    expect(watch.changed()?.cert).toEqual(readFileSync(testCertificate("replacement")));
+    expect(watch.changed()?.cert).toEqual(readFileSync(testCertificate("replacement"), "utf8"));
     now += 1000;
     expect(watch.changed()).toBeUndefined();
   });

@@ -1,169 +1,132 @@
+import { constants } from "node:crypto";
 import type { Socket } from "node:net";
-import {
-  createServer,
-  getCACertificates,
-  type SecureContextOptions,
-  type SecureVersion,
-  type Server,
-  type TLSSocket,
-} from "node:tls";
+import type { Duplex } from "node:stream";
+import { TLSSocket, type SecureVersion } from "node:tls";
 import { startTimer } from "@quorate/base";
-import type { Logger } from "../telemetry/logger";
-import { hasAllowedName, isRevoked, type AllowedNames } from "./certificate-checks";
-import type { Revocations } from "./revocations";
-import type { CertificatePair } from "./issue-certificate";
-import { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls-files";
+import {
+  addressOf,
+  systemAuthorities,
+  TlsGuard,
+  type TlsGuardDependencies,
+  type TlsGuardOptions,
+} from "./tls-guard";
 
-export interface TlsOptions {
-  readonly files: TlsFiles;
-  /** A certificate that is in no file, in place of `files.cert` and `files.key`. */
-  readonly pair?: CertificatePair | undefined;
+export interface TlsOptions extends TlsGuardOptions {
   /** Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts. */
   readonly clientCertificates: boolean;
-  /** The names that the certificates of clients may have. Default: any. */
-  readonly allowedNames?: AllowedNames;
   readonly minVersion: SecureVersion;
   readonly maxVersion: SecureVersion;
-  /** OpenSSL's names, separated by colons. Default: Node's choice. */
-  readonly ciphers?: string | undefined;
   /** The protocols of the connections, as ALPN names them. Default: HTTP/2 and HTTP/1.1. */
   readonly protocols?: readonly string[];
   /** A client whose handshake takes more milliseconds is disconnected. Default: {@link HANDSHAKE_MS}. */
   readonly handshakeMs?: number;
 }
 
-export interface TlsDependencies {
-  /** Returns the time in milliseconds, from any origin. */
-  readonly now: () => number;
+export interface TlsDependencies extends TlsGuardDependencies {
   /** Gets the decrypted socket after each handshake. */
   readonly opened: (socket: Socket) => void;
-  /** Gets what happens to certificates, and why clients are refused. */
-  readonly logger?: Pick<Logger, "info" | "warn">;
+}
+
+/** The parts of a socket that `tls.Server` uses. That class can't be used: it drops the client's chain, and trusts only root CAs. */
+interface ServerSocket extends TLSSocket {
+  readonly ssl: { verifyError(): NodeJS.ErrnoException | null };
+  secureConnecting: boolean;
+  /** From now on, errors of TLS are "error" events. */
+  _releaseControl(): void;
 }
 
 /** The longest handshake, so that a silent client can't keep a connection. */
 export const HANDSHAKE_MS = 5000;
 /** The time that a refused client has to read why. */
 const ALERT_MS = 1000;
-/** The shortest interval between two messages about refused clients. */
+/** In this time, each address and reason is logged once, and only so many of them. */
 const REFUSALS_MS = 1000;
+const REFUSALS_MAX = 20;
 
-/** Runs TLS on accepted connections. Files replaced on disk count from the next connection on. */
+/** Runs TLS on accepted connections. */
 export class TlsTermination {
-  readonly #server: Server;
-  readonly #watches: readonly TlsFileWatch[];
-  #secrets: TlsSecrets = {};
-  /** The list whose age was reported. */
-  #reported: Revocations | undefined;
-  #refusedAt = -Infinity;
+  readonly #guard: TlsGuard;
+  readonly #logged = new Set<string>();
+  #loggedSince = -Infinity;
 
   /** @throws {TlsFilesError} */
   constructor(
     private readonly options: TlsOptions,
     private readonly dependencies: TlsDependencies,
   ) {
-    const { files, pair, clientCertificates } = options;
-    // Each part is renewed apart: a new list of revoked certificates counts even if a new key is still missing.
-    const parts = partsOf(files);
-    this.#watches = parts.map((part) => new TlsFileWatch(part, dependencies.now));
-    for (const part of parts) this.#secrets = { ...this.#secrets, ...readTlsFiles(part) };
-    if (pair !== undefined) this.#secrets = { ...this.#secrets, ...pair };
-    this.#server = createServer({
-      ...this.#context(),
+    const { clientCertificates, files } = options;
+    this.#guard = new TlsGuard(options, dependencies, {
+      honorCipherOrder: true,
+      // A client shows its chain only in a full handshake, and must not change it later.
+      secureOptions:
+        constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
+      sessionIdContext: "quorate",
+      ...(clientCertificates && files.trustedCa === undefined && { ca: systemAuthorities() }),
+    });
+  }
+
+  /** Starts a handshake. The connection belongs to this object afterwards. */
+  take(connection: Duplex): void {
+    const { clientCertificates, protocols = ["h2", "http/1.1"], handshakeMs = HANDSHAKE_MS } = this.options;
+    const address = addressOf(connection as Socket);
+    const socket = new TLSSocket(connection, {
+      isServer: true,
+      secureContext: this.#guard.context(),
       requestCert: clientCertificates,
       rejectUnauthorized: clientCertificates,
-      ALPNProtocols: [...(options.protocols ?? ["h2", "http/1.1"])],
-      handshakeTimeout: options.handshakeMs ?? HANDSHAKE_MS,
-    });
-    this.#server.on("secureConnection", (socket) => this.#open(socket));
-    this.#server.on("tlsClientError", (error: Error & { readonly reason?: string }, socket) => {
-      this.#refused(socket, String(socket.authorizationError ?? error.reason ?? error.message));
-      if (socket.destroyed) return;
-      // Node leaves it to the listener to close the connection. Closed at once, it would often lose the alert that tells the client why.
-      const closing = startTimer(ALERT_MS, () => socket.destroy());
-      socket.on("close", () => closing.cancel());
-    });
-    this.#checkAge();
-  }
-
-  /** Starts a handshake. The socket belongs to this object afterwards. */
-  take(socket: Socket): void {
-    this.#reload();
-    this.#server.emit("connection", socket);
-  }
-
-  #open(socket: TLSSocket): void {
-    const reason = this.#reasonToRefuse(socket);
-    if (reason === undefined) return this.dependencies.opened(socket);
-    this.#refused(socket, reason);
-    socket.on("error", () => undefined);
-    socket.destroy();
-  }
-
-  #reasonToRefuse(socket: TLSSocket): string | undefined {
-    const { clientCertificates, allowedNames } = this.options;
-    const { revocations } = this.#secrets;
-    if (!clientCertificates || (allowedNames === undefined && revocations === undefined)) return undefined;
-    const certificate = socket.getPeerX509Certificate();
-    if (certificate === undefined) return "it has no certificate";
-    if (revocations !== undefined && isRevoked(certificate, revocations))
-      return `its certificate is revoked: serial number ${certificate.serialNumber}`;
-    if (allowedNames !== undefined && !hasAllowedName(certificate, allowedNames))
-      return "its certificate has no allowed name";
-    return undefined;
-  }
-
-  #refused({ remoteAddress }: TLSSocket, reason: string): void {
-    const now = this.dependencies.now();
-    if (now - this.#refusedAt < REFUSALS_MS) return;
-    this.#refusedAt = now;
-    this.dependencies.logger?.warn("rejected connection", { remoteAddress, reason });
-  }
-
-  #reload(): void {
-    const { logger } = this.dependencies;
-    for (const watch of this.#watches) {
-      try {
-        const changed = watch.changed();
-        if (changed === undefined) continue;
-        this.#secrets = { ...this.#secrets, ...changed };
-        this.#server.setSecureContext(this.#context());
-        logger?.info("replaced certificate files are in use");
-      } catch (error) {
-        const reason = (error as Error).message;
-        logger?.warn("cannot use replaced certificate files yet: the old ones stay in use", { reason });
-      }
-    }
-    this.#checkAge();
-  }
-
-  /** As in etcd, an old list goes on to count. OpenSSL would refuse every client. */
-  #checkAge(): void {
-    const { revocations } = this.#secrets;
-    if (revocations?.nextUpdate === undefined || revocations === this.#reported) return;
-    if (revocations.nextUpdate.getTime() > Date.now()) return;
-    this.#reported = revocations;
-    this.dependencies.logger?.warn(
-      "the list of revoked certificates is out of date: certificates revoked since then are accepted",
-      { file: this.options.files.crl, nextUpdate: revocations.nextUpdate.toISOString() },
-    );
-  }
-
-  #context(): SecureContextOptions {
-    const { clientCertificates, minVersion, maxVersion, ciphers } = this.options;
-    const { cert, key, ca } = this.#secrets;
-    return {
-      ...{ cert, key, minVersion, maxVersion },
-      ...(clientCertificates && { ca: ca ?? [...new Set(getCACertificates("system"))] }),
-      ...(ciphers && { ciphers }),
+      ALPNProtocols: [...protocols],
+    }) as ServerSocket;
+    socket._releaseControl();
+    let isDecided = false;
+    const refuse = (reason: string): void => {
+      if (isDecided) return;
+      isDecided = true;
+      this.#logRefusal(address, reason);
     };
+    const close = (reason: string): void => {
+      refuse(reason);
+      socket.destroy();
+    };
+    const left = (): void => close("it closed the connection during the handshake");
+    let deadline = startTimer(handshakeMs, () => close("its handshake took too long"));
+    socket.once("end", left).once("close", () => {
+      deadline.cancel();
+      left();
+    });
+    socket.on("error", (error: Error & { readonly reason?: string }) => {
+      refuse(error.reason ?? error.message);
+      if (socket.destroyed) return;
+      // Closed at once, the connection would often lose the alert that tells the client why.
+      deadline.cancel();
+      deadline = startTimer(ALERT_MS, () => socket.destroy());
+    });
+    socket.once("secure", () => {
+      if (isDecided) return;
+      const reason = clientCertificates ? this.#judge(socket) : undefined;
+      if (reason !== undefined) return close(reason);
+      isDecided = true;
+      deadline.cancel();
+      socket.off("end", left);
+      socket.authorized = clientCertificates;
+      socket.secureConnecting = false;
+      this.dependencies.opened(socket);
+    });
   }
-}
 
-function partsOf({ cert, key, trustedCa, crl }: TlsFiles): TlsFiles[] {
-  return [
-    ...(cert !== undefined && key !== undefined ? [{ cert, key }] : []),
-    ...(trustedCa !== undefined ? [{ trustedCa }] : []),
-    ...(crl !== undefined ? [{ crl }] : []),
-  ];
+  #judge(socket: ServerSocket): string | undefined {
+    const error = socket.ssl.verifyError();
+    return this.#guard.judge(socket, { role: "client", chainError: error ? String(error.code) : undefined });
+  }
+
+  #logRefusal(address: ReturnType<typeof addressOf>, reason: string): void {
+    const now = this.dependencies.now();
+    if (now - this.#loggedSince >= REFUSALS_MS) {
+      this.#loggedSince = now;
+      this.#logged.clear();
+    }
+    const refusal = `${address.remoteAddress} ${reason}`;
+    if (this.#logged.has(refusal) || this.#logged.size >= REFUSALS_MAX) return;
+    this.#logged.add(refusal);
+    this.dependencies.logger?.warn("rejected connection", { ...address, reason });
+  }
 }

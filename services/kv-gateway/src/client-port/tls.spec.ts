@@ -155,7 +155,7 @@ describe("a client port with TLS", () => {
   it("names the invalid certificate", async () => {
     const broken = listen({ keyFile: testKey("client") });
     await expect(broken).rejects.toThrow(TlsFilesError);
-    await expect(broken).rejects.toThrow(`Cannot use the certificate ${testCertificate("server")}: `);
+    await expect(broken).rejects.toThrow(`Cannot use --cert-file ${testCertificate("server")}: `);
     await listen();
   });
 });

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isRevoked, readRevocations, readTlsFiles } from "@quorate/process";
+import { readRevocations, readTlsFiles } from "@quorate/process";
 import { CommandError } from "../command-error";
 import { CertificateFolder, type Owner } from "./certificate-folder";
 import { plannedOwners } from "./certs-command";
@@ -85,12 +85,12 @@ describe("CertificateFolder", () => {
     folder.issue(app, DAYS);
     const second = certificate("clients/app/client.crt");
     const list = () => readRevocations(readFileSync(join(path, "members/m1/revoked.crl")));
-    expect(isRevoked(first, list())).toBe(false);
+    expect(list().serials.has(first.serialNumber)).toBe(false);
     folder.revoke("app");
-    expect([first, second].map((each) => isRevoked(each, list()))).toEqual([true, true]);
+    expect([first, second].map((each) => list().serials.has(each.serialNumber))).toEqual([true, true]);
     expect(folder.owners.map(({ name }) => name)).toEqual(["m1"]);
     folder.issue(app, DAYS);
-    expect(isRevoked(certificate("clients/app/client.crt"), list())).toBe(false);
+    expect(list().serials.has(certificate("clients/app/client.crt").serialNumber)).toBe(false);
   });
 });
 

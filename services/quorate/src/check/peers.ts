@@ -1,8 +1,8 @@
 import { startTimer } from "@quorate/base";
+import type { TlsDialer } from "@quorate/process";
 import { dialPeer } from "../peers/dial-peer";
-import { Notices } from "../peers/notices";
-import { OutgoingTls } from "../peers/outgoing-tls";
 import type { PeerOptions } from "../peers/peer-options";
+import { peerDialerOf } from "../peers/peer-tls";
 import { ok, warning, type Finding } from "./finding";
 
 export interface PlannedPeers {
@@ -53,16 +53,16 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   });
 }
 
-function tlsOf(options: PeerOptions): OutgoingTls | undefined {
+function tlsOf(options: PeerOptions): TlsDialer | undefined {
   try {
-    return new OutgoingTls(options, new Notices({ warn: () => undefined }));
+    return peerDialerOf(options);
   } catch {
     return undefined;
   }
 }
 
 /** Waits for the first words of the member's broker. */
-function problemOf(url: string, tls: OutgoingTls): Promise<NodeJS.ErrnoException | undefined> {
+function problemOf(url: string, tls: TlsDialer): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise((resolve) => {
     const end = (problem?: Error): void => {
       timer.cancel();

@@ -1,18 +1,18 @@
-import { readFileSync } from "node:fs";
-import type { SecureContextOptions } from "node:tls";
+import { TlsDialer, TlsFilesError, type TlsDialerOptions } from "@quorate/process";
 import { usageError } from "../command-error";
 import { goBoolean, goDurationMs } from "../member/go-values";
 import { parseEndpoints, type EndpointAddress } from "./endpoint-address";
 import type { EndpointFlags } from "./endpoint-flags";
-import { systemReason } from "../system-reason";
 
 export interface EndpointSettings {
   readonly addresses: readonly EndpointAddress[];
   readonly dialTimeoutMs: number;
-  readonly tls: SecureContextOptions & { readonly rejectUnauthorized: boolean };
+  /** `undefined` if no address has TLS. */
+  readonly tls: TlsDialer | undefined;
 }
 
 const DIAL_TIMEOUT = "2s";
+const TLS_FLAGS = { cert: "--cert", key: "--key", trustedCa: "--cacert" };
 
 /** The variables of etcdctl. A flag comes before its variable. */
 const VARIABLES = {
@@ -42,15 +42,13 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
   if ((cert === undefined) !== (key === undefined)) throw usageError("--cert and --key need each other.");
   const hasFiles = cacert !== undefined || cert !== undefined;
   const usesTls = hasFiles || !booleanOf("--insecure-transport", insecureTransport);
+  const addresses = parseEndpoints(endpoints, usesTls);
+  const files = { cert, key, trustedCa: cacert, flags: TLS_FLAGS };
+  const expects = insecureSkipTlsVerify ? "anybody" : "server";
   return {
-    addresses: parseEndpoints(endpoints, usesTls),
+    addresses,
     dialTimeoutMs: durationMsOf("--dial-timeout", flags.dialTimeout ?? DIAL_TIMEOUT),
-    tls: {
-      rejectUnauthorized: !insecureSkipTlsVerify,
-      ...(cacert !== undefined && { ca: fileOf("--cacert", cacert) }),
-      ...(cert !== undefined && { cert: fileOf("--cert", cert) }),
-      ...(key !== undefined && { key: fileOf("--key", key) }),
-    },
+    tls: hasFiles || addresses.some(({ isTls }) => isTls) ? dialerOf({ files, expects }) : undefined,
   };
 }
 
@@ -67,10 +65,10 @@ function booleanOf(name: string, text: string | boolean): boolean {
   return value;
 }
 
-function fileOf(flag: string, path: string): Buffer {
+function dialerOf(options: TlsDialerOptions): TlsDialer {
   try {
-    return readFileSync(path);
-  } catch (cause) {
-    throw usageError(`Cannot read the file of ${flag}, ${path}: ${systemReason(cause)}.`);
+    return new TlsDialer(options, { now: () => performance.now() });
+  } catch (error) {
+    throw error instanceof TlsFilesError ? usageError(`${error.message}.`) : error;
   }
 }

@@ -1,6 +1,5 @@
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
-import { connect as connectSocket, isIP } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectSocket, type Socket } from "node:net";
 import { startTimer } from "@quorate/base";
 import { messageOf } from "../command-error";
 import type { EndpointAddress } from "./endpoint-address";
@@ -57,26 +56,30 @@ export class GrpcConnection implements Disposable {
     signal?: AbortSignal,
   ): Promise<GrpcConnection> {
     const { target, isTls } = address;
-    const name = "host" in target && isIP(target.host) === 0 ? { servername: target.host } : {};
-    const session = connect(`${isTls ? "https" : "http"}://localhost`, {
-      settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
-      createConnection: () =>
-        isTls ? connectTls({ ...target, ...tls, ...name, ALPNProtocols: ["h2"] }) : connectSocket(target),
-    });
-    await new Promise<void>((resolve, reject) => {
-      const timer = startTimer(dialTimeoutMs, () => session.destroy(new Error("no answer in time")));
-      const abort = (): void => session.destroy();
+    const session = await new Promise<ClientHttp2Session>((resolve, reject) => {
+      const greet = (): void => {
+        const greeting = connect(`${isTls ? "https" : "http"}://localhost`, {
+          settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
+          createConnection: () => socket,
+        });
+        greeting.on("error", reject); // stays, because an error without a listener would end the process
+        greeting.once("remoteSettings", () => {
+          settled();
+          resolve(greeting);
+        });
+      };
+      // The session begins only when the server's certificate is accepted.
+      const socket: Socket = isTls
+        ? tls!.connect({ ...target, ALPNProtocols: ["h2"] }, greet)
+        : connectSocket(target, greet);
+      const timer = startTimer(dialTimeoutMs, () => socket.destroy(new Error("no answer in time")));
+      const abort = (): void => void socket.destroy();
       signal?.addEventListener("abort", abort);
       const settled = (): void => {
         timer.cancel();
         signal?.removeEventListener("abort", abort);
       };
-      session.on("error", reject); // stays, because an error without a listener would end the process
-      session.once("remoteSettings", () => {
-        settled();
-        resolve();
-      });
-      session.once("close", () => {
+      socket.on("error", reject).once("close", () => {
         settled();
         reject(new Error("it closed the connection"));
       });

@@ -1,10 +1,10 @@
 import type { TLSSocket } from "node:tls";
 import { connect, createServer, type Server } from "node:tls";
-import { selfSignedCertificate } from "@quorate/process";
+import { issueCertificate } from "@quorate/process";
 
 const HOST = "127.0.0.1";
-/** Longer than any process runs. */
-const YEARS = 100;
+/** The certificate is valid whatever the clock says: it may step back or forth while the member runs. */
+const VALIDITY = { validFrom: 0, validUntil: Date.UTC(9999, 11, 31) };
 
 /**
  * Secures connections between a member and its own broker on this machine. Both have the same certificate and trust no other one, so
@@ -15,7 +15,7 @@ export class LoopbackTls {
   readonly key: string;
 
   constructor() {
-    ({ cert: this.cert, key: this.key } = selfSignedCertificate({ hosts: [HOST], years: YEARS }));
+    ({ cert: this.cert, key: this.key } = issueCertificate({ hosts: [HOST], uses: "both", ...VALIDITY }));
   }
 
   connect(port: number): TLSSocket {

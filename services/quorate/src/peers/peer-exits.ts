@@ -1,13 +1,13 @@
 import type { Server } from "node:net";
 import type { TLSSocket } from "node:tls";
+import type { TlsDialer } from "@quorate/process";
 import { dialPeer } from "./dial-peer";
 import { joinBrokers } from "./join-brokers";
 import type { LoopbackTls } from "./loopback-tls";
 import type { Notices } from "./notices";
-import type { OutgoingTls } from "./outgoing-tls";
 
 export interface PeerExitsDependencies {
-  readonly tls: OutgoingTls;
+  readonly tls: TlsDialer;
   readonly loopback: LoopbackTls;
   /** Gets the addresses of brokers that another one tells about. */
   readonly heardOf: (address: string) => void;

@@ -1,5 +1,12 @@
-import { type TlsOptions, tlsOptionsOf } from "@quorate/process";
+import { TlsDialer, tlsOptionsOf, type Logger, type TlsFlags, type TlsOptions } from "@quorate/process";
 import { usesGeneratedCertificates, type PeerOptions } from "./peer-options";
+
+export const PEER_FLAGS: TlsFlags = {
+  cert: "--peer-cert-file",
+  key: "--peer-key-file",
+  trustedCa: "--peer-trusted-ca-file",
+  crl: "--peer-crl-file",
+};
 
 /** Returns how a member accepts encrypted connections of other members, or `undefined` without a certificate. */
 export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
@@ -17,5 +24,45 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
     clientCrlFile: options.peerCrlFile,
   });
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
-  return accepted && { ...accepted, allowedNames: { commonNames, hostnames } };
+  return (
+    accepted && {
+      ...accepted,
+      files: { ...accepted.files, flags: PEER_FLAGS },
+      allowedNames: { commonNames, hostnames },
+    }
+  );
+}
+
+/**
+ * Returns how a member connects to the others. etcd checks names and revocations only of who connects. Here they count for both sides,
+ * because brokers trust each other whoever has connected.
+ *
+ * @throws {TlsFilesError}
+ */
+export function peerDialerOf(options: PeerOptions, logger?: Pick<Logger, "info" | "warn">): TlsDialer {
+  const {
+    peerClientCertFile: cert,
+    peerClientKeyFile: key,
+    peerTrustedCaFile: trustedCa,
+    peerCrlFile: crl,
+  } = options;
+  const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
+  const accepted = peerTlsOf(options);
+  const isGenerated = usesGeneratedCertificates(options);
+  const flags = { ...PEER_FLAGS, cert: "--peer-client-cert-file", key: "--peer-client-key-file" };
+  const hasClientPair = cert !== undefined && key !== undefined;
+  return new TlsDialer(
+    {
+      ...accepted,
+      ...(hasClientPair && { pair: undefined }),
+      files: {
+        ...accepted?.files,
+        ...(!isGenerated && { trustedCa, crl }),
+        ...(hasClientPair ? { cert, key, flags } : { flags: PEER_FLAGS }),
+      },
+      allowedNames: { commonNames, hostnames },
+      expects: isGenerated ? "anybody" : "member",
+    },
+    { now: () => performance.now(), logger },
+  );
 }

@@ -5,11 +5,10 @@ import { freePort } from "../dev/ports";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";
 import { Notices } from "./notices";
-import { OutgoingTls } from "./outgoing-tls";
 import { PeerEntrance } from "./peer-entrance";
 import { PeerExits } from "./peer-exits";
 import type { PeerOptions } from "./peer-options";
-import { peerTlsOf } from "./peer-tls";
+import { peerDialerOf, peerTlsOf } from "./peer-tls";
 
 /** Advertised by a member that has only unix sockets. Nobody can connect there (RFC 2606). */
 const NOWHERE = "http://unix.invalid:1";
@@ -43,7 +42,7 @@ export async function relayedRoutes(
     });
   };
   const entrance = new PeerEntrance({ brokerPort, tls: peerTlsOf(options) }, { loopback, logger, heardOf });
-  const exits = new PeerExits({ tls: new OutgoingTls(options, notices), loopback, notices, heardOf });
+  const exits = new PeerExits({ tls: peerDialerOf(options, logger), loopback, notices, heardOf });
   await entrance.listen(options.listenPeerUrls);
   const peers = await Promise.all(others.map((url) => exits.open(url)));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];

@@ -1,0 +1,89 @@
+import type { X509Certificate } from "node:crypto";
+import { fieldsOf, type CertificateFields } from "./certificate-fields";
+import { DER, DerError, DerReader } from "./der-reader";
+
+/** What the owner of a certificate is in a connection. */
+export type TlsRole = "client" | "server";
+
+const USAGES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2", any: "2.5.29.37.0" } as const;
+
+const BASIC_CONSTRAINTS = "551d13";
+const NAME_CONSTRAINTS = "551d1e";
+const POLICY_CONSTRAINTS = "551d24";
+/** Key usage, subjectAltName, basic constraints, policies and extended key usage. */
+const KNOWN_EXTENSIONS = new Set(["551d0f", "551d11", BASIC_CONSTRAINTS, "551d20", "551d25"]);
+/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+const STRONG_SIGNATURE = /^(?:2a864886f70d01010[bcd]|2a8648ce3d04030[234]|2b6570)$/;
+const RSA_BITS_MIN = 1024;
+/** More than any real chain has. The search for a chain takes the square of it. */
+const SHOWN_MAX = 10;
+
+/**
+ * Returns whether etcd accepts a certificate that OpenSSL has refused. Go ignores the key usage and the Netscape type of a certificate,
+ * knows `anyExtendedKeyUsage`, and tries every CA that has the issuer's name. Chains with constraints on names or policies stay refused.
+ *
+ * @param shown The certificates that the other side has sent, its own first.
+ */
+export function hasPlainChain(
+  shown: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+  role: TlsRole,
+): boolean {
+  const [own, ...between] = shown;
+  if (own === undefined || shown.length > SHOWN_MAX) return false;
+  const isValid = (certificate: X509Certificate): boolean => isValidFor(certificate, role);
+  try {
+    if (!isValid(own)) return false;
+    if (trusted.some(({ raw }) => raw.equals(own.raw))) return true;
+    // The search goes down from the trusted CAs, so no key of a stranger is ever used.
+    let issuers = trusted
+      .filter((ca) => (ca.ca || fieldsOf(ca).isVersion1) && isValid(ca))
+      .map((ca) => ({ ca, pathLength: pathLengthOf(fieldsOf(ca)) }));
+    let waiting = between.filter((ca) => ca.ca && isValid(ca));
+    while (issuers.length > 0) {
+      if (issuers.some(({ ca }) => isSignedBy(own, ca))) return true;
+      const above = issuers.filter(({ pathLength }) => pathLength > 0);
+      issuers = waiting.flatMap((ca) => {
+        const issuer = above.find((each) => isSignedBy(ca, each.ca));
+        if (issuer === undefined) return [];
+        return [{ ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(fieldsOf(ca))) }];
+      });
+      waiting = waiting.filter((each) => !issuers.some(({ ca }) => ca === each));
+    }
+    return false;
+  } catch (error) {
+    // OpenSSL's errors have a code, too: it can't read every key.
+    if (error instanceof DerError || String((error as NodeJS.ErrnoException).code).startsWith("ERR_OSSL"))
+      return false;
+    throw error;
+  }
+}
+
+function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {
+  const now = Date.now();
+  if (!(Date.parse(certificate.validFrom) <= now && now <= Date.parse(certificate.validTo))) return false;
+  // Node's `keyUsage` is the extended key usage.
+  const usages = certificate.keyUsage as readonly string[] | undefined;
+  if (usages !== undefined && !usages.includes(USAGES[role]) && !usages.includes(USAGES.any)) return false;
+  if ((certificate.publicKey.asymmetricKeyDetails?.modulusLength ?? Infinity) < RSA_BITS_MIN) return false;
+  const { extensions } = fieldsOf(certificate);
+  if (extensions.has(NAME_CONSTRAINTS) || extensions.has(POLICY_CONSTRAINTS)) return false;
+  return [...extensions].every(([id, { isCritical }]) => !isCritical || KNOWN_EXTENSIONS.has(id));
+}
+
+function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {
+  return (
+    certificate.checkIssued(ca) &&
+    STRONG_SIGNATURE.test(fieldsOf(certificate).signatureAlgorithm) &&
+    certificate.verify(ca.publicKey)
+  );
+}
+
+/** Returns how many CAs may stand below this one. */
+function pathLengthOf({ extensions }: CertificateFields): number {
+  const value = extensions.get(BASIC_CONSTRAINTS)?.value;
+  if (value === undefined) return Infinity;
+  const constraints = new DerReader(value).enter(DER.sequence);
+  if (constraints.next === DER.boolean) constraints.read(DER.boolean);
+  return constraints.next === undefined ? Infinity : parseInt(constraints.readHex(DER.integer), 16);
+}

@@ -1,0 +1,34 @@
+import type { X509Certificate } from "node:crypto";
+import { DER, DerReader } from "./der-reader";
+
+/** The fields of a certificate that Node doesn't show. Names and object identifiers are their DER in hexadecimal. */
+export interface CertificateFields {
+  readonly issuer: string;
+  readonly signatureAlgorithm: string;
+  /** Version 1 has no extensions, so it can't say that it is a CA. */
+  readonly isVersion1: boolean;
+  readonly extensions: ReadonlyMap<string, { readonly isCritical: boolean; readonly value: Uint8Array }>;
+}
+
+const VERSION = 0xa0;
+const EXTENSIONS = 0xa3;
+
+/** @throws {DerError} */
+export function fieldsOf({ raw }: X509Certificate): CertificateFields {
+  const fields = new DerReader(raw).enter(DER.sequence).enter(DER.sequence);
+  const isVersion1 = fields.next !== VERSION;
+  if (!isVersion1) fields.read(VERSION);
+  fields.read(DER.integer); // serial number
+  const signatureAlgorithm = fields.enter(DER.sequence).readHex(DER.objectId);
+  const issuer = fields.readHex(DER.sequence);
+  while (fields.next !== undefined && fields.next !== EXTENSIONS) fields.read(fields.next);
+  const extensions = new Map<string, { readonly isCritical: boolean; readonly value: Uint8Array }>();
+  const list = fields.next === undefined ? undefined : fields.enter(EXTENSIONS).enter(DER.sequence);
+  while (list?.next !== undefined) {
+    const extension = list.enter(DER.sequence);
+    const id = extension.readHex(DER.objectId);
+    const isCritical = extension.next === DER.boolean && extension.read(DER.boolean)[0] !== 0;
+    extensions.set(id, { isCritical, value: extension.read(DER.octetString) });
+  }
+  return { issuer, signatureAlgorithm, isVersion1, extensions };
+}

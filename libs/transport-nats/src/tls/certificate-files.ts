@@ -1,0 +1,119 @@
+import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { secureContextOf } from "./secure-context";
+
+/** The flags that name the files, for messages. */
+export interface TlsFlags {
+  readonly cert: string;
+  readonly key: string;
+  readonly trustedCa: string;
+  readonly crl?: string;
+}
+
+/** Paths of files in PEM. */
+export interface CertificateFiles {
+  /** The certificate with its intermediate certificates, and its key. They need each other. */
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  /** The CAs that sign the certificates of the other side. */
+  readonly trustedCa?: string | undefined;
+  /** Default: those of the client port. */
+  readonly flags?: TlsFlags | undefined;
+}
+
+/** The contents of the files, as plain PEM. */
+export interface Certificates {
+  readonly cert?: string;
+  readonly key?: string;
+  readonly ca?: string[];
+}
+
+/** A file can't be read, or certificate and key don't match. */
+export class TlsFilesError extends Error {
+  override readonly name = "TlsFilesError";
+  readonly code = "tls-files";
+  /** The flag that names the file. */
+  readonly flag: string | undefined;
+
+  constructor(message: string, options: ErrorOptions & { readonly flag?: string } = {}) {
+    super(message, options);
+    this.flag = options.flag;
+  }
+}
+
+const CLIENT_PORT_FLAGS: TlsFlags = {
+  cert: "--cert-file",
+  key: "--key-file",
+  trustedCa: "--trusted-ca-file",
+};
+
+const CERTIFICATE_START = /(?=-----BEGIN (?:TRUSTED )?CERTIFICATE-----)/;
+const KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
+const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *ENCRYPTED/m;
+
+/**
+ * Reads the files of every listener and every outgoing connection.
+ *
+ * @throws {TlsFilesError}
+ */
+export function readCertificates(files: CertificateFiles): Certificates {
+  const { cert, key, trustedCa, flags = CLIENT_PORT_FLAGS } = files;
+  return {
+    ...(cert !== undefined && key !== undefined && readPair(cert, key, flags)),
+    ...(trustedCa !== undefined && {
+      ca: readTlsFile(flags.trustedCa, trustedCa, certificatesIn).map(String),
+    }),
+  };
+}
+
+/** @throws {TlsFilesError} The file can't be read, or `parse` has thrown. */
+export function readTlsFile<Content>(flag: string, path: string, parse: (file: Buffer) => Content): Content {
+  try {
+    return parse(readFileSync(path));
+  } catch (cause) {
+    throw new TlsFilesError(`Cannot use ${flag} ${path}: ${(cause as Error).message}`, { cause, flag });
+  }
+}
+
+/**
+ * Returns all certificates, whatever stands around them. OpenSSL would skip a damaged one, so a half written file would lock clients out.
+ *
+ * @throws {Error} The file has no certificate in PEM, or a damaged one.
+ */
+export function certificatesIn(file: Buffer): X509Certificate[] {
+  const blocks = file
+    .toString("latin1")
+    .split(CERTIFICATE_START)
+    .filter((block) => CERTIFICATE_START.test(block));
+  if (blocks.length === 0) throw new Error("it holds no certificate in PEM");
+  try {
+    return blocks.map((block) => new X509Certificate(block));
+  } catch (cause) {
+    throw new Error("a certificate in it is damaged or incomplete", { cause });
+  }
+}
+
+function readPair(certPath: string, keyPath: string, flags: TlsFlags): Certificates {
+  const privateKey = readTlsFile(flags.key, keyPath, keyIn);
+  return readTlsFile(flags.cert, certPath, (file) => {
+    const chain = certificatesIn(file);
+    if (!chain[0]!.checkPrivateKey(privateKey))
+      throw new Error(`the key in ${flags.key} ${keyPath} does not belong to its first certificate`);
+    const pair = { cert: chain.join(""), key: String(privateKey.export({ type: "pkcs8", format: "pem" })) };
+    secureContextOf(pair); // throws for a key or signature that is too weak
+    return pair;
+  });
+}
+
+function keyIn(file: Buffer): KeyObject {
+  const text = file.toString("latin1");
+  if (ENCRYPTED_KEY.test(text))
+    throw new Error("the key is encrypted. Remove its passphrase with: openssl pkey -in OLD -out NEW");
+  const start = text.search(KEY_START);
+  if (start < 0) throw new Error("it holds no private key in PEM");
+  try {
+    return createPrivateKey(text.slice(start));
+  } catch (cause) {
+    throw new Error("the key in it is damaged or incomplete", { cause });
+  }
+}

@@ -1,0 +1,21 @@
+import type { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
+
+/** Returns whether subjectAltName has this host, by Go's rules. OpenSSL and Node refuse short wildcards such as `*.etcd`. */
+export function isForHost(certificate: X509Certificate, host: string): boolean {
+  const address = host.replace(/^\[(.*)\]$/, "$1");
+  if (isIP(address) !== 0) return certificate.checkIP(address) !== undefined;
+  const name = host.toLowerCase().replace(/\.$/, "");
+  const wildcard = name.replace(/^[^.]+(?=\.)/, "*");
+  // Node escapes the commas inside a name.
+  const names = (certificate.subjectAltName ?? "").toLowerCase().split(", ");
+  return names.includes(`dns:${name}`) || names.includes(`dns:${wildcard}`);
+}
+
+/** The rule of the command line and the client library. They also accept what Node accepts: a host in the common name. */
+export function isForServer(certificate: X509Certificate, host: string): boolean {
+  return (
+    isForHost(certificate, host) || checkServerIdentity(host, certificate.toLegacyObject()) === undefined
+  );
+}
