@@ -45,15 +45,18 @@ describe("a member with limits for users", () => {
 
   it("answers who logs in for each command", async () => {
     for (let at = 0; at < 50; at += 1) expect((await login("ann", "ann")).status).toBe(200);
-    const together = await Promise.all(Array.from({ length: 30 }, () => login("ann", "ann")));
+    const together = await Promise.all(Array.from({ length: 150 }, () => login("ann", "ann")));
     expect(new Set(together.map(({ status }) => status))).toEqual(new Set([200]));
   });
 
   it.each(["ann", "nobody"])(
     "slows down whoever guesses the password of %s, but nobody else",
     async (name) => {
-      const guesses = await Promise.all(Array.from({ length: 20 }, () => login(name, "wrong")));
-      expect(new Set(guesses.map(({ status }) => status))).toContain(400);
+      const startedAt = performance.now();
+      const guesses = await Promise.all(Array.from({ length: 60 }, () => login(name, "wrong")));
+      const checked = guesses.filter(({ status }) => status === 400).length;
+      expect(checked).toBeGreaterThanOrEqual(10);
+      expect(checked).toBeLessThanOrEqual(10 + (performance.now() - startedAt) / 1000);
       let last = await login(name, "wrong");
       while (last.status === 400) last = await login(name, "wrong");
       expect([last.status, last.text, last.headers.get("retry-after")]).toEqual([

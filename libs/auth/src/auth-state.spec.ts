@@ -29,6 +29,37 @@ function after(...commands: readonly (AuthCommand | readonly AuthCommand[])[]): 
   }, NO_AUTH);
 }
 
+describe("the key of tokens", () => {
+  const set = (tokenKey: string, replaces: boolean): AuthCommand => ({
+    action: "set-token-key",
+    tokenKey,
+    replaces,
+  });
+
+  it("is the first one that a restored cluster gets", () => {
+    const restored: AuthCommand = { action: "enable", tokenKey: "" };
+    const state = after(withRoot, restored, set("01", false), set("02", false));
+    expect(state).toEqual({ ...after(withRoot, restored), tokenKey: "01" });
+  });
+
+  it("ends all logins when it is replaced", () => {
+    const enable: AuthCommand = { action: "enable", tokenKey: "01" };
+    const { revision, users } = after(withRoot, enable);
+    const access = new AccessControl(after(withRoot, enable, set("02", true)));
+    expect(access.state.tokenKey).toBe("02");
+    const logins = [
+      { revision, since: undefined },
+      { revision: undefined, since: users.get("root")!.since },
+    ];
+    const codes = logins.map((login) => access.refusalOfUser({ user: "root", ...login })?.code);
+    expect(codes).toEqual(["auth-revision-old", "invalid-auth-token"]);
+  });
+
+  it("isn't set while authentication is off", () => {
+    expect(after(withRoot, set("01", true))).toEqual(after(withRoot));
+  });
+});
+
 describe("users and roles", () => {
   it.each([
     ["enable", {}, "root-user-missing"],

@@ -13,9 +13,9 @@ import {
 /** Users, roles, and whether they count. Never changes: a command makes the next state. */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /** Grows with each change of users and roles, and when authentication is turned off. */
+  /** Grows with each change of users and roles, when authentication is turned off, and when the key is replaced. */
   readonly revision: number;
-  /** The key, in hexadecimal, with which gateways sign tokens. Empty if authentication was never on. */
+  /** The key, in hexadecimal, with which gateways sign tokens. Empty before the first `enable`, and from a restore to the first login. */
   readonly tokenKey: string;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
@@ -65,6 +65,8 @@ function changeOf(state: AuthState, command: AuthCommand): Change {
       return enable(state, command.tokenKey);
     case "disable":
       return state.isEnabled ? { isEnabled: false, revision: state.revision + 1 } : undefined;
+    case "set-token-key":
+      return setTokenKey(state, command);
     case "user-add":
     case "user-delete":
     case "user-change-password":
@@ -86,6 +88,18 @@ function enable({ isEnabled, users }: AuthState, tokenKey: string): Change {
   const root = users.get(ROOT);
   if (root === undefined) return "root-user-missing";
   return root.roles.includes(ROOT) ? { isEnabled: true, tokenKey } : "root-role-missing";
+}
+
+function setTokenKey(
+  state: AuthState,
+  { tokenKey, replaces }: Extract<AuthCommand, { readonly action: "set-token-key" }>,
+): Change {
+  if (!state.isEnabled) return undefined;
+  if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
+  // Members check `since` and the revision of each caller, so old tokens also end at gateways that still have the old key.
+  const revision = state.revision + 1;
+  const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
+  return { tokenKey, revision, users: new Map(users) };
 }
 
 function changeUser(

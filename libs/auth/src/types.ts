@@ -25,7 +25,7 @@ export interface User {
   readonly noPassword: boolean;
   /** Ordered by name. */
   readonly roles: readonly string[];
-  /** The auth revision that created the user or last changed the password. Tokens from before it are invalid. */
+  /** The auth revision that created the user, or last changed the password or the key of tokens. Tokens from before it are invalid. */
   readonly since: number;
 }
 
@@ -50,6 +50,8 @@ export type AuthCommand =
   /** @param tokenKey Random bytes in hexadecimal, with which gateways sign tokens. */
   | { readonly action: "enable"; readonly tokenKey: string }
   | { readonly action: "disable" }
+  /** @param replaces False: only a cluster without a key takes this one. */
+  | { readonly action: "set-token-key"; readonly tokenKey: string; readonly replaces: boolean }
   | {
       readonly action: "user-add";
       readonly name: string;

@@ -92,6 +92,7 @@ export { samplerFor, TracingConfigurationError, type Sampler } from "./telemetry
 export { onStopSignals } from "./stop-signals";
 export { startTracing, type Tracing, type TracingOptions } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
+export { drawTokenKey } from "./tokens/token-key";
 export { callerOfToken } from "./tokens/caller-of-token";
 export { tokenOf } from "./tokens/token-of";
 export type { IssuedToken, TokenProvider } from "./tokens/token-provider";

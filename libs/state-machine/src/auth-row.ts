@@ -1,7 +1,8 @@
-import { EMPTY_BYTES, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, equalBytes, utf8 } from "@quorate/base";
 import { AccessControl, AUTH_FORMAT, changeAuth, decodeAuth, encodeAuth, NO_AUTH } from "@quorate/auth";
 import type { AuthCommand, AuthError, AuthState } from "@quorate/auth";
 import { assertKnownFormat } from "./cluster-version";
+import type { StateColumn } from "./columns";
 import type { StateBatch, StateView } from "./types";
 
 /** The row of `meta` with all users and roles. Missing: there have never been any. */
@@ -52,9 +53,28 @@ export function storeAuth(batch: StateBatch, state: AuthState): void {
   batch.put("meta", AUTH, encodeAuth(state));
 }
 
+/**
+ * Returns the value of a row as backups and restored states have it: without the key of tokens. Whoever knows this key can log in as
+ * any user.
+ *
+ * @throws {UnsupportedVersionError} A newer build wrote the row.
+ */
+export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uint8Array): Uint8Array {
+  if (column !== "meta" || !equalBytes(key, AUTH)) return value;
+  return encodeAuth({ ...authIn(value), tokenKey: "" });
+}
+
+/** False if there have never been users or roles. */
+export function hasAuth(view: StateView): boolean {
+  return view.get("meta", AUTH) !== undefined;
+}
+
 function loadAuth(view: StateView): AuthState {
   const row = view.get("meta", AUTH);
-  if (row === undefined) return NO_AUTH;
+  return row === undefined ? NO_AUTH : authIn(row);
+}
+
+function authIn(row: Uint8Array): AuthState {
   const { format, ...state } = decodeAuth(row);
   assertKnownFormat("the users and roles", format, AUTH_FORMAT);
   return state;

@@ -13,7 +13,7 @@
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The highest version that this build can apply. */
-export const CLUSTER_VERSION_MAX = 6;
+export const CLUSTER_VERSION_MAX = 7;
 
 /** The cluster version with which each behaviour begins. */
 export const SINCE = {
@@ -38,6 +38,8 @@ export const SINCE = {
   valuesInEvents: 5,
   /** The Raft log is in two columns: log format 2. No entry has another effect. */
   logInTwoColumns: 6,
+  /** The key of tokens can be set while authentication is on. */
+  tokenKey: 7,
 } as const;
 
 /**

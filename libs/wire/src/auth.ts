@@ -43,6 +43,10 @@ export function decodeAuthCommand(bytes: Uint8Array): AuthCommand {
   const message = decodeMessage("AuthCommand", wire.AuthCommand, bytes);
   if (message.enable) return { action: "enable", tokenKey: message.enable.tokenKey ?? "" };
   if (message.disable) return { action: "disable" };
+  if (message.setTokenKey) {
+    const { tokenKey, replaces } = message.setTokenKey;
+    return { action: "set-token-key", tokenKey: tokenKey ?? "", replaces: replaces ?? false };
+  }
   if (message.userAdd) {
     const { name, hashedPassword, options } = message.userAdd;
     return {
@@ -89,6 +93,8 @@ function wireCommand(command: AuthCommand): WireCommand {
       return { enable: { tokenKey: command.tokenKey } };
     case "disable":
       return { disable: {} };
+    case "set-token-key":
+      return { setTokenKey: { tokenKey: command.tokenKey, replaces: command.replaces } };
     case "user-add": {
       const { name, passwordHash: hashedPassword, noPassword } = command;
       return { userAdd: { name, hashedPassword, options: { noPassword } } };

@@ -100,6 +100,14 @@ describe("brokerUserOptions", () => {
     expect(brokerUserOptions(CLUSTER, { roles: ["client"], user: undefined }).inboxPrefix).toBe("_INBOX");
   });
 
+  it("lets gateways and fan-outs run with permissions from before they shared the uses of tokens", () => {
+    for (const role of ["gateway", "fanout"] as const) {
+      const { publish, subscribe } = brokerUserOptions(CLUSTER, userOf(role)).needs;
+      expect([...publish, ...subscribe]).toContain("q.c.leader");
+      expect([...publish, ...subscribe]).not.toContain("q.c.tokens");
+    }
+  });
+
   it("probes allowed subjects that have no subscribers", () => {
     const permissions = brokerPermissions(CLUSTER, userOf("node"));
     const { probes } = brokerUserOptions(CLUSTER, userOf("node")).needs;

@@ -154,6 +154,7 @@ const GRANTS: { readonly [Method in keyof Subjects]: (place: SubjectContext) => 
   event: ({ open }) => [publish(["fanout"], `${open}.event.>`)],
   anyEvent: ({ open }) => [subscribe(APPLICATIONS, `${open}.event.>`, "any")],
   agents: ({ q }) => [publish(["backup"], `${q}.agent.roll`), subscribe(["backup"], `${q}.agent.roll`)],
+  tokenUses: ({ q }) => [publish(NODE_CLIENTS, `${q}.tokens`), subscribe(NODE_CLIENTS, `${q}.tokens`)],
   backupEvent: ({ open }) => [
     publish(["backup"], `${open}.backup.event.*`),
     subscribe(["admin"], `${open}.backup.event.*`, "any"),
@@ -233,6 +234,8 @@ export interface BrokerUserOptions {
 export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerUserOptions {
   const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, of);
   const subjects = new Subjects(cluster);
+  // The permissions of earlier builds lack this subject. Without it tokens only end earlier.
+  const isNeeded = (subject: string): boolean => subject !== subjects.tokenUses;
   const isNode = of.roles.includes("node");
   return {
     inboxPrefix:
@@ -243,8 +246,8 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
           : subjects.inbox(of.user),
     acceptsReply: isReplySubject,
     needs: {
-      publish: publishing,
-      subscribe: subscribing.map(({ subject }) => subject),
+      publish: publishing.filter(isNeeded),
+      subscribe: subscribing.map(({ subject }) => subject).filter(isNeeded),
       probes: probesOf(publishing),
     },
   };

@@ -2,6 +2,7 @@ import { utf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { around } from "@quorate/testing";
 import fc from "fast-check";
+import { encodeAuthCommand } from "./auth";
 import {
   decodeCommandBatch,
   decodeRawCommandBatch,
@@ -142,6 +143,13 @@ describe("isApplicable", () => {
     const batch = Uint8Array.of(...encodeCommandBatch([put]), ...unknown);
     expect(isApplicable(batch, 9)).toBe(false);
     expect(() => decodeCommandBatch(batch)).toThrow(expect.objectContaining({ unknownKind: true }));
+  });
+
+  it("is false for a new key of tokens before cluster version 7", () => {
+    const request = { action: "set-token-key", tokenKey: "00", replaces: true } as const;
+    const batch = encodeCommandBatch([put, { kind: "auth", bytes: encodeAuthCommand(request) }]);
+    expect([isApplicable(batch, 6), isApplicable(batch, 7)]).toEqual([false, true]);
+    expect(decodeCommandBatch(batch)[1]).toEqual({ kind: "auth", request });
   });
 
   it("is false for bytes that aren't a batch", () => {

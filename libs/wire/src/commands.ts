@@ -180,6 +180,8 @@ export function isApplicable(
     if (request === undefined) return false;
     const kind = KINDS_BY_FIELD.get(request.field);
     if (kind === undefined || (since[kind] ?? 0) > clusterVersion) return false;
+    const action = kind === "auth" ? readHead(payload, request.start, request.end)?.field : undefined;
+    if (action === SET_TOKEN_KEY_FIELD && clusterVersion < SINCE.tokenKey) return false;
     if (request.end < command.end) {
       const caller = readHead(payload, request.end, command.end);
       if (caller?.field !== CALLER_FIELD || caller.end !== command.end || clusterVersion < SINCE.auth)
@@ -213,6 +215,8 @@ const KIND_FIELDS: Readonly<Record<RawCommand["kind"], number>> = {
   auth: 11,
 };
 const CALLER_FIELD = 15;
+/** The field number of AuthCommand.set_token_key. */
+const SET_TOKEN_KEY_FIELD = 12;
 
 const KINDS_BY_FIELD = new Map(
   Object.entries(KIND_FIELDS).map(([kind, field]) => [field, kind as RawCommand["kind"]]),

@@ -58,6 +58,8 @@ export class Subjects {
   readonly watchOpen: string;
   /** Backup agents announce themselves to each other here. */
   readonly agents: string;
+  /** Gateways and fan-outs tell each other here which tokens are in use. */
+  readonly tokenUses: string;
   /** Gateways publish the entries of their audit logs here. */
   readonly auditEntry: string;
   /** Every gateway with an audit log searches it for the requests that come here. */
@@ -71,6 +73,7 @@ export class Subjects {
     this.leader = `${this.#internal}.leader`;
     this.watchOpen = `${this.#internal}.watch.open`;
     this.agents = `${this.#internal}.agent.roll`;
+    this.tokenUses = `${this.#internal}.tokens`;
     this.auditEntry = `${this.#public}.audit.entry`;
     this.auditSearch = `${this.#public}.audit.search`;
   }

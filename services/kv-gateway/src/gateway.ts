@@ -1,14 +1,14 @@
 import { join } from "node:path";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { newTokenProvider, type Tracer } from "@quorate/process";
-import type { Transport } from "@quorate/transport";
+import { newTokenProvider, type TokenProvider, type Tracer } from "@quorate/process";
+import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { RequestAudit } from "./audit/request-audit";
 import { AuthView } from "./auth/auth-view";
 import { guardedMethod } from "./auth/guarded-method";
 import { Login } from "./auth/login";
-import { MembersWithUsers } from "./auth/members-with-users";
+import { ClusterVersionWait } from "./auth/cluster-version-wait";
 import { Passwords } from "./auth/passwords";
 import { HealthService } from "./grpc/health";
 import { MESSAGE_OVERHEAD_BYTES } from "./grpc/messages";
@@ -138,6 +138,8 @@ export class Gateway {
   readonly #routing: Routing;
   readonly users: AuthView;
   readonly #passwords: Passwords;
+  readonly #tokens: TokenProvider;
+  #tokenUses: Subscription | undefined;
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
     const { clock, tracer, drawId, drawLeaseId, audit } = dependencies;
@@ -154,7 +156,10 @@ export class Gateway {
       { refreshMs: AUTH_REFRESH_MS, requestTimeoutMs },
       { clock, linearizable, serializable },
     ));
-    const tokens = newTokenProvider(options, { now: dependencies.wallClock });
+    const tokens = (this.#tokens = newTokenProvider(options, {
+      now: dependencies.wallClock,
+      cluster: { ...dependencies, id: () => view.clusterId },
+    }));
     const passwords = (this.#passwords = new Passwords({
       thread: join(__dirname, "threads", "password-thread.js"),
       cost: options.bcryptCost,
@@ -164,7 +169,7 @@ export class Gateway {
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, { clock, limitReached });
     const attempts = new LoginAttempts(clock);
-    const members = new MembersWithUsers({ ...routing.members, clock });
+    const members = new ClusterVersionWait({ ...routing.members, clock });
     this.auth = new AuthApi({
       ...{ ...dependencies, calls, proposer, view, tokens, passwords, members },
       ...{ attempts, limitReached },
@@ -225,9 +230,10 @@ export class Gateway {
     this.election = new ElectionApi({ ...recipes, watch: this.watch, clock });
   }
 
-  /** Begins to follow changes of users and roles. */
+  /** Begins to follow changes of users and roles, and the uses of tokens. */
   start(): void {
     this.users.start();
+    this.#tokenUses = this.#tokens.shareUses?.();
   }
 
   get tracker(): LeaderTracker {
@@ -266,6 +272,7 @@ export class Gateway {
   /** Answers all waiting calls with the error of a stopped server, and closes everything. Idempotent. */
   close(): void {
     this.users.close();
+    this.#tokenUses?.unsubscribe();
     this.#passwords.close();
     this.recipeCalls.close();
     this.watch.close();

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { parseHexId, pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import {
   connectService,
+  drawTokenKey,
   ensureFree,
   type HealthCheck,
   type Logger,
@@ -140,7 +141,7 @@ async function startAudited(
       tracer,
       drawLeaseId,
       drawId,
-      drawTokenKey: () => randomBytes(32).toString("hex"),
+      drawTokenKey,
       wallClock: () => Date.now(),
       limitReached: limits.reached,
       audit: audit?.requests,

@@ -40,7 +40,7 @@ describe("the formats of this build", () => {
       snapshot: 1,
       peers: 2,
       founding: 1,
-      clusterVersion: 6,
+      clusterVersion: 7,
     });
   });
 });

@@ -170,6 +170,11 @@ export class Fanout {
     this.#candidate = options.eventSubjects ? this.#createCandidate() : undefined;
   }
 
+  /** 0 until a node was followed. */
+  get clusterId(): bigint {
+    return this.#actor.clusterId;
+  }
+
   get streamCount(): number {
     return this.#actor.streamCount;
   }

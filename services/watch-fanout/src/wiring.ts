@@ -70,7 +70,14 @@ export async function startFanout(
     await connectService(options, { ...CONNECTION, purpose: "feed" }, environment),
   );
   const source = randomBytes(8).readBigUInt64BE() as SourceId;
-  const fanout = new Fanout(
+  const subjects = new Subjects(parseClusterName(options.cluster));
+  const tokens = newTokenProvider(options, {
+    now: () => Date.now(),
+    cluster: { id: () => fanout.clusterId, transport, subjects, clock: systemClock },
+  });
+  const uses = tokens.shareUses?.();
+  stack.defer(() => uses?.unsubscribe());
+  const fanout: Fanout = new Fanout(
     {
       ...options,
       source,
@@ -80,12 +87,12 @@ export async function startFanout(
     {
       transport,
       feedTransport,
-      subjects: new Subjects(parseClusterName(options.cluster)),
+      subjects,
       clock: systemClock,
       scheduler: systemScheduler,
       logger,
       tracer,
-      tokens: newTokenProvider(options, { now: () => Date.now() }),
+      tokens,
     },
   );
   stack.defer(() => fanout.stop());

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { authpb, decodeMessage, etcdserverpb, saturatingNumber } from "@quorate/wire";
+import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/wire";
 import { described, type Bytes } from "../bytes";
 import { invalidArgument } from "../errors";
 import { isUnbounded, rangeOf, type KeyRange } from "../key-range";
@@ -57,6 +57,11 @@ export class ClusterAuth {
   /** Lets everybody do everything again. Users and roles stay. */
   async disable(options: CallOptions = {}): Promise<void> {
     return this.#change("authdisable", etcdserverpb.AuthDisableRequest, {}, options);
+  }
+
+  /** Gives the cluster a new key for its tokens. All tokens end, and clients with a password log in again. */
+  async replaceTokenKey(options: CallOptions = {}): Promise<void> {
+    return this.#change("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
   }
 
   async status(options: CallOptions = {}): Promise<AuthStatus> {

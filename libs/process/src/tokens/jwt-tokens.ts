@@ -1,9 +1,14 @@
-import { createPublicKey } from "node:crypto";
+import { createHash, createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { AuthState, Caller, User } from "@quorate/auth";
 import { createSigner, createVerifier, type Algorithm } from "fast-jwt";
 import { parseDurationMs } from "../options/duration";
-import type { IssuedToken, TokenProvider } from "./token-provider";
+import {
+  clusterInTokens,
+  type IssuedToken,
+  type TokenDependencies,
+  type TokenProvider,
+} from "./token-provider";
 
 /** The value of `--auth-token` can't be used. */
 export class TokenSettingsError extends Error {
@@ -27,6 +32,9 @@ const FIELDS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
 const TTL_UNLESS_SET = "5m";
 /** Tokens that are remembered until they end. To check a signature takes longer than a whole request. */
 const VERIFIED_MAX = 10_000;
+/** The lifetime of the token with which the two keys are tried. */
+const PROBE_MS = 60_000;
+const KEY_HASH_CHARACTERS = 16;
 
 /**
  * Reads `jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m`.
@@ -60,14 +68,25 @@ export function jwtSettingsOf(given: string): JwtSettings {
   return { algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey };
 }
 
-/** JSON Web Tokens. As in etcd, they end with each change of users and roles. */
+/**
+ * JSON Web Tokens. As in etcd, they end with each change of users and roles.
+ *
+ * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without it holds, too: earlier builds
+ * and programs that sign their own tokens don't write it.
+ */
 export class JwtTokens implements TokenProvider {
   readonly #sign: ((claims: object) => string) | undefined;
   readonly #check: (token: string) => unknown;
+  #keyHash = { tokenKey: "", hash: "" };
 
-  /** @throws {TokenSettingsError} A key doesn't belong to the method. */
-  constructor({ algorithm, ttlMs, signingKey, checkingKey }: JwtSettings) {
+  /** @throws {TokenSettingsError} A key doesn't belong to the method, or to the other key. */
+  constructor(
+    { algorithm, ttlMs, signingKey, checkingKey }: JwtSettings,
+    private readonly dependencies: Pick<TokenDependencies, "cluster"> = {},
+  ) {
+    let probe: string | undefined;
     try {
+      probe = signingKey && createSigner({ key: signingKey, algorithm, expiresIn: PROBE_MS })({});
       this.#sign =
         signingKey && createSigner({ key: signingKey, algorithm, expiresIn: ttlMs, noTimestamp: false });
       this.#check = createVerifier({
@@ -81,23 +100,41 @@ export class JwtTokens implements TokenProvider {
         `--auth-token: the key is none for ${algorithm}: ${(error as Error).message}`,
       );
     }
+    if (probe !== undefined && this.#claimsOf(probe) === undefined)
+      throw new TokenSettingsError(
+        "--auth-token: pub-key doesn't belong to priv-key, so nobody could log in. Give its public key, or leave pub-key out",
+      );
   }
 
-  issue({ revision }: AuthState, { name }: Pick<User, "name">): IssuedToken {
+  issue(state: AuthState, { name }: Pick<User, "name">): IssuedToken {
     if (this.#sign === undefined) return "check-only-key";
-    return { token: this.#sign({ username: name, revision }) };
+    return {
+      token: this.#sign({ username: name, revision: state.revision, cluster: this.#clusterOf(state) }),
+    };
   }
 
-  callerOf(_state: AuthState, token: string): Caller | undefined {
-    let claims: { readonly username?: unknown; readonly revision?: unknown };
+  callerOf(state: AuthState, token: string): Caller | undefined {
+    const { username, revision, cluster } = this.#claimsOf(token) ?? {};
+    if (typeof username !== "string" || typeof revision !== "number") return undefined;
+    if (cluster !== undefined && cluster !== this.#clusterOf(state)) return undefined;
+    return { user: username, revision, since: undefined };
+  }
+
+  #claimsOf(token: string): Readonly<Record<string, unknown>> | undefined {
     try {
-      claims = this.#check(token) as typeof claims;
+      return this.#check(token) as Record<string, unknown>;
     } catch {
       return undefined;
     }
-    const { username, revision } = claims;
-    if (typeof username !== "string" || typeof revision !== "number") return undefined;
-    return { user: username, revision, since: undefined };
+  }
+
+  /** Clusters that began with the same flags have the same id. A hash of the cluster's own key tells them apart. */
+  #clusterOf({ tokenKey }: AuthState): string {
+    if (this.#keyHash.tokenKey !== tokenKey) {
+      const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);
+      this.#keyHash = { tokenKey, hash };
+    }
+    return `${clusterInTokens(this.dependencies)}-${this.#keyHash.hash}`;
   }
 }
 

@@ -1,4 +1,28 @@
 import type { AuthState, Caller, User } from "@quorate/auth";
+import { hexId, type Clock } from "@quorate/base";
+import type { Subscription, Transport } from "@quorate/transport";
+import type { Subjects } from "@quorate/wire";
+
+/** The cluster whose tokens a process checks. */
+export interface TokenCluster {
+  /** 0 until a member has told it. */
+  readonly id: () => bigint;
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+}
+
+export interface TokenDependencies {
+  /** Wall-clock time in milliseconds, because a token may come back to another gateway. */
+  readonly now: () => number;
+  /** Missing in tests of a single process. */
+  readonly cluster?: TokenCluster;
+}
+
+/** Returns the cluster's id as its tokens have it. */
+export function clusterInTokens({ cluster }: Pick<TokenDependencies, "cluster">): string {
+  return hexId(cluster?.id() ?? 0n);
+}
 
 /** A new token, or why there can't be one: this process has only the key that checks. */
 export type IssuedToken = { readonly token: string } | "check-only-key";
@@ -8,4 +32,6 @@ export interface TokenProvider {
   issue(state: AuthState, user: Pick<User, "name" | "since">): IssuedToken;
   /** Returns who the token belongs to; `undefined` if it is false or has ended. */
   callerOf(state: AuthState, token: string): Caller | undefined;
+  /** Begins to exchange the uses of tokens with the other gateways and fan-outs. Missing if a use doesn't extend a token. */
+  shareUses?(): Subscription;
 }

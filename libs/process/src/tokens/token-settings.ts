@@ -1,7 +1,7 @@
 import { integer, matching } from "../options/schemas";
 import { JwtTokens, jwtSettingsOf, TokenSettingsError } from "./jwt-tokens";
-import { SimpleTokens, type SimpleTokensDependencies } from "./simple-tokens";
-import type { TokenProvider } from "./token-provider";
+import { SimpleTokens } from "./simple-tokens";
+import type { TokenDependencies, TokenProvider } from "./token-provider";
 
 const TTL_MS_MAX = 2 ** 31 - 1;
 
@@ -41,9 +41,9 @@ export function checkTokenSettings({ authToken }: { readonly authToken: string }
 /** @throws {TokenSettingsError} A key of JSON Web Tokens can't be used. */
 export function newTokenProvider(
   { authToken, tokenTtlMs }: { readonly authToken: string; readonly tokenTtlMs: number },
-  dependencies: SimpleTokensDependencies,
+  dependencies: TokenDependencies,
 ): TokenProvider {
   return authToken === "simple"
     ? new SimpleTokens({ ttlMs: tokenTtlMs }, dependencies)
-    : new JwtTokens(jwtSettingsOf(authToken));
+    : new JwtTokens(jwtSettingsOf(authToken), dependencies);
 }

@@ -1,29 +1,76 @@
-import { generateKeyPairSync } from "node:crypto";
+import { createHmac, generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NO_AUTH } from "@quorate/auth";
+import { seededPrng, textOf, VirtualTime } from "@quorate/base";
+import { MemoryNetwork } from "@quorate/transport";
+import { parseClusterName, Subjects } from "@quorate/wire";
+import { createSigner } from "fast-jwt";
 import { JwtTokens, jwtSettingsOf } from "./jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
-import { checkTokenSettings } from "./token-settings";
+import type { TokenProvider } from "./token-provider";
+import { checkTokenSettings, newTokenProvider } from "./token-settings";
 
 const state = { ...NO_AUTH, isEnabled: true, revision: 7, tokenKey: "0011" };
 const ann = { name: "ann ♥", since: 3 };
 
+const caller = { user: "ann ♥", revision: undefined, since: 3 };
+
+/** A broker with virtual time. `join` connects one more gateway to it. */
+function broker() {
+  const time = new VirtualTime();
+  const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
+  const subjects = new Subjects(parseClusterName("c"));
+  const join = (id = 0xc1n, authToken = "simple"): TokenProvider => {
+    const cluster = { id: () => id, transport: network.connect("gateway"), subjects, clock: time };
+    const tokens = newTokenProvider({ authToken, tokenTtlMs: 1000 }, { now: () => time.now(), cluster });
+    tokens.shareUses?.();
+    return tokens;
+  };
+  const heard: string[] = [];
+  network
+    .connect("listener")
+    .subscribe(subjects.tokenUses, ({ payload }) => void heard.push(textOf(payload)));
+  return { time, join, heard };
+}
+
+const issuedBy = (tokens: TokenProvider): string =>
+  (tokens.issue(state, ann) as { readonly token: string }).token;
+
 describe("a simple token", () => {
-  it("holds at every gateway, until nobody has used it for a while", () => {
-    let now = 1_000_000;
-    const gateway = (): SimpleTokens => new SimpleTokens({ ttlMs: 1000 }, { now: () => now });
-    const [first, second] = [gateway(), gateway()];
-    const { token } = first.issue(state, ann);
-    const caller = { user: "ann ♥", revision: undefined, since: 3 };
-    for (const later of [0, 900, 900, 900]) {
-      now += later;
-      expect(first.callerOf(state, token)).toEqual(caller);
+  it("holds at every gateway, also at a new one, until nobody has used it for a while", () => {
+    const { time, join, heard } = broker();
+    const [first, second] = [join(), join()];
+    const token = issuedBy(first);
+    time.advance(1);
+    const forgotten = issuedBy(first);
+    for (const tokens of [first, first, first, second, second, first]) {
+      time.advance(900);
+      expect(tokens.callerOf(state, token)).toEqual(caller);
     }
-    expect(second.callerOf(state, token)).toBeUndefined();
-    now += 1001;
-    expect(first.callerOf(state, token)).toBeUndefined();
+    time.advance(500);
+    const started = join();
+    time.advance(100);
+    expect(started.callerOf(state, token)).toEqual(caller);
+    for (const tokens of [first, second, started]) expect(tokens.callerOf(state, forgotten)).toBeUndefined();
+    time.advance(1001);
+    for (const tokens of [first, second, started]) expect(tokens.callerOf(state, token)).toBeUndefined();
+    expect(heard.join()).not.toContain(token.split(".").at(-1)!.slice(0, 10));
+  });
+
+  it("is refused by another cluster with the same key", () => {
+    const { join } = broker();
+    const token = issuedBy(join(0xc1n));
+    expect([0xc1n, 0xc2n].map((id) => join(id).callerOf(state, token))).toEqual([caller, undefined]);
+  });
+
+  it("holds if an earlier build has issued it", () => {
+    const text = `${Buffer.from(ann.name).toString("base64url")}.0.3`;
+    const signature = createHmac("sha256", Buffer.from(state.tokenKey, "hex"))
+      .update(text)
+      .digest("base64url");
+    expect(broker().join().callerOf(state, `${text}.${signature}`)).toEqual(caller);
   });
 
   it("is refused if any part is changed, or if authentication was turned on anew", () => {
@@ -72,6 +119,36 @@ describe("a JSON Web Token", () => {
     const { token } = issuer.issue(state, ann) as { readonly token: string };
     expect(checker.callerOf(state, token)?.user).toBe("ann ♥");
     expect(checker.issue(state, ann)).toBe("check-only-key");
+  });
+
+  it("is refused by another cluster with the same key files, unless it names none", () => {
+    const at = (id: bigint): TokenProvider =>
+      broker().join(id, `jwt,sign-method=HS256,priv-key=${folder}/secret`);
+    const token = issuedBy(at(0xc1n));
+    expect(at(0xc1n).callerOf(state, token)?.user).toBe(ann.name);
+    expect(at(0xc2n).callerOf(state, token)).toBeUndefined();
+    expect(at(0xc1n).callerOf({ ...state, tokenKey: "0012" }, token)).toBeUndefined();
+    const own = createSigner({ key: "shared by all members", expiresIn: 60_000 })({
+      username: "bob",
+      revision: 7,
+    });
+    expect(at(0xc2n).callerOf(state, own)?.user).toBe("bob");
+  });
+
+  it.each([
+    ["ES256", () => generateKeyPairSync("ec", { namedCurve: "P-256" })],
+    ["EdDSA", () => generateKeyPairSync("ed25519")],
+    ["RS256", () => generateKeyPairSync("rsa", { modulusLength: 2048 })],
+  ])("needs a pub-key that belongs to priv-key: %s", (method, newPair) => {
+    const [own, other] = [newPair(), newPair()];
+    writeFileSync(join(folder, "own"), own.privateKey.export({ type: "pkcs8", format: "pem" }));
+    const problems = [own, other].map(({ publicKey }) => {
+      writeFileSync(join(folder, "given"), publicKey.export({ type: "spki", format: "pem" }));
+      return checkTokenSettings({
+        authToken: `jwt,sign-method=${method},priv-key=${folder}/own,pub-key=${folder}/given`,
+      });
+    });
+    expect(problems).toEqual([[], [expect.stringContaining("pub-key doesn't belong to priv-key")]]);
   });
 
   it("needs settings that make sense", () => {

@@ -6,6 +6,7 @@ import { deleteRequest, putRequest, rangeRequest } from "../../../mvcc/src/testi
 import { StateMachine } from "../state-machine";
 import { fullRows, incrementRows } from "../testing/backup-rows";
 import { StateFixture } from "../testing/state-fixture";
+import { SINCE } from "../cluster-version";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import type { Command } from "../types";
 import type { Founding } from "./founding";
@@ -87,7 +88,7 @@ describe("StateRestorer", () => {
     expect(machine.physicallyCompacted).toBe(since);
   });
 
-  it("has the users and roles of the last backup, also at an earlier revision and in a new cluster", () => {
+  it("has the users and roles of the last backup but not its key of tokens, also at an earlier revision and in a new cluster", () => {
     const auth = (request: AuthCommand): Command => ({ kind: "auth", request });
     const root = { name: "root", passwordHash: "hash", noPassword: false };
     const source = stateWith(put("a", "1"), auth({ action: "user-add", ...root }));
@@ -100,7 +101,8 @@ describe("StateRestorer", () => {
     const founding = { clusterId: 0xdn, members: [member], seed: 77 } as unknown as Founding;
     for (const to of [undefined, founding]) {
       const machine = restored(since + 1, [full, incrementRows(source.view, since)], to);
-      expect(machine.auth).toEqual(source.machine.auth);
+      expect(machine.auth).toEqual({ ...source.machine.auth, tokenKey: "" });
+      expect(machine.membership.clusterVersion >= SINCE.tokenKey).toBe(to !== undefined);
       expect(machine.condition.isAuthEnabled).toBe(true);
     }
   });

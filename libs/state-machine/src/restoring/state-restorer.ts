@@ -9,7 +9,8 @@ import {
   type HashRun,
   type Revision,
 } from "@quorate/mvcc";
-import { CLUSTER_VERSION_MAX } from "../cluster-version";
+import { hasAuth, withoutTokenKey } from "../auth-row";
+import { CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
 import { RESTORED_REVISION_MAX } from "../last-revision";
 import { loadMembership, storeMembership } from "../membership/membership-row";
 import {
@@ -107,7 +108,8 @@ export class StateRestorer {
       const batch = this.#store.batch();
       for (const [at, key] of keys.entries()) {
         if (column === "meta" && this.#kind !== "full" && !META_OF_INCREMENT.includes(textOf(key))) continue;
-        batch.put(column, key, values[at]!);
+        // Backups of earlier builds hold the key.
+        batch.put(column, key, withoutTokenKey(column, key, values[at]!));
       }
       batch.write({ sync: false });
       if (column === "meta") loadFormat(this.#store);
@@ -146,7 +148,10 @@ export class StateRestorer {
       throw new RestoreError(
         `Revision ${this.#target} is compacted in these backups: the oldest one left is ${before.compactRevision}`,
       );
-    const membership = loadMembership(store, CLUSTER_VERSION_MAX);
+    const former = loadMembership(store, CLUSTER_VERSION_MAX);
+    // The first login sets a key for tokens. It can't wait for the version to rise, which needs all members.
+    const versionMin = founding !== undefined && hasAuth(store) ? SINCE.tokenKey : 0;
+    const membership = { ...former, clusterVersion: Math.max(former.clusterVersion, versionMin) };
     repairLeases(store, before.index);
     const revision = (this.#target + (founding?.bumpRevision ?? 0)) as Revision;
     if (revision > RESTORED_REVISION_MAX)

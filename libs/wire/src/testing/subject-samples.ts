@@ -140,6 +140,9 @@ export const SUBJECT_SAMPLES: { readonly [Method in keyof Subjects]: readonly Su
   ],
   anyEvent: [[subjects.anyEvent, { publish: ["fanout"], subscribe: { client: "any", admin: "any" } }]],
   agents: [[subjects.agents, { publish: ["backup"], subscribe: { backup: "none" } }]],
+  tokenUses: [
+    [subjects.tokenUses, { publish: ["gateway", "fanout"], subscribe: { gateway: "none", fanout: "none" } }],
+  ],
   backupEvent: [[subjects.backupEvent("late"), { publish: ["backup"], subscribe: { admin: "any" } }]],
   auditEntry: [[subjects.auditEntry, { publish: ["gateway"], subscribe: { admin: "any" } }]],
   auditSearch: [[subjects.auditSearch, { publish: ["admin"], subscribe: { gateway: "none" } }]],

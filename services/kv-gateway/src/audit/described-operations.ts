@@ -225,6 +225,7 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
 
   "etcdserverpb.Auth/AuthEnable": { kind: "admin" },
   "etcdserverpb.Auth/AuthDisable": { kind: "admin" },
+  "quorate.api.v1.Tokens/ReplaceKey": { kind: "admin" },
   "etcdserverpb.Auth/AuthStatus": { kind: "read" },
   "etcdserverpb.Auth/Authenticate": named("login", etcdserverpb.AuthenticateRequest, ({ name }) => ({
     name,

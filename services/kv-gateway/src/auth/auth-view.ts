@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer } from "@quorate/base";
 import { AccessControl, decodeAuth } from "@quorate/auth";
-import { decodeMessage, quorate, type etcdserverpb } from "@quorate/wire";
+import { decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import { RoutedCall, type ReadCall } from "../routing/routed-call";
 
@@ -34,6 +34,8 @@ export class AuthView {
   readonly #listeners = new Set<() => void>();
   #timer: Timer | undefined;
   #isClosed = false;
+  /** 0 until a member has answered. */
+  clusterId = 0n;
 
   constructor(
     private readonly options: AuthViewOptions,
@@ -85,6 +87,7 @@ export class AuthView {
         let snapshot: AuthSnapshot;
         try {
           const { header, state } = decodeMessage("AuthState", quorate.internal.v1.AuthState, outcome.bytes);
+          this.clusterId = unsignedId(header?.clusterId ?? 0);
           snapshot = { access: this.#note(state), header: header ?? {} };
         } catch (error) {
           return reply(

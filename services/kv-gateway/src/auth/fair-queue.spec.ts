@@ -8,6 +8,13 @@ describe("FairQueue", () => {
     expect(served).toEqual(["a1", "b1", "c1", "a2", "b2", "a3", undefined]);
   });
 
+  it("counts all places of a large entry until it is served", () => {
+    const queue = new FairQueue<number>({ entriesMax: 10, clientEntriesMax: 4 });
+    expect([3, 2, 1].map((places) => queue.push("a", 0, places))).toEqual([true, false, true]);
+    queue.shift();
+    expect([queue.size, queue.push("a", 0, 3)]).toEqual([1, true]);
+  });
+
   it("leaves places to other clients, up to its end", () => {
     const queue = new FairQueue<number>({ entriesMax: 3, clientEntriesMax: 2 });
     expect(["a", "a", "a", "b", "c"].map((client) => queue.push(client, 0))).toEqual([

@@ -16,15 +16,29 @@ export interface PasswordsOptions {
   readonly cost: number;
 }
 
-/** Passwords that may wait for a thread. Each takes about 0.1 seconds. */
-const WAITING_MAX = 100;
+/** Places for passwords that wait for a thread. Each takes about 0.1 seconds. */
+const WAITING_MAX = 10_000;
 /** Those of one client. */
-const CLIENT_WAITING_MAX = 50;
+const CLIENT_WAITING_MAX = 2000;
+/** A waiting request stays in memory, so a large one takes a place for each of these parts. */
+const PLACE_BYTES = 8 * 1024;
 const THREADS_MAX = 4;
 /** bcrypt ignores everything behind. */
 export const PASSWORD_BYTES_MAX = 72;
 
+/** A password that is compared with a hash. */
+export interface PasswordComparison {
+  /** The address of the client. */
+  readonly client: string;
+  readonly password: string;
+  readonly hash: string;
+  readonly requestBytes: number;
+  /** Called when a thread is free. False: the comparison is dropped without a reply. */
+  readonly isWanted: () => boolean;
+}
+
 interface WaitingTask {
+  readonly isWanted?: () => boolean;
   readonly task: PasswordTask;
   readonly reply: (result: string | boolean | undefined) => void;
 }
@@ -47,23 +61,26 @@ export class Passwords {
    * @returns False if too many passwords wait. Then `reply` isn't called.
    */
   hash(client: string, password: string, reply: (hash: string | undefined) => void): boolean {
-    return this.#ask(client, { password, cost: this.options.cost }, (result) =>
-      reply(typeof result === "string" ? result : undefined),
-    );
+    const task = { password, cost: this.options.cost };
+    return this.#ask(client, {
+      task,
+      reply: (result) => reply(typeof result === "string" ? result : undefined),
+    });
   }
 
   /**
    * Tells whether the password belongs to the hash.
    *
-   * @param client The address of the client.
    * @returns False if too many passwords wait. Then `reply` isn't called.
    */
-  compare(client: string, password: string, hash: string, reply: (isRight: boolean) => void): boolean {
+  compare(
+    { client, password, hash, requestBytes, isWanted }: PasswordComparison,
+    reply: (isRight: boolean) => void,
+  ): boolean {
     // A longer text would take longer, and its end doesn't matter.
-    const relevant = password.slice(0, PASSWORD_BYTES_MAX + 1);
-    return this.#ask(client, { password: relevant, hash, cost: this.options.cost }, (result) =>
-      reply(result === true),
-    );
+    const task = { password: password.slice(0, PASSWORD_BYTES_MAX + 1), hash, cost: this.options.cost };
+    const places = 1 + Math.floor(requestBytes / PLACE_BYTES);
+    return this.#ask(client, { task, isWanted, reply: (result) => reply(result === true) }, places);
   }
 
   /** Answers everybody who waits. */
@@ -77,20 +94,21 @@ export class Passwords {
     }
   }
 
-  #ask(client: string, task: PasswordTask, reply: WaitingTask["reply"]): boolean {
-    if (!this.#waiting.push(client, { task, reply })) return false;
+  #ask(client: string, waiting: WaitingTask, places = 1): boolean {
+    if (!this.#waiting.push(client, waiting, places)) return false;
     this.#runNext();
     return true;
   }
 
   #runNext(): void {
-    if (this.#waiting.size === 0) return;
-    const isFull = this.#running.size >= this.#threadsMax;
-    const worker = this.#idle.pop() ?? (isFull ? undefined : this.#start());
-    if (worker === undefined) return;
-    const next = this.#waiting.shift()!;
-    this.#running.set(worker, next);
-    worker.postMessage(next.task);
+    while (this.#running.size < this.#threadsMax) {
+      const next = this.#waiting.shift();
+      if (next === undefined) return;
+      if (next.isWanted?.() === false) continue;
+      const worker = this.#idle.pop() ?? this.#start();
+      this.#running.set(worker, next);
+      worker.postMessage(next.task);
+    }
   }
 
   #start(): Worker {
@@ -100,8 +118,9 @@ export class Passwords {
       const done = this.#running.get(worker);
       this.#running.delete(worker);
       this.#idle.push(worker);
-      this.#runNext();
+      // A wrong password must count before the next one is let in.
       done?.reply(result);
+      this.#runNext();
     });
     worker.on("error", () => {
       this.#ended(worker);

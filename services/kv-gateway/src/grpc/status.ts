@@ -109,6 +109,10 @@ const STATUS: Readonly<Record<FailureCode, readonly [code: number, text: string 
     GrpcCode.FAILED_PRECONDITION,
     "quorate: some members run an earlier build, which has no users: upgrade them first",
   ],
+  "members-with-fixed-key": [
+    GrpcCode.FAILED_PRECONDITION,
+    "quorate: some members run an earlier build, which can't replace the key of tokens: upgrade them first",
+  ],
   "auth-not-enabled": [GrpcCode.FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
   // etcd doesn't have the next two errors, because it doesn't limit the size of an answer.
   "range-too-large": [

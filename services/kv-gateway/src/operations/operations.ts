@@ -155,6 +155,12 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     call: ({ auth }) => auth.roleRevokePermission,
   },
 
+  "quorate.api.v1.Tokens/ReplaceKey": {
+    permission: "root",
+    call: ({ auth }) => auth.replaceTokenKey,
+    subject: "auth.replacetokenkey",
+  },
+
   "v3lockpb.Lock/Lock": { permission: "recipe", call: ({ lock }) => lock.lock },
   "v3lockpb.Lock/Unlock": { permission: "recipe", call: ({ lock }) => lock.unlock },
 

@@ -78,7 +78,9 @@ export type LoginFailureCode =
   | "auth-not-enabled"
   | "check-only-key"
   /** Some members run an earlier build, which has no users. */
-  | "members-without-users";
+  | "members-without-users"
+  /** Some members run a build that can't replace the key of tokens. */
+  | "members-with-fixed-key";
 
 export type FailureCode =
   LoginFailureCode | ExecutionFailureCode | DeliveryFailureCode | ValidationFailureCode | RecipeFailureCode;

@@ -1,6 +1,7 @@
-import { ROOT, type AuthCommand, type KeyPermission } from "@quorate/auth";
+import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
 import type { TokenProvider } from "@quorate/process";
-import type { ActorRef } from "@quorate/base";
+import type { ActorRef, Clock } from "@quorate/base";
+import { SINCE } from "@quorate/state-machine";
 import {
   decodeMessage,
   encodeAuthCommand,
@@ -10,7 +11,7 @@ import {
   wirePermission,
 } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../auth/auth-view";
-import type { MembersWithUsers } from "../auth/members-with-users";
+import type { ClusterVersionWait } from "../auth/cluster-version-wait";
 import { PASSWORD_BYTES_MAX, type Passwords } from "../auth/passwords";
 import { hashForUnknown } from "../auth/unknown-user";
 import type { LimitListener } from "../limits/limit-counters";
@@ -22,13 +23,14 @@ import type { WriteCall } from "../routing/routed-call";
 
 export interface AuthApiDependencies {
   readonly calls: ApiCalls;
+  readonly clock: Clock;
   readonly proposer: ActorRef<WriteCall>;
   readonly view: AuthView;
   readonly tokens: TokenProvider;
   readonly passwords: Passwords;
   /** Returns 32 random bytes in hexadecimal. */
   readonly drawTokenKey: () => string;
-  readonly members: MembersWithUsers;
+  readonly members: ClusterVersionWait;
   readonly attempts: LoginAttempts;
   readonly limitReached: LimitListener;
 }
@@ -118,18 +120,43 @@ export class AuthApi {
       return NOTHING_TO_ABANDON;
     });
 
+  readonly replaceTokenKey: ApiMethod = (_bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { view, drawTokenKey } = this.dependencies;
+      view.current((result) => {
+        if ("code" in result) return reply({ kind: "failed", failure: result });
+        if (!result.access.state.isEnabled) return fail(reply, "auth-not-enabled");
+        this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, reply);
+      });
+      return NOTHING_TO_ABANDON;
+    });
+
   readonly authenticate: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
-      const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
-      const { name, password } = decodeMessage("AuthenticateRequest", AuthenticateRequest, bytes);
-      const { view, tokens, passwords, attempts, limitReached } = this.dependencies;
+      const { name, password } = decodeMessage(
+        "AuthenticateRequest",
+        etcdserverpb.AuthenticateRequest,
+        bytes,
+      );
+      const { view, passwords, attempts, limitReached, clock } = this.dependencies;
       const client = hostOf(context);
-      const waitMs = attempts.waitMs(name, client);
-      if (waitMs > 0) {
+      const deadline = clock.now() + context.timeoutMs;
+      let isAbandoned = false;
+      // Logins that come together would all pass one check at their arrival. So it is repeated before and after the comparison.
+      const isRefused = (): boolean => {
+        const waitMs = attempts.waitMs(name, client);
+        if (waitMs === 0) return false;
         limitReached("login-attempts");
         reply({ kind: "failed", failure: tooManyRequests(waitMs) });
-        return NOTHING_TO_ABANDON;
-      }
+        return true;
+      };
+      const isWanted = (): boolean => {
+        if (isAbandoned) return false;
+        if (clock.now() < deadline) return !isRefused();
+        fail(reply, "timeout");
+        return false;
+      };
+      if (isRefused()) return NOTHING_TO_ABANDON;
       view.current((result) => {
         if ("code" in result) return reply({ kind: "failed", failure: result });
         const { state } = result.access;
@@ -137,22 +164,16 @@ export class AuthApi {
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(reply, "no-password-user");
         const hash = user?.passwordHash || hashForUnknown(name, state.users.values());
-        const isAsked = passwords.compare(client, password, hash, (isRight) => {
-          if (!isRight || hash !== user?.passwordHash) {
-            attempts.failed(name, client);
-            return fail(reply, "authentication-failed");
-          }
-          const issued = tokens.issue(state, user);
-          if (typeof issued === "string") return fail(reply, issued);
-          const { token } = issued;
-          reply({
-            kind: "ok",
-            bytes: AuthenticateResponse.encode({ header: result.header, token }).finish(),
-          });
+        const comparison = { client, password, hash, requestBytes: bytes.length, isWanted };
+        const isAsked = passwords.compare(comparison, (isRight) => {
+          if (isRefused()) return;
+          if (isRight && hash === user?.passwordHash) return this.#issue(result, user, context, reply);
+          attempts.failed(name, client);
+          fail(reply, "authentication-failed");
         });
         if (!isAsked) this.#refuseWaiting(reply);
       });
-      return NOTHING_TO_ABANDON;
+      return { abandon: () => void (isAbandoned = true) };
     });
 
   readonly status = this.#read(
@@ -217,11 +238,37 @@ export class AuthApi {
       });
   }
 
+  /** A restored cluster has no key, because its members must have equal states. Its first login sets one through the log. */
+  #issue({ access, header }: AuthSnapshot, user: User, context: CallContext, reply: Reply): void {
+    const { view, tokens, drawTokenKey } = this.dependencies;
+    if (access.state.tokenKey !== "") {
+      const issued = tokens.issue(access.state, user);
+      if (typeof issued === "string") return fail(reply, issued);
+      return reply({
+        kind: "ok",
+        bytes: etcdserverpb.AuthenticateResponse.encode({ header, ...issued }).finish(),
+      });
+    }
+    const command = { action: "set-token-key", tokenKey: drawTokenKey(), replaces: false } as const;
+    this.#propose(command, { ...context, caller: SYSTEM }, (outcome) => {
+      if (outcome.kind === "failed") return reply(outcome);
+      view.current((result) => {
+        if ("code" in result) return reply({ kind: "failed", failure: result });
+        const { isEnabled, users } = result.access.state;
+        if (!isEnabled) return fail(reply, "auth-not-enabled");
+        // The password may have changed meanwhile.
+        if (users.get(user.name)?.since !== user.since) return fail(reply, "authentication-failed");
+        this.#issue(result, user, context, reply);
+      });
+    });
+  }
+
   /** A change whose caller has left is made all the same. */
   #propose(command: AuthCommand, context: CallContext, reply: Reply): void {
-    this.dependencies.members.wait(context, (areReady) => {
+    const isKey = command.action === "set-token-key";
+    this.dependencies.members.wait(isKey ? SINCE.tokenKey : SINCE.auth, context, (areReady) => {
       if (areReady) this.#send(command, context, reply);
-      else fail(reply, "members-without-users");
+      else fail(reply, isKey ? "members-with-fixed-key" : "members-without-users");
     });
   }
 

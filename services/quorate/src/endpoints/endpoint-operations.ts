@@ -29,6 +29,7 @@ export const METHODS: Readonly<Record<string, string>> = {
   "auth.authdisable": "/etcdserverpb.Auth/AuthDisable",
   "auth.authstatus": "/etcdserverpb.Auth/AuthStatus",
   "auth.authenticate": "/etcdserverpb.Auth/Authenticate",
+  "auth.replacetokenkey": "/quorate.api.v1.Tokens/ReplaceKey",
   "auth.useradd": "/etcdserverpb.Auth/UserAdd",
   "auth.userget": "/etcdserverpb.Auth/UserGet",
   "auth.userlist": "/etcdserverpb.Auth/UserList",

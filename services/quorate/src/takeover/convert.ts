@@ -1,8 +1,8 @@
 import { crc32, hexId, utf8 } from "@quorate/base";
+import { drawTokenKey } from "@quorate/process";
 import { loadState, type LoadStateRequest } from "@quorate/restore";
 import type { EtcdFolder } from "./etcd-folder";
 import type { EtcdMember } from "./etcd-members";
-import { drawTokenKey } from "./logged-auth";
 import { loggedCommands, type LoggedCommandsOptions } from "./logged-commands";
 
 type Loaded = ReturnType<LoadStateRequest["rest"]>;

@@ -1,5 +1,5 @@
-import { randomBytes } from "node:crypto";
 import type { ChangeKind, LoggedCaller } from "@quorate/bbolt";
+import { drawTokenKey } from "@quorate/process";
 import type { LoadStateRequest } from "@quorate/restore";
 import { decodeMessage, etcdserverpb, permissionOf, rangeOf } from "@quorate/wire";
 import { hashSync } from "bcryptjs";
@@ -11,12 +11,6 @@ type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];
 
 /** etcd's default. */
 const BCRYPT_COST = 10;
-const TOKEN_KEY_BYTES = 32;
-
-/** Returns a new key for the tokens of a cluster, in hexadecimal. */
-export function drawTokenKey(): string {
-  return randomBytes(TOKEN_KEY_BYTES).toString("hex");
-}
 
 /** @returns `undefined`: the request is no change of users or roles. @throws {DecodeError} */
 export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand | undefined {

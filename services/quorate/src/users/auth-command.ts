@@ -30,6 +30,14 @@ export function authCommand(): Command {
         }),
     )
     .addCommand(
+      clusterCommand("replace-token-key")
+        .description("sign tokens with a new key; all tokens end, and clients log in again")
+        .action(async (flags: OutputFlags) => {
+          await withClient(flags, ({ auth }) => auth.replaceTokenKey());
+          process.stdout.write("Token key replaced\n");
+        }),
+    )
+    .addCommand(
       clusterCommand("status")
         .description("show whether requests need a user")
         .action((flags: OutputFlags) =>

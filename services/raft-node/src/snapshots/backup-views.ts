@@ -1,6 +1,6 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import { firstEventRow, type Revision } from "@quorate/mvcc";
-import { FULL_BACKUP_COLUMNS, INCREMENTAL_BACKUP_COLUMNS } from "@quorate/state-machine";
+import { FULL_BACKUP_COLUMNS, INCREMENTAL_BACKUP_COLUMNS, withoutTokenKey } from "@quorate/state-machine";
 import { encodeSnapshotGone } from "@quorate/wire";
 import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
 import type { AppliedState } from "./applied-state";
@@ -81,12 +81,12 @@ export class BackupViews {
     if (this.#held.size >= this.options.viewsMax) return undefined;
     const { store, stateMachine } = this.dependencies.state;
     const { position } = stateMachine;
+    const options = { ...this.options, transfer, sentValue: withoutTokenKey };
     const view = new SnapshotView(
       since === 0
-        ? { ...this.options, transfer, columns: FULL_BACKUP_COLUMNS }
+        ? { ...options, columns: FULL_BACKUP_COLUMNS }
         : {
-            ...this.options,
-            transfer,
+            ...options,
             columns: INCREMENTAL_BACKUP_COLUMNS,
             from: { event: firstEventRow(store, (since + 1) as Revision) },
           },

@@ -1,3 +1,4 @@
+import type { AuthCommand } from "@quorate/auth";
 import { readUint64, seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
@@ -82,6 +83,27 @@ function put(state: AppliedState, index: number, count: number): void {
 }
 
 describe("a backup", () => {
+  it.each([
+    ["full", 0],
+    ["incremental", 1],
+  ])("has the users, but not the key of tokens: %s", (_kind, since) => {
+    const { state, ask } = build();
+    const requests: AuthCommand[] = [
+      { action: "user-add", name: "root", passwordHash: "hash-of-root", noPassword: false },
+      { action: "user-grant-role", name: "root", role: "root" },
+      { action: "enable", tokenKey: "5ec2e7" },
+    ];
+    const batch = state.store.batch();
+    const commands = requests.map((request) => ({ kind: "auth", request }) as const);
+    state.stateMachine.apply([{ index: 1, term: 1, commands }], batch);
+    batch.write({ sync: false });
+    const chunks: SnapshotChunk[] = [];
+    while (chunks.at(-1)?.summary === undefined) chunks.push(ask(7, chunks.length, since) as SnapshotChunk);
+    const text = Buffer.concat(chunks.map(({ rows }) => rows)).toString("latin1");
+    expect([text.includes("hash-of-root"), text.includes("5ec2e7")]).toEqual([true, false]);
+    expect(state.stateMachine.auth.tokenKey).toBe("5ec2e7");
+  });
+
   it("shows the state at one moment, and begins with the compact revision", () => {
     const { state, ask } = build();
     put(state, 1, 40);

@@ -8,6 +8,8 @@ export interface ChunkRowsOptions {
   readonly columns: readonly StateColumn[];
   /** The first row of a column, if it is not read from its beginning. */
   readonly from?: { readonly [column in StateColumn]?: Uint8Array };
+  /** Returns the value that is sent for a row. Default: the stored one. */
+  readonly sentValue?: (column: StateColumn, key: Uint8Array, value: Uint8Array) => Uint8Array;
   /** Bytes of keys and values in a chunk. A larger row gets a chunk of its own. */
   readonly chunkBytesMax: number;
 }
@@ -62,7 +64,7 @@ export class ChunkRows implements Disposable {
       if (row === undefined) {
         rows[Symbol.dispose]();
         this.#columns.shift();
-      } else if (!this.#add(row.key, row.value)) {
+      } else if (!this.#add(row.key, this.options.sentValue?.(column, row.key, row.value) ?? row.value)) {
         this.#pending = row;
         break;
       }

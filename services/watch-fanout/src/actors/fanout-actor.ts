@@ -105,6 +105,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#streams.arePermissionsNeeded;
   }
 
+  get clusterId(): bigint {
+    return this.#origin.clusterId;
+  }
+
   get hasWatchers(): boolean {
     return this.#hub !== undefined && this.#hub.watcherCount > 0;
   }

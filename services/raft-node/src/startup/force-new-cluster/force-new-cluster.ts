@@ -4,7 +4,8 @@ import { hexId } from "@quorate/base";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
 import type { HardState } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import type { Logger } from "@quorate/process";
+import { drawTokenKey, type Logger } from "@quorate/process";
+import { SINCE } from "@quorate/state-machine";
 import type { NodeMember } from "@quorate/wire";
 import type { NodeOptions } from "../../options";
 import { AnchorFile } from "../../consensus/anchor/anchor-file";
@@ -35,11 +36,12 @@ export async function forceNewCluster(
   await using log: LogStorage = await RocksLogStorage.open({ directory });
   const { identity, compacted } = log.start;
   if (identity.memberId !== memberId) refuse(`it belongs to member ${hexId(identity.memberId)}`);
-  const { position, membership } = await lookAtState(dataDir, compacted.index);
+  const { position, membership, auth } = await lookAtState(dataDir, compacted.index);
+  const getsKey = auth.isEnabled && membership.clusterVersion >= SINCE.tokenKey;
 
   const plan = planNewCluster(
     { start: log.start, position },
-    { clusterId, clusterName: cluster, member: self },
+    { clusterId, clusterName: cluster, member: self, tokenKey: getsKey ? drawTokenKey() : undefined },
   );
   switch (plan.kind) {
     case "refused":
@@ -86,6 +88,6 @@ function reanchor(
 async function lookAtState(dataDir: string, compacted: Parameters<typeof openAppliedState>[1]) {
   const state = await openAppliedState(dataDir, compacted);
   await using _storage = state.storage;
-  const { position, membership } = state.stateMachine;
-  return { position, membership };
+  const { position, membership, auth } = state.stateMachine;
+  return { position, membership, auth };
 }

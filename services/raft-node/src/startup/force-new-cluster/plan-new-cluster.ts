@@ -1,7 +1,8 @@
+import { SYSTEM } from "@quorate/auth";
 import { crcChainHash, type LogIndex, type Term } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite } from "@quorate/storage";
-import { encodeMembershipEntry } from "@quorate/wire";
+import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
 
 /** The new cluster. */
 export interface NewClusterRequest {
@@ -9,6 +10,8 @@ export interface NewClusterRequest {
   readonly clusterName: string;
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
+  /** Replaces the key of tokens, which the old members have too. */
+  readonly tokenKey?: string | undefined;
 }
 
 /** The data of the surviving member while it does not run. */
@@ -50,7 +53,7 @@ export function planNewCluster(
   request: NewClusterRequest,
 ): NewClusterPlan {
   const { identity, hardState, tail, compacted, compactedChain } = start;
-  const { clusterId, clusterName, member } = request;
+  const { clusterId, clusterName, member, tokenKey } = request;
   if (identity.clusterId === clusterId) {
     return identity.refoundedFrom === undefined
       ? { kind: "refused", why: "it needs a new --cluster-id, which no process has ever used" }
@@ -79,14 +82,25 @@ export function planNewCluster(
     type: "configuration",
     data: encodeMembershipEntry({ changeId: 0n, change }),
   } as const;
+  const refounding = { ...entry, chain: crcChainHash(last.chain, entry) };
+  const entries = [refounding, ...(tokenKey === undefined ? [] : [keyEntryAfter(refounding, tokenKey)])];
   return {
     kind: "due",
     identity: { ...identity, clusterId, clusterName, refoundedFrom: identity.clusterId },
     write: {
       truncateFrom: undefined,
-      entries: [{ ...entry, chain: crcChainHash(last.chain, entry) }],
-      hardState: { term: entry.term, vote: member.id, commit: entry.index },
+      entries,
+      hardState: { term: entry.term, vote: member.id, commit: entries.at(-1)!.index },
     },
     keptEntries: last.index - Math.max(hardState.commit, position.index),
   };
+}
+
+type Entry = LogWrite["entries"][number];
+
+function keyEntryAfter({ index, term, chain }: Entry, tokenKey: string): Entry {
+  const bytes = encodeAuthCommand({ action: "set-token-key", tokenKey, replaces: true });
+  const data = encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
+  const entry = { index: (index + 1) as LogIndex, term, type: "command", data } as const;
+  return { ...entry, chain: crcChainHash(chain, entry) };
 }
