@@ -5,7 +5,10 @@ import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
 /** The last release. Its members must work together with members of this version. */
-export const earlierCommit = "c5cd31758bea726a93605ce09a5e7ba24ba80d13";
+export const earlierCommit = "4edbb2b15db59e0be28b505f8730221639ae5ca3";
+
+/** The first release. Programs that use its client library must work with this version. */
+export const firstCommit = "c5cd31758bea726a93605ce09a5e7ba24ba80d13";
 
 const services = ["quorate", "raft-node", "kv-gateway", "watch-fanout"];
 

@@ -1,6 +1,7 @@
 import { CallError, type EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
+import { HttpCaller } from "../harness/http-caller";
 
 /** The answers of a cluster about its data, as JSON. They must be equal before and after an upgrade. */
 export interface Observation {
@@ -13,10 +14,55 @@ export interface Observation {
   readonly leases: readonly { readonly id: string; readonly ttl: number; readonly keys: readonly string[] }[];
   readonly members: readonly string[];
   readonly hash: number;
+  /** Users with their roles and hashes, and roles with their permissions. Missing if there are none. */
+  readonly access?: readonly unknown[];
 }
 
 const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const leaseTtlSeconds = 100_000_000;
+
+/**
+ * Adds users and a role. Authentication is on for a moment, so that the state has a key for tokens.
+ *
+ * A new cluster takes users only after it has raised its version. So what is written afterwards has the newest formats.
+ */
+export async function addUsers(address: string): Promise<void> {
+  for (const name of ["root", "ann"])
+    await auth(address, "user/add", { name, password: `password of ${name}` });
+  await auth(address, "role/add", { name: "reader" });
+  await auth(address, "role/grant", {
+    name: "reader",
+    perm: { key: btoa("scene/"), range_end: btoa("scene0") },
+  });
+  await auth(address, "user/grant", { user: "root", role: "root" });
+  await auth(address, "user/grant", { user: "ann", role: "reader" });
+  await auth(address, "disable", {}, await enableUsers(address));
+}
+
+/** Turns authentication on for the users of `addUsers`. @returns A token of root. */
+export async function enableUsers(address: string): Promise<string> {
+  await auth(address, "enable", {});
+  return rootToken(address);
+}
+
+export async function rootToken(address: string): Promise<string> {
+  const { token } = await auth(address, "authenticate", { name: "root", password: "password of root" });
+  return token as string;
+}
+
+/** Calls an operation below `/v3/auth/`. @returns Its answer without the header. */
+export async function auth(
+  address: string,
+  path: string,
+  body: object,
+  token = "",
+): Promise<Record<string, unknown>> {
+  const { status, text, json } = await new HttpCaller(address).post(`/v3/auth/${path}`, body, {
+    Authorization: token,
+  });
+  if (status !== 200) throw new Error(`${path}: ${text}`);
+  return Object.fromEntries(Object.entries(json as object).filter(([field]) => field !== "header"));
+}
 
 /** Writes data of every kind: new, changed, deleted and recreated keys, leases, and a compaction in the middle. */
 export async function playScene(client: EtcdClient): Promise<void> {
@@ -70,7 +116,9 @@ export async function observe(
   const states = [];
   for (let seen = compactRevision; seen <= revision; seen += 1) states.push(await stateAt(client, seen));
   const hash = await client.call(etcdMethods.hashKv, { revision });
+  const access = await accessOf(address);
   return {
+    ...(access.length > 0 && { access }),
     revision,
     compactRevision,
     states,
@@ -117,6 +165,15 @@ async function eventsBetween(address: string, from: number, to: number): Promise
   return upTo().map(
     ({ type, kv, prevKv }) => `${type} ${described(kv ?? {})} after ${described(prevKv ?? {})}`,
   );
+}
+
+async function accessOf(address: string): Promise<unknown[]> {
+  const found = [];
+  for (const name of ((await auth(address, "user/list", {})).users ?? []) as string[])
+    found.push({ name, ...(await auth(address, "user/get", { name, with_hashed_password: true })) });
+  for (const role of ((await auth(address, "role/list", {})).roles ?? []) as string[])
+    found.push({ role, ...(await auth(address, "role/get", { role })) });
+  return found;
 }
 
 async function leasesOf(client: EtcdClient): Promise<Observation["leases"]> {

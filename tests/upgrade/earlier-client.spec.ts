@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
 import { run } from "../harness/child-process";
-import { earlierCommit, earlierTests, hasCommit } from "../harness/earlier-build";
+import { earlierTests, firstCommit, hasCommit } from "../harness/earlier-build";
 import { nodeExecutable } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 
@@ -9,19 +9,20 @@ const TIMEOUT_MS = 600_000;
 /** Calls, elections and watches, also while a leader is killed. */
 const FILES = ["tests/e2e/kv.spec.ts", "tests/e2e/recipes.spec.ts"];
 const TITLES = "through the client library|tell observers";
+const commit = process.env.QUORATE_EARLIER_COMMIT ?? firstCommit;
 
 // Applications keep their library when a cluster is upgraded.
-describe("the client library of the last release", () => {
+describe("the client library of an earlier release", () => {
   it(
     "passes its own tests against a cluster of this build",
     async () => {
-      if (!(await hasCommit(earlierCommit))) {
-        process.stderr.write(`skipped: the history here does not go back to ${earlierCommit}\n`);
+      if (!(await hasCommit(commit))) {
+        process.stderr.write(`skipped: the history here does not go back to ${commit}\n`);
         return;
       }
       await using folder = await temporaryFolder("earlier-client");
       const workspace = join(folder.path, "workspace");
-      await earlierTests(earlierCommit, workspace);
+      await earlierTests(commit, workspace);
       const given = process.env.QUORATE_EARLIER_TESTS?.split(" ");
       const files = (given ?? FILES).map((file) => join(workspace, file));
       const titles = given === undefined ? ["--testNamePattern", TITLES] : [];

@@ -49,7 +49,9 @@ async function checkLargeValues(client: EtcdClient, before: number): Promise<voi
   expect(await valuesAt(before)).toEqual(known);
 }
 
-describe.each(readdirSync(packed))("data of an earlier build: %s", (name) => {
+const scenes = readdirSync(packed).filter((name) => /-\d\.tar/.test(name));
+
+describe.each(scenes)("data of an earlier build: %s", (name) => {
   const members = Number(/-(\d)\./.exec(name)?.[1]);
   let cluster: QuorateCluster;
   let client: EtcdClient;
@@ -67,7 +69,7 @@ describe.each(readdirSync(packed))("data of an earlier build: %s", (name) => {
     await cluster?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  it("gives the same answers: keys at every revision, events, leases, members", async () => {
+  it("gives the same answers: keys at every revision, events, leases, members, users", async () => {
     expect(await observe(client, cluster.address(), expected)).toEqual(expected);
     expect(await errorOfPast(client, expected.compactRevision - 1)).toBe(
       "etcdserver: mvcc: required revision has been compacted",
@@ -89,6 +91,9 @@ describe.each(readdirSync(packed))("data of an earlier build: %s", (name) => {
     expect(new Set(states.map(({ effectHash }) => effectHash)).size).toBe(1);
   }, 60_000);
 
+  // Of the builds that were never released, one member is enough here.
+  if (members > 1 && !/^(?:c5cd317|4edbb2b)/.test(name)) return;
+
   it("survives a kill and restart of all members", async () => {
     for (const member of cluster.members) await cluster.tell("kill", member);
     for (const member of cluster.members) await cluster.tell("start", member);
@@ -98,11 +103,28 @@ describe.each(readdirSync(packed))("data of an earlier build: %s", (name) => {
   }, 60_000);
 });
 
+// A key of 300,000 bytes ended every member of c5cd317 that applied it, and each restart applied it again. The archive has the data of
+// three such members, and the keys whose writes they had acknowledged.
+describe("a cluster that an earlier build could no longer run", () => {
+  it("starts with this build and has all acknowledged writes", async () => {
+    const folder = await unpacked("c5cd317-long-key.tar.gz");
+    const acknowledged = JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as string[];
+    await using cluster = await QuorateCluster.start({ members: 3, folder, keepData: true });
+    const client = new EtcdClient({ address: cluster.address() });
+    const { kvs } = await client.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true });
+    client.close();
+    const keys = kvs.map(({ key }) => Buffer.from(key ?? []).toString());
+    expect(keys).toEqual(expect.arrayContaining([...acknowledged, "k".repeat(300_000)]));
+    const states = await settledMemberStates(cluster, 20_000);
+    expect(new Set(states.map(({ effectHash }) => effectHash)).size).toBe(1);
+  }, 60_000);
+});
+
 describe("a member with data of a newer build", () => {
   let cluster: QuorateCluster;
 
   beforeAll(async () => {
-    const folder = await unpacked(readdirSync(packed).find((name) => name.includes("-1."))!);
+    const folder = await unpacked(scenes.find((name) => name.includes("-1."))!);
     cluster = await QuorateCluster.start({ members: 1, folder, keepData: true });
     await cluster.tell("kill", "n1");
   }, 60_000);

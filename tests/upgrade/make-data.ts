@@ -8,15 +8,17 @@ import { settledMemberStates } from "../harness/member-states";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
-import { observe, playScene } from "./data-scene";
+import { addUsers, observe, playScene } from "./data-scene";
 
 /**
  * Makes the archives for `earlier-data.spec.ts`: builds a commit, writes data with it, and packs the data directories with the expected
  * answers. Run it for each release, as the README here says, and commit the result.
+ *
+ * @param built A workspace in which that commit is built already.
  */
-async function makeData(commit: string): Promise<void> {
+async function makeData(commit: string, built: string | undefined): Promise<void> {
   await using folder = await temporaryFolder("make-data");
-  const build = await buildEarlier(commit, join(folder.path, "build"));
+  const build = built ?? (await buildEarlier(commit, join(folder.path, "build")));
   for (const members of [1, 3]) {
     const name = `${commit.slice(0, 7)}-${members}`;
     const kept = join(folder.path, name);
@@ -26,6 +28,7 @@ async function makeData(commit: string): Promise<void> {
     {
       await using cluster = await QuorateCluster.start({ members, build, folder: owned });
       const client = new EtcdClient({ address: cluster.address() });
+      await addUsers(cluster.address());
       await playScene(client);
       const expected = await observe(client, cluster.address());
       client.close();
@@ -63,4 +66,4 @@ function dropReports(folder: string): void {
   }
 }
 
-void makeData(process.argv[2] ?? "HEAD");
+void makeData(process.argv[2] ?? "HEAD", process.argv[3]);

@@ -14,6 +14,7 @@ import { freePorts } from "../harness/ports";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { addUsers, auth, enableUsers, rootToken } from "./data-scene";
 import { DIRECT_MODES, DirectConnections } from "./direct-connections";
 
 const recoveryMaxMs = 30_000;
@@ -61,6 +62,7 @@ describe.each(DIRECT_MODES)(
       direct = await DirectConnections.open(mode, cluster.members);
       present = new OtherBuild(repositoryRoot, cluster, (name) => direct.flagsOf(name));
       client = new EtcdClient({ address: cluster.address() });
+      await addUsers(cluster.address());
       await client.leaseGrant({ ID: leaseId, TTL: 600 });
       const { header } = await client.put({ key: Buffer.from("leased"), lease: leaseId });
       watchedFrom = Number(header?.revision) + 1;
@@ -148,7 +150,7 @@ describe.each(DIRECT_MODES)(
       await underLoad(() => lead("n3"));
       for (const name of ["n1", "n2"]) await underLoad(() => forward(name));
       expect(await leaderOf(cluster, recoveryMaxMs)).toBe("n3");
-      expect(await clusterVersionOf("n1")).toBe("version 2");
+      expect(await clusterVersionOf("n1")).toBe("version 6");
     });
 
     step("can go back member by member while one has the earlier build", () =>
@@ -207,7 +209,19 @@ describe.each(DIRECT_MODES)(
       process.stderr.write(`${revisions.length} events in order while the members were rolled\n`);
     });
 
-    step("loses nothing when the gateway is replaced by this build", async () => {
+    step("loses nothing when the gateway is replaced, and each build takes the other's tokens", async () => {
+      const address = cluster.address();
+      const untilDone = (path: string, token: string): Promise<unknown> =>
+        eventually(path, { withinMs: recoveryMaxMs }, () => auth(address, path, {}, token));
+      const earlierToken = await enableUsers(address);
+      await cluster.tell("kill", "gateway1");
+      present.start("gateway1");
+      await untilDone("user/list", earlierToken);
+      expect((await auth(address, "status", {})).enabled).toBe(true);
+      const token = await rootToken(address);
+      await present.end("gateway1", "SIGKILL");
+      await cluster.tell("start", "gateway1");
+      await untilDone("disable", token);
       await cluster.tell("kill", "gateway1");
       present.start("gateway1");
       await cluster.untilWritable(recoveryMaxMs);
@@ -217,37 +231,3 @@ describe.each(DIRECT_MODES)(
     });
   },
 );
-
-// A long key ended every member of the earlier build that applied it, and each restart applied it again.
-describe("a cluster that the earlier build can no longer run", () => {
-  it("starts with this build and has all acknowledged writes", async () => {
-    if (!isPossible) return;
-    await using cluster = await startEarlier();
-    const client = new EtcdClient({ address: cluster.address() });
-    const acknowledged: string[] = [];
-    const put = async (key: string): Promise<void> => {
-      await client.put({ key: Buffer.from(key), value: Buffer.from("v") });
-      acknowledged.push(key);
-    };
-    for (let at = 0; at < 20; at += 1) await put(`before/${at}`);
-    const attempts = ["k".repeat(300_000), ...Array.from({ length: 60 }, (_, at) => `beside/${at}`)].map(put);
-    await Promise.allSettled(attempts);
-    await eventually("all members to end", { withinMs: recoveryMaxMs }, () =>
-      cluster.members.every((name) => cluster.logOf(name).includes("ending: ")),
-    );
-    await using present = new OtherBuild(repositoryRoot, cluster);
-    for (const name of cluster.members) {
-      await cluster.tell("kill", name); // otherwise the earlier build would start again
-      present.start(name);
-    }
-    await cluster.untilWritable(recoveryMaxMs);
-    const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true };
-    const { kvs } = await client.range(everything);
-    const keys = new Set(kvs.map(({ key }) => Buffer.from(key ?? []).toString()));
-    expect(acknowledged.filter((key) => !keys.has(key))).toEqual([]);
-    expect(keys).toContain("k".repeat(300_000));
-    const states = await settledMemberStates(cluster, recoveryMaxMs);
-    expect(new Set(states.map(({ effectHash }) => effectHash)).size).toBe(1);
-    client.close();
-  }, 120_000);
-});

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
@@ -69,6 +69,20 @@ describe("ExportedContents", () => {
       { id: -1n, ttlSeconds: 90 },
       { id: 7n, ttlSeconds: 60 },
     ]);
+  });
+
+  it("reads an export of format 2 that build 4edbb2b1 wrote", () => {
+    const { source, keys } = read(readFileSync(join(__dirname, "testdata/format-2.jsonl")));
+    expect(keys).toEqual([["large", "b".repeat(3000), 0n]]);
+    const passwordHash = expect.stringMatching(/^\$2b\$04\$/) as string;
+    expect(source.users).toEqual({
+      authentication: true,
+      users: [
+        { name: "ann", roles: [], passwordHash },
+        { name: "root", roles: ["root"], passwordHash },
+      ],
+      roles: [],
+    });
   });
 
   it("returns users and roles, which earlier versions refuse", () => {

@@ -1,8 +1,8 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupKey, BackupRepository, chainTo, DirectoryBlobStore } from "@quorate/backup";
-import { scratchHash } from "@quorate/restore";
+import { restoreState, scratchHash } from "@quorate/restore";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-earlier-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -28,5 +28,29 @@ describe.each([
       const request = { scratchDirectory: root, backups, revision: Number(revision), expected };
       expect(await scratchHash(request)).toBe(hash);
     }
+  });
+});
+
+// Build 4edbb2b1 wrote them: in state format 3, with a large value, and with users and the key of their tokens.
+describe("backups with the key of tokens", () => {
+  it.each([
+    [3, 3932063243],
+    [5, 3264738412],
+  ])("are restored to revision %d, and no file of the state has the key", async (revision, hash) => {
+    const [place, directory] = [join(root, `with-users-${revision}`), mkdtempSync(join(root, "restored-"))];
+    cpSync(join(__dirname, "testdata/format-1/with-users"), place, { recursive: true });
+    await using store = await DirectoryBlobStore.open(place);
+    const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
+    const { chain } = chainTo((await repository.list()).manifests, { revision });
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of repository.read(chain.at(-1)!)) chunks.push(Uint8Array.from(chunk));
+    const [, tokenKey] = /"tokenKey":"(\w{64})"/.exec(Buffer.concat(chunks).toString())!;
+    const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
+    expect(await restoreState({ directory, backups, revision })).toMatchObject({ hash });
+    const state = join(directory, "state");
+    const stored = readdirSync(state)
+      .map((name) => readFileSync(join(state, name), "latin1"))
+      .join();
+    expect([stored.includes('"name":"root"'), stored.includes(tokenKey!)]).toEqual([true, false]);
   });
 });
