@@ -124,7 +124,9 @@ export { selfSignedCertificate, type SelfSignedRequest } from "./tls/self-signed
 export { selfSignedFiles } from "./tls/self-signed-files";
 export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/transport-nats";
 export { ServerRefusedError, TlsDialer, type TlsDialerOptions } from "./tls/tls-dialer";
+export type { TlsGuardDependencies } from "./tls/tls-guard";
 export { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls/tls-files";
+export { trialHandshake } from "./tls/trial-handshake";
 export { HANDSHAKE_MS, TlsTermination, type TlsDependencies, type TlsOptions } from "./tls/tls-termination";
 export { onUnexpectedError } from "./unexpected-errors";
 export { QUORATE_VERSION } from "./version";

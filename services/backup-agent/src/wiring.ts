@@ -46,6 +46,7 @@ export async function startAgent(
   // The pages come first, so that probes can tell a process that starts from one that hangs.
   stack.use(
     await PageServer.listen(pageServerOptions(options), {
+      logger,
       registry,
       ready: [
         brokerCheck(() => later.transport?.status ?? "disconnected"),

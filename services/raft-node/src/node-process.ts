@@ -75,6 +75,7 @@ export class NodeProcess {
     try {
       // The pages come first, so that a supervisor sees that the process is starting.
       this.#pages = await PageServer.listen(pageServerOptions(options), {
+        logger,
         ready: this.#readiness(),
         registry: pageMetrics(() => this.#running),
       });

@@ -58,6 +58,7 @@ export async function startFanout(
   // The pages come first, so that a supervisor sees that the process is starting.
   stack.use(
     await PageServer.listen(pageServerOptions(options), {
+      logger,
       ready: [
         brokerCheck(() => later.transport?.status ?? "disconnected"),
         instantCheck("feed", () => (later.fanout?.isFed === true ? undefined : "no node sends its feed")),

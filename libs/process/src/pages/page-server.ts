@@ -5,7 +5,7 @@ import { METRICS_CONTENT_TYPE, MetricRegistry } from "../metrics/metric-registry
 import { registerProcessMetrics } from "../metrics/process-metrics";
 import { isEncryptedUrl } from "../options/listen-url";
 import { tlsOptionsOf, type TlsSettings } from "../tls/tls-settings";
-import { TlsTermination, type TlsOptions } from "../tls/tls-termination";
+import { TlsTermination, type TlsDependencies, type TlsOptions } from "../tls/tls-termination";
 import { answer } from "./answer";
 import type { HealthCheck } from "./health-check";
 import { createHttp1Server } from "./http1-server";
@@ -34,6 +34,8 @@ export interface PageServerDependencies {
   readonly live?: readonly HealthCheck[];
   /** Metrics for `/metrics`. The metrics of the process are added to it. Default: a new one. */
   readonly registry?: MetricRegistry;
+  /** For refused clients and replaced certificates. */
+  readonly logger?: TlsDependencies["logger"];
 }
 
 /** Limits for clients, which are probes and Prometheus. */
@@ -49,11 +51,14 @@ export class PageServer implements AsyncDisposable {
   readonly #http: HttpServer;
   readonly #tls: TlsTermination | undefined;
 
-  private constructor(handler: HttpHandler, tls: TlsOptions | undefined) {
+  private constructor(handler: HttpHandler, tls: TlsOptions | undefined, logger: TlsDependencies["logger"]) {
     this.#http = createHttp1Server(LIMITS, handler);
     const opened = (socket: Socket): void => void this.#http.emit("connection", socket);
     if (tls !== undefined)
-      this.#tls = new TlsTermination({ ...tls, protocols: ["http/1.1"] }, { now: systemClock.now, opened });
+      this.#tls = new TlsTermination(
+        { ...tls, protocols: ["http/1.1"] },
+        { now: systemClock.now, opened, logger },
+      );
   }
 
   /**
@@ -62,7 +67,7 @@ export class PageServer implements AsyncDisposable {
    */
   static async listen(
     { urls, tls }: PageServerOptions,
-    { ready, live = [], registry = new MetricRegistry() }: PageServerDependencies,
+    { ready, live = [], registry = new MetricRegistry(), logger }: PageServerDependencies,
   ): Promise<PageServer> {
     registerProcessMetrics(registry);
     const pages = new Map([
@@ -76,7 +81,7 @@ export class PageServer implements AsyncDisposable {
         (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
-    const server = new PageServer(pageHandler(pages), urls.some(isEncryptedUrl) ? tls : undefined);
+    const server = new PageServer(pageHandler(pages), urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
       for (const url of urls) await server.#listen(url);
     } catch (error) {

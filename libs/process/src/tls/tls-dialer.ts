@@ -7,9 +7,9 @@ import { systemAuthorities, TlsGuard, type TlsGuardDependencies, type TlsGuardOp
 export interface TlsDialerOptions extends TlsGuardOptions {
   /**
    * Who answers. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may have one of Node's CAs.
-   * With "anybody", the connection is only encrypted.
+   * "any-host" needs only a valid certificate. With "anybody", the connection is only encrypted.
    */
-  readonly expects: "member" | "server" | "anybody";
+  readonly expects: "member" | "server" | "any-host" | "anybody";
 }
 
 /** The certificate of a server is not accepted. */
@@ -68,7 +68,7 @@ export class TlsDialer {
       role: "server",
       chainError: socket.authorized ? undefined : String(socket.authorizationError),
       wrongHost: (certificate: X509Certificate) =>
-        isFor(certificate, host)
+        expects === "any-host" || isFor(certificate, host)
           ? undefined
           : `its certificate is for ${certificate.subjectAltName ?? "no host"}, not for ${host}`,
     });

@@ -31,6 +31,8 @@ export interface TlsGuardDependencies {
   readonly now: () => number;
   /** Gets what happens to certificates, and why connections are refused or ended. */
   readonly logger?: Pick<Logger, "info" | "warn"> | undefined;
+  /** Called when a certificate that was once accepted is revoked, after its connections have ended. It may have none at that time. */
+  readonly revoked?: (() => void) | undefined;
 }
 
 /** The other side of a connection, after the handshake. */
@@ -41,6 +43,9 @@ export interface TlsPeer {
   /** Returns why the certificate is not that of the wanted server. */
   readonly wrongHost?: (certificate: X509Certificate) => string | undefined;
 }
+
+/** More certificates than members and applications have at a time. Older ones are forgotten. */
+const ACCEPTED_MAX = 4096;
 
 const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const CHAIN_ERRORS: Readonly<Record<string, string>> = {
@@ -62,6 +67,8 @@ export class TlsGuard {
   readonly #watches: readonly TlsFileWatch[];
   /** The certificates that each open connection has shown. Empty without a list of revoked ones. */
   readonly #open = new Map<TLSSocket, readonly X509Certificate[]>();
+  /** The chains that were accepted, by their fingerprints. Empty without `dependencies.revoked`. */
+  readonly #accepted = new Map<string, readonly X509Certificate[]>();
   #secrets: TlsSecrets = {};
   #trusted: readonly X509Certificate[] = [];
   #context: SecureContext;
@@ -101,7 +108,8 @@ export class TlsGuard {
     if (reason === undefined && this.options.files.crl !== undefined) {
       this.#open.set(socket, shown);
       socket.once("close", () => this.#open.delete(socket));
-      this.#watchWhileOpen();
+      if (this.dependencies.revoked !== undefined) this.#remember(shown);
+      this.#keepWatching();
     }
     return reason;
   }
@@ -129,12 +137,18 @@ export class TlsGuard {
     return `${whose} is revoked: serial number ${revoked.serialNumber}`;
   }
 
-  #watchWhileOpen(): void {
-    if (this.#timer !== undefined || this.#open.size === 0) return;
-    this.#timer = setTimeout(() => {
+  #remember(shown: readonly X509Certificate[]): void {
+    this.#accepted.set(shown.map(({ fingerprint256 }) => fingerprint256).join(), shown);
+    if (this.#accepted.size > ACCEPTED_MAX) this.#accepted.delete(this.#accepted.keys().next().value!);
+  }
+
+  /** Looks at the files while there is somebody to shut out. */
+  #keepWatching(): void {
+    this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      if (this.#open.size > 0) this.#reload();
-      this.#watchWhileOpen();
+      if (this.#open.size + this.#accepted.size === 0) return;
+      this.#reload();
+      this.#keepWatching();
     }, CHECK_INTERVAL_MS / 4).unref();
   }
 
@@ -171,6 +185,9 @@ export class TlsGuard {
       this.dependencies.logger?.warn("closed connection", { ...addressOf(socket), reason });
       socket.destroy();
     }
+    const revoked = [...this.#accepted].filter(([, shown]) => this.#revocationOf(shown) !== undefined);
+    for (const [fingerprints] of revoked) this.#accepted.delete(fingerprints);
+    if (revoked.length > 0) this.dependencies.revoked?.();
   }
 
   /** As in etcd, an old list goes on to count. OpenSSL would refuse every client. */

@@ -6,12 +6,24 @@ import { DirectLink, type DirectLinkDependencies, type DirectLinkOptions } from 
  * the broker stays separate.
  */
 export class DirectConnections implements ShortWay {
+  readonly #links = new Set<DirectLink>();
+
   constructor(
     private readonly options: DirectLinkOptions,
     private readonly dependencies: DirectLinkDependencies,
   ) {}
 
   join(link: BrokerLink): BrokerLink {
-    return new DirectLink(link, this.options, this.dependencies);
+    const direct: DirectLink = new DirectLink(link, this.options, {
+      ...this.dependencies,
+      closed: () => this.#links.delete(direct),
+    });
+    this.#links.add(direct);
+    return direct;
+  }
+
+  /** Ends all direct connections. Only a process that still reaches this one through the brokers gets a new one. */
+  renew(): void {
+    for (const link of this.#links) link.renew();
   }
 }

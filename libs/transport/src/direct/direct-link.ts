@@ -32,6 +32,7 @@ export interface DirectLinkDependencies {
   readonly clock: Clock;
   /** Returns a new random text of 16 to 64 letters, digits, `-` and `_`. */
   readonly drawSecret: () => string;
+  readonly closed?: () => void;
 }
 
 // Requests and subscriptions have small letters in their numbers, so these last tokens of an inbox are free.
@@ -149,6 +150,18 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   async close(): Promise<void> {
     await this.link.close();
     this.#endAll();
+    this.dependencies.closed?.();
+  }
+
+  /** Ends all connections, and forgets every secret that could open one. */
+  renew(): void {
+    const awaited = [...this.#all]
+      .filter((session) => !session.isSilent)
+      .flatMap(({ subjects }) => [...subjects]);
+    this.#endAll();
+    this.#dialled.clear();
+    this.#ways.clear();
+    if (awaited.length > 0) this.#answerersLost(new Set(awaited));
   }
 
   #sessionFor(subject: string, way: Way | undefined): DirectSession | undefined {
@@ -226,6 +239,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const others: Way[] = [];
     this.#dialled.set(inbox, others);
     this.dependencies.channels.dial(addresses, way.wanted!, (channel) => {
+      if (this.#dialled.get(inbox) !== others) return channel?.close(); // renewed since
       this.#dialled.delete(inbox);
       if (channel === undefined) return;
       if (!this.connected) return channel.close();

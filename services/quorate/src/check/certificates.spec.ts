@@ -1,6 +1,7 @@
 import { chmodSync, copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { selfSignedFiles } from "@quorate/process";
 import { testCertificate, testKey } from "@quorate/testing";
 import { checkCertificate } from "./certificates";
 import type { PlannedCertificate } from "./check-plan";
@@ -18,71 +19,73 @@ describe("checkCertificate", () => {
     copyFileSync(testKey("server"), key);
     chmodSync(key, 0o600);
     valid = {
-      flag: "--cert-file",
-      cert: testCertificate("server"),
-      key,
-      trustedCa: testCertificate("authority"),
+      files: { cert: testCertificate("server"), key, trustedCa: testCertificate("authority") },
       hosts: ["localhost", "127.0.0.1", "::1"],
-      isSignedByTrusted: true,
+      peerRoles: ["server"],
     };
   });
 
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  function found(changes: Partial<PlannedCertificate>, nowMs = Date.now()): string[] {
-    return checkCertificate({ ...valid, ...changes }, nowMs).map(({ state, text }) => `${state}: ${text}`);
+  async function found(
+    { files, ...changes }: Partial<PlannedCertificate>,
+    nowMs = Date.now(),
+  ): Promise<string> {
+    const findings = await checkCertificate(
+      { ...valid, ...changes, files: { ...valid.files, ...files } },
+      nowMs,
+    );
+    return findings.map(({ state, subject, text }) => `${state} ${subject}: ${text}`).join("\n");
   }
 
-  it("accepts a certificate for all advertised hosts from a trusted CA", () => {
-    expect(found({})).toEqual([
-      expect.stringMatching(/^ok: .* is valid until \d{4}-\d\d-\d\d, and has its key$/),
-    ]);
+  const intruder = { files: { cert: testCertificate("intruder"), key: testKey("intruder") }, hosts: [] };
+
+  it("accepts a certificate for all advertised hosts from a trusted CA", async () => {
+    expect(await found({})).toMatch(/^ok --cert-file: .* is valid until \d{4}-\d\d-\d\d, and has its key$/);
   });
 
   it.each<[string, Partial<PlannedCertificate>, RegExp]>([
-    ["another's key", { key: testKey("client") }, /error: the key in .* is not that of the certificate/],
+    ["another's key", { files: { key: testKey("client") } }, /error --cert-file: .* does not belong/],
     [
       "another host",
       { hosts: ["10.0.0.1"] },
-      /error: 10\.0\.0\.1 is advertised, and the certificate is for DNS:localhost/,
+      /error .* 10\.0\.0\.1 is advertised, and the certificate is for DNS:localhost/,
     ],
-    ["files that are not there", { cert: "/none.pem" }, /error: .*ENOENT/],
-    ["a key in its place", { cert: testKey("server") }, /error: .* has no certificate in it/],
+    ["files that are not there", { files: { cert: "/none.pem" } }, /error --cert-file: .*ENOENT/],
+    ["a key in its place", { files: { cert: testKey("server") } }, /error .* holds no certificate/],
+    ["a key in place of the CRL", { files: { crl: testKey("server") } }, /error --client-crl-file: /],
     [
       "a stranger's signature",
-      { cert: testCertificate("intruder"), key: testKey("intruder"), hosts: [] },
-      /error: the certificate is not signed by .* the other members would refuse it/,
+      { ...intruder, peerRoles: ["client"] },
+      /error .* the other members would refuse .* not signed by a trusted CA/,
     ],
     [
       "a name that others don't allow",
       { allowedNames: { commonNames: ["member"] } },
-      /error: .* has none of the names/,
+      /error .* no allowed name/,
     ],
-  ])("refuses %s", (_what, changes, text) => {
-    expect(found(changes).join("\n")).toMatch(text);
+  ])("refuses %s", async (_what, changes, text) => {
+    expect(await found(changes)).toMatch(text);
   });
 
-  it("only warns if the clients' own certificates have another CA", () => {
-    const changes = {
-      cert: testCertificate("intruder"),
-      key: testKey("intruder"),
-      hosts: [],
-      isSignedByTrusted: false,
-    };
-    expect(found(changes).join("\n")).toMatch(/^warning: the certificate is not signed by/m);
+  it("only warns if the clients' own certificates have another CA", async () => {
+    const other = selfSignedFiles(folder, { hosts: ["localhost"] });
+    expect(await found({ files: other, hosts: [], peerRoles: [] })).toMatch(
+      /^warning .* not signed by a trusted CA[^\n]*$/,
+    );
   });
 
-  it("refuses a certificate outside its validity, and warns a month before it expires", () => {
-    const until = Date.parse("2200-01-01");
-    expect(found({}, until).join()).toMatch(/error: CN=server has expired/);
-    expect(found({}, 0).join()).toMatch(/error: CN=server is not valid before/);
-    const expiry = Date.parse(/has expired on (.*?GMT)/.exec(found({}, until).join())![1]!);
-    expect(found({}, expiry - 3.5 * DAY_MS).join()).toMatch(/warning: CN=server expires in 3 days/);
+  it("refuses a certificate outside its validity, and warns a month before it expires", async () => {
+    const late = await found({}, Date.parse("2200-01-01"));
+    expect(late).toMatch(/error .* CN=server has expired/);
+    expect(await found({}, 0)).toMatch(/error .* CN=server is not valid before/);
+    const expiry = Date.parse(/has expired on (.*?GMT)/.exec(late)![1]!);
+    expect(await found({}, expiry - 3.5 * DAY_MS)).toMatch(/warning .* CN=server expires in 3 days/);
   });
 
-  it("warns of a key that other users can read", () => {
-    chmodSync(valid.key, 0o644);
-    expect(found({}).join()).toMatch(/warning: .* can be read by other users/);
-    chmodSync(valid.key, 0o600);
+  it("warns of a key that other users can read", async () => {
+    chmodSync(valid.files.key!, 0o644);
+    expect(await found({})).toMatch(/warning --key-file: .* can be read by other users/);
+    chmodSync(valid.files.key!, 0o600);
   });
 });

@@ -1,65 +1,52 @@
-import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
-import { isIP } from "node:net";
-import { hasAllowedName } from "@quorate/process";
-import { messageOf } from "../command-error";
+import type { X509Certificate } from "node:crypto";
+import { statSync } from "node:fs";
+import { certificatesIn, isForHost, readTlsFiles, TlsFilesError, trialHandshake } from "@quorate/process";
 import type { PlannedCertificate } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 
 const DAY_MS = 86_400_000;
 const SOON_DAYS = 30;
-const PEM = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 
-/** Checks that a certificate can be used, and that others will accept it. @param nowMs Milliseconds since 1970. */
-export function checkCertificate(planned: PlannedCertificate, nowMs: number): Finding[] {
-  const { flag, cert, key, trustedCa, hosts, isSignedByTrusted, allowedNames = {} } = planned;
+/**
+ * Checks that a certificate can be used, and that others will accept it. The code of the start reads the files and judges them.
+ *
+ * @param nowMs Milliseconds since 1970.
+ */
+export async function checkCertificate(planned: PlannedCertificate, nowMs: number): Promise<Finding[]> {
+  const { files, hosts } = planned;
+  const { cert: flag = "--cert-file", key: keyFlag = "--key-file" } = files.flags ?? {};
   try {
-    const [own, ...between] = certificatesIn(cert);
-    const roots = trustedCa === undefined ? [] : certificatesIn(trustedCa);
+    const { cert, ca = [] } = readTlsFiles(files);
+    if (cert === undefined) return [];
+    const [own, ...authorities] = certificatesIn(Buffer.from([cert, ...ca].join("")));
+    const validity = validityFinding(flag, own!, nowMs);
     const problems = [
-      keyFinding(flag, own!, cert, key),
-      ...[own!, ...between, ...roots].map((each) => validityFinding(flag, each, nowMs)),
+      validity,
+      // A bundle may keep a CA that signs nothing any more. The handshake tells whether this one is needed.
+      ...authorities
+        .map((each) => validityFinding(flag, each, nowMs))
+        .map((finding) => finding && { ...finding, state: "warning" as const }),
       ...hosts.map((host) => hostFinding(flag, own!, host)),
-      trustedCa === undefined || isVerified(own!, between, roots)
-        ? undefined
-        : signatureFinding(flag, trustedCa, isSignedByTrusted),
-      hasAllowedName(own!, allowedNames)
-        ? undefined
-        : failure(flag, {
-            text: `${cert} has none of the names that --peer-cert-allowed-cn or --peer-cert-allowed-hostname demand, so the other members would refuse it`,
-            remedy: "Use a certificate with such a name, or allow its name on all members.",
-          }),
-      isKeyOpen(key)
-        ? warning(flag, {
-            text: `${key} can be read by other users of this machine`,
-            remedy: `chmod 600 ${key}`,
+      validity?.state === "error" ? undefined : await handshakeFinding(flag, planned),
+      isKeyOpen(files.key!)
+        ? warning(keyFlag, {
+            text: `${files.key} can be read by other users of this machine`,
+            remedy: `chmod 600 ${files.key}`,
           })
         : undefined,
     ].filter((finding) => finding !== undefined);
     if (problems.length > 0) return problems;
-    return [
-      ok(
-        flag,
-        `${cert} is valid until ${new Date(own!.validTo).toISOString().slice(0, 10)}, and has its key`,
-      ),
-    ];
+    const until = own!.validToDate.toISOString().slice(0, 10);
+    return [ok(flag, `${files.cert} is valid until ${until}, and has its key`)];
   } catch (error) {
-    return [failure(flag, { text: messageOf(error), remedy: "Give PEM files that this user can read." })];
+    if (!(error instanceof TlsFilesError)) throw error;
+    return [filesFinding(error)];
   }
 }
 
-function certificatesIn(path: string): X509Certificate[] {
-  const found = readFileSync(path, "utf8").match(PEM) ?? [];
-  if (found.length === 0) throw new Error(`${path} has no certificate in it`);
-  return found.map((text) => new X509Certificate(text));
-}
-
-function keyFinding(flag: string, own: X509Certificate, cert: string, key: string): Finding | undefined {
-  if (own.checkPrivateKey(createPrivateKey(readFileSync(key)))) return undefined;
-  return failure(flag, {
-    text: `the key in ${key} is not that of the certificate in ${cert}`,
-    remedy: "Give the key and the certificate that belong together.",
-  });
+/** The start ends with the same message. */
+export function filesFinding({ flag = "certificates", message }: TlsFilesError): Finding {
+  return failure(flag, { text: message, remedy: "Give a valid file that this user can read." });
 }
 
 /** @returns `undefined` if the certificate is valid for longer. */
@@ -82,8 +69,7 @@ export function validityFinding(flag: string, each: X509Certificate, nowMs: numb
 }
 
 function hostFinding(flag: string, own: X509Certificate, host: string): Finding | undefined {
-  const isNamed = isIP(host) > 0 ? own.checkIP(host) : own.checkHost(host);
-  if (isNamed !== undefined) return undefined;
+  if (isForHost(own, host)) return undefined;
   return failure(flag, {
     text: `${host} is advertised, and the certificate is for ${own.subjectAltName ?? "no host"}, so others would refuse it`,
     remedy:
@@ -91,47 +77,35 @@ function hostFinding(flag: string, own: X509Certificate, host: string): Finding 
   });
 }
 
-/** Returns whether the certificate has a valid chain to a root. */
-function isVerified(
-  own: X509Certificate,
-  between: readonly X509Certificate[],
-  roots: readonly X509Certificate[],
-): boolean {
-  let current = own;
-  for (;;) {
-    const issued = current;
-    if (
-      roots.some(
-        (root) => issued.raw.equals(root.raw) || (issued.checkIssued(root) && issued.verify(root.publicKey)),
-      )
-    )
-      return true;
-    const next = between.find(
-      (candidate) =>
-        !candidate.raw.equals(issued.raw) &&
-        issued.checkIssued(candidate) &&
-        issued.verify(candidate.publicKey),
-    );
-    if (next === undefined) return false;
-    current = next;
-    between = between.filter((candidate) => candidate !== next);
-  }
-}
-
 /**
  * Members verify each other's certificates by `trustedCa`. A gateway uses that file only for its clients' certificates, so its
  * own one may have another CA.
  */
-function signatureFinding(flag: string, trustedCa: string, isSignedByTrusted: boolean): Finding {
-  const text = `the certificate is not signed by ${trustedCa}`;
-  if (isSignedByTrusted)
-    return failure(flag, {
-      text: `${text}, so the other members would refuse it`,
-      remedy: "Let this CA sign the certificate.",
-    });
+async function handshakeFinding(
+  flag: string,
+  { files, peerRoles, allowedNames }: PlannedCertificate,
+): Promise<Finding | undefined> {
+  const remedy =
+    "Use a certificate that is valid for this purpose, or change what the other side trusts and allows.";
+  for (const role of peerRoles) {
+    // Without a CA, members ask for no client certificate, and trust the CAs of their own systems.
+    if (files.trustedCa === undefined && role === "client") continue;
+    const trustedCa = files.trustedCa ?? files.cert;
+    const reason = await trialHandshake(files, role, { files: { ...files, trustedCa }, allowedNames });
+    if (reason !== undefined)
+      return failure(flag, { text: `the other members would refuse ${files.cert}: ${reason}`, remedy });
+  }
+  if (peerRoles.length > 0) return undefined;
+  const refusal = (trustedCa: string | undefined): Promise<string | undefined> =>
+    trialHandshake(files, "server", { files: { trustedCa } });
+  const reason = await refusal(files.cert);
+  if (reason !== undefined)
+    return failure(flag, { text: `clients would refuse ${files.cert}: ${reason}`, remedy });
+  const withCa = files.trustedCa && (await refusal(files.trustedCa));
+  if (withCa === undefined) return undefined;
   return warning(flag, {
-    text: `${text}, which is the CA of the clients' certificates. Clients need another CA to verify this server`,
-    remedy: "If clients have that CA, ignore this warning.",
+    text: `clients that trust only ${files.trustedCa} would refuse ${files.cert}: ${withCa}`,
+    remedy: "If clients verify this server by another CA, ignore this warning.",
   });
 }
 

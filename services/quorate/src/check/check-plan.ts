@@ -1,9 +1,16 @@
 import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
-import { isEncryptedUrl, parseListenUrl, type AllowedNames } from "@quorate/process";
+import {
+  isEncryptedUrl,
+  parseListenUrl,
+  type AllowedNames,
+  type TlsFiles,
+  type TlsSettings,
+} from "@quorate/process";
 import { quotaBytesOf, type NodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
 import { advertisedPeerUrls, type MemberOptions } from "../member/member-options";
 import { usesGeneratedCertificates, encryptsPlainUrls, openPeerUrls } from "../peers/peer-options";
+import { PEER_CLIENT_FLAGS, PEER_FLAGS } from "../peers/peer-tls";
 import type { PlannedPeers } from "./peers";
 import { parseInitialCluster } from "../member/member-ids";
 import { memberSettingsOf } from "../member/service-options";
@@ -20,16 +27,14 @@ export interface OpenAddress extends PlannedAddress {
   readonly isFor: "clients" | "members";
 }
 
-/** A certificate that a process will use as a server. */
+/** The files of a listener, or of the connections to other members. */
 export interface PlannedCertificate {
-  readonly flag: string;
-  readonly cert: string;
-  readonly key: string;
-  readonly trustedCa: string | undefined;
+  /** Without `cert` and `key`, the process makes its own certificate. */
+  readonly files: TlsFiles;
   /** Advertised hosts, for which the certificate must be valid. */
   readonly hosts: readonly string[];
-  /** Whether others verify the certificate by `trustedCa`. */
-  readonly isSignedByTrusted: boolean;
+  /** What the certificate is to the other members, who verify it by the same files. Empty if it is for clients. */
+  readonly peerRoles: readonly ("client" | "server")[];
   /** Names that the other members demand, if they have the same flags as this one. */
   readonly allowedNames?: AllowedNames;
 }
@@ -86,15 +91,13 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       ...(startsBroker ? addresses("--listen-nats-url", [listenNatsUrl]) : []),
     ],
     certificates: [
-      ...certificates(
-        {
-          flag: "--cert-file",
-          cert: options.certFile,
-          key: options.keyFile,
-          trustedCa: options.trustedCaFile,
-        },
-        advertised,
-      ),
+      ...certificates(options, advertised, [
+        listenClientUrls,
+        options.listenClientHttpUrls,
+        options.listenPageUrls,
+        options.listenMetricsUrls,
+        [startsBroker ? options.listenNatsTlsUrl : undefined].filter((url) => url !== undefined),
+      ]),
       ...(startsBroker ? peerCertificates(options) : []),
     ],
     open: [
@@ -133,7 +136,7 @@ export function planOfNode(options: NodeOptions): CheckPlan {
     service: "raft-node",
     data: { dir: dataDir, nodeDir: dataDir, quotaBytes, member: undefined },
     listens: addresses("--listen-metrics-url", listenMetricsUrl),
-    certificates: pageCertificates(options),
+    certificates: certificates(options, [], [options.listenMetricsUrl]),
     open: [],
     brokers: options.natsUrl,
     peers: undefined,
@@ -152,10 +155,12 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
       ...addresses("--listen-page-urls", options.listenPageUrls),
       ...addresses("--listen-metrics-url", options.listenMetricsUrl),
     ],
-    certificates: certificates(
-      { flag: "--cert-file", cert: options.certFile, key: options.keyFile, trustedCa: options.trustedCaFile },
-      options.advertiseClientUrl,
-    ),
+    certificates: certificates(options, options.advertiseClientUrl, [
+      options.listenClientUrl,
+      options.listenClientHttpUrl,
+      options.listenPageUrls,
+      options.listenMetricsUrl,
+    ]),
     open: [
       ...openTo("clients", "--listen-client-url", openAddresses(options.listenClientUrl, options)),
       ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
@@ -173,7 +178,7 @@ export function planOfFanout(options: FanoutProcessOptions): CheckPlan {
     service: "watch-fanout",
     data: undefined,
     listens: addresses("--listen-metrics-url", options.listenMetricsUrl),
-    certificates: pageCertificates(options),
+    certificates: certificates(options, [], [options.listenMetricsUrl]),
     open: [],
     brokers: options.natsUrl,
     peers: undefined,
@@ -181,11 +186,6 @@ export function planOfFanout(options: FanoutProcessOptions): CheckPlan {
     voters: undefined,
     cluster: { name: options.cluster, natsUrl: options.natsUrl },
   };
-}
-
-function pageCertificates(options: NodeOptions | FanoutProcessOptions): CheckPlan["certificates"] {
-  const { certFile, keyFile, trustedCaFile } = options;
-  return certificates({ flag: "--cert-file", cert: certFile, key: keyFile, trustedCa: trustedCaFile }, []);
 }
 
 function openTo(isFor: OpenAddress["isFor"], flag: string, urls: readonly string[]): OpenAddress[] {
@@ -196,22 +196,22 @@ function addresses(flag: string, urls: readonly string[] | undefined): PlannedAd
   return (urls ?? []).map((url) => ({ flag, url }));
 }
 
-/** Files of a certificate, if its flags are given. */
-interface CertificateFlags {
-  readonly flag: string;
-  readonly cert: string | undefined;
-  readonly key: string | undefined;
-  readonly trustedCa: string | undefined;
+/**
+ * As at the start, the files don't matter if no address is encrypted.
+ *
+ * @param advertised Addresses at which others reach the owner of the certificate.
+ */
+function certificates(
+  { certFile: cert, keyFile: key, trustedCaFile: trustedCa, clientCrlFile: crl }: TlsSettings,
+  advertised: readonly string[],
+  listens: readonly (readonly string[] | undefined)[],
+): PlannedCertificate[] {
+  if (!listens.some((urls) => urls?.some(isEncryptedUrl))) return [];
+  return [{ files: { cert, key, trustedCa, crl }, hosts: encryptedHosts(advertised), peerRoles: [] }];
 }
 
-/** @param advertised Addresses at which others reach the owner of the certificate. */
-function certificates(
-  { flag, cert, key, trustedCa }: CertificateFlags,
-  advertised: readonly string[],
-): PlannedCertificate[] {
-  if (cert === undefined || key === undefined) return [];
-  const hosts = advertised.filter((url) => url.startsWith("https:")).map((url) => parseListenUrl(url).host);
-  return [{ flag, cert, key, trustedCa, hosts, isSignedByTrusted: false }];
+function encryptedHosts(urls: readonly string[]): string[] {
+  return urls.filter((url) => url.startsWith("https:")).map((url) => parseListenUrl(url).host);
 }
 
 /** The other members verify these certificates by the same CA. */
@@ -220,24 +220,22 @@ function peerCertificates(options: MemberOptions): PlannedCertificate[] {
   const isEncrypted =
     encryptsPlainUrls(options) || [...options.listenPeerUrls, ...advertised].some(isEncryptedUrl);
   if (usesGeneratedCertificates(options) || !isEncrypted) return [];
-  const {
-    peerTrustedCaFile: trustedCa,
-    peerCertAllowedCn: commonNames,
-    peerCertAllowedHostname: hostnames,
-  } = options;
+  const { peerCertFile, peerKeyFile, peerClientCertFile: cert, peerClientKeyFile: key } = options;
+  const shared = { trustedCa: options.peerTrustedCaFile, crl: options.peerCrlFile };
+  const allowedNames = { commonNames: options.peerCertAllowedCn, hostnames: options.peerCertAllowedHostname };
+  const server = {
+    files: { ...shared, cert: peerCertFile, key: peerKeyFile, flags: PEER_FLAGS },
+    hosts: encryptedHosts(advertised),
+    allowedNames,
+  };
+  if (cert === undefined) return [{ ...server, peerRoles: ["server", "client"] }];
   return [
-    ...certificates(
-      { flag: "--peer-cert-file", cert: options.peerCertFile, key: options.peerKeyFile, trustedCa },
-      advertised,
-    ),
-    ...certificates(
-      {
-        flag: "--peer-client-cert-file",
-        cert: options.peerClientCertFile,
-        key: options.peerClientKeyFile,
-        trustedCa,
-      },
-      [],
-    ),
-  ].map((each) => ({ ...each, isSignedByTrusted: true, allowedNames: { commonNames, hostnames } }));
+    { ...server, peerRoles: ["server"] },
+    {
+      files: { ...shared, cert, key, flags: PEER_CLIENT_FLAGS },
+      hosts: [],
+      peerRoles: ["client"],
+      allowedNames,
+    },
+  ];
 }

@@ -1,8 +1,10 @@
 import { startTimer } from "@quorate/base";
-import type { TlsDialer } from "@quorate/process";
+import { isEncryptedUrl, TlsFilesError, type TlsDialer } from "@quorate/process";
 import { dialPeer } from "../peers/dial-peer";
-import type { PeerOptions } from "../peers/peer-options";
+import { reasonInFiles } from "../peers/direct-routes";
+import { reasonForRelay, type PeerOptions } from "../peers/peer-options";
 import { peerDialerOf } from "../peers/peer-tls";
+import { filesFinding } from "./certificates";
 import { ok, warning, type Finding } from "./finding";
 
 export interface PlannedPeers {
@@ -30,8 +32,14 @@ const ABSENT = new Set([
  * other.
  */
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
-  const tls = tlsOf(options);
-  if (tls === undefined) return []; // the check of the certificates says why
+  let tls: TlsDialer | undefined;
+  try {
+    if (reasonForRelay(options, urls) === undefined) reasonInFiles(options);
+    if (urls.some(isEncryptedUrl)) tls = peerDialerOf(options);
+  } catch (error) {
+    if (error instanceof TlsFilesError) return [filesFinding(error)];
+    throw error;
+  }
   const problems = await Promise.all(urls.map((url) => problemOf(url, tls)));
   const isAbsent = (problem: NodeJS.ErrnoException | undefined): boolean => ABSENT.has(problem?.code ?? "");
   if (urls.length > 0 && problems.every(isAbsent))
@@ -53,16 +61,8 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   });
 }
 
-function tlsOf(options: PeerOptions): TlsDialer | undefined {
-  try {
-    return peerDialerOf(options);
-  } catch {
-    return undefined;
-  }
-}
-
 /** Waits for the first words of the member's broker. */
-function problemOf(url: string, tls: TlsDialer): Promise<NodeJS.ErrnoException | undefined> {
+function problemOf(url: string, tls: TlsDialer | undefined): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise((resolve) => {
     const end = (problem?: Error): void => {
       timer.cancel();

@@ -24,7 +24,7 @@ export async function runChecks(plan: CheckPlan, { syncMs }: CheckOptions): Prom
   const directory = data === undefined ? [] : checkDataDirectory(data);
   const isUsable = directory.every(({ state }) => state !== "error");
   const members = await runningMembers(plan);
-  return [
+  const findings = [
     checkNode(),
     ...(data === undefined ? [] : [checkProcessor()]),
     ...(startsBroker ? [checkBrokerProgram()] : []),
@@ -33,10 +33,12 @@ export async function runChecks(plan: CheckPlan, { syncMs }: CheckOptions): Prom
     ...(data === undefined || !isUsable || syncMs === 0 ? [] : [checkSyncLatency(data.dir, syncMs)]),
     ...(await checkAddresses(plan.listens, data?.dir)),
     ...checkOpenAddresses(plan.open),
-    ...plan.certificates.flatMap((certificate) => checkCertificate(certificate, Date.now())),
+    ...(await Promise.all(plan.certificates.map((each) => checkCertificate(each, Date.now())))).flat(),
     ...(await checkBrokers(plan.brokers)),
     ...(plan.peers === undefined ? [] : await checkPeers(plan.peers)),
     ...(await checkClusterShape(plan)),
     ...(await checkClocks(members.flatMap(({ clientUrls }) => clientUrls))),
   ];
+  // Several checks read the same files.
+  return [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()];
 }

@@ -5,7 +5,7 @@ import { EXIT } from "@quorate/raft-node";
 import { type Logger, tlsOptionsOf } from "@quorate/process";
 import { findProgram, natsServerInstallation } from "../dev/find-program";
 import type { BrokerRoutes } from "../peers/broker-routes";
-import { directRoutes } from "../peers/direct-routes";
+import { directRoutes, reasonInFiles } from "../peers/direct-routes";
 import { reasonForRelay } from "../peers/peer-options";
 import { relayedRoutes } from "../peers/relayed-routes";
 import { withRoutes } from "./broker-config";
@@ -24,20 +24,22 @@ export interface MemberBrokerDependencies {
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
   readonly logger: Logger;
+  /** Called when the certificate of a member or an application is revoked. */
+  readonly revoked: () => void;
 }
 
 /** Starts this member's own broker. */
 export async function startMemberBroker(
   options: MemberOptions,
-  { settings, peers, logger }: MemberBrokerDependencies,
+  { settings, peers, logger, revoked }: MemberBrokerDependencies,
 ): Promise<MemberBroker> {
   const program = findProgram("nats-server");
   if (program === undefined)
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
     );
-  const routes = await routesOf(options, { settings, peers, logger });
-  const entrance = natsEntranceOf(options, { settings, logger });
+  const routes = await routesOf(options, { settings, peers, logger, revoked });
+  const entrance = natsEntranceOf(options, { settings, logger, revoked });
   const config = writeBrokerConfig(
     settings.dataDir,
     {
@@ -84,7 +86,7 @@ export async function startMemberBroker(
 /** @throws {TlsFilesError} The certificate can't be used. */
 function natsEntranceOf(
   options: MemberOptions,
-  { settings, logger }: Pick<MemberBrokerDependencies, "settings" | "logger">,
+  { settings, logger, revoked }: Pick<MemberBrokerDependencies, "settings" | "logger" | "revoked">,
 ): NatsEntrance | undefined {
   const { listenNatsTlsUrl: url } = options;
   if (url === undefined) return undefined;
@@ -97,21 +99,21 @@ function natsEntranceOf(
     advertiseClientUrl: options.advertiseClientUrls ?? [],
   });
   if (tls === undefined) throw new TypeError("the checks of the options demand a certificate for tls://");
-  return new NatsEntrance({ url, brokerUrl: options.listenNatsUrl, tls }, { logger });
+  return new NatsEntrance({ url, brokerUrl: options.listenNatsUrl, tls }, { logger, revoked });
 }
 
 async function routesOf(
   options: MemberOptions,
-  { settings, peers, logger }: MemberBrokerDependencies,
+  { settings, peers, logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
   const founders = settings.founders.filter(({ name }) => name !== options.name);
   const known = [...founders.flatMap(({ peerUrls }) => peerUrls), ...peers];
   const others = [...new Set(known)].filter((url) => !advertised.includes(url));
-  const reason = reasonForRelay(options, others);
+  const reason = reasonForRelay(options, others) ?? reasonInFiles(options);
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const folder = join(settings.dataDir, "broker");
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  return relayedRoutes(options, { advertised, others, folder }, { logger });
+  return relayedRoutes(options, { advertised, others, folder }, { logger, revoked });
 }

@@ -1,7 +1,7 @@
 import { startGateway } from "@quorate/kv-gateway";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { memberDirectWay, startTracing, type Logger, type Tracer } from "@quorate/process";
-import { ProcessExchange, type ShortWay } from "@quorate/transport";
+import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
@@ -42,6 +42,7 @@ export interface MemberProcessDependencies {
 /** Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as its child. */
 export class MemberProcess {
   readonly #logger: Logger;
+  #direct: DirectConnections | undefined;
   readonly #settings: MemberSettings;
   readonly #identification: MemberIdentification;
 
@@ -77,6 +78,8 @@ export class MemberProcess {
     const broker = await startMemberBroker(this.options, {
       settings,
       peers: stored?.peers ?? [],
+      // A direct connection has no certificate. Its secret came through the brokers.
+      revoked: () => this.#direct?.renew(),
       logger: this.#logger,
     });
     await broker.listening();
@@ -97,6 +100,7 @@ export class MemberProcess {
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn }, { scheduler: { post: queueMicrotask } });
     const direct = memberDirectWay(this.options.directConnections, directHosts(this.options), { logger });
+    this.#direct = direct;
     const shortWay: ShortWay = { join: (link) => exchange.join(direct?.join(link) ?? link) };
     const failed = (error: BrokerDeniedError): void => member.denied(error);
     const member: NodeProcess = new NodeProcess(nodeOptionsOf(this.options, this.#settings, identity), {

@@ -31,9 +31,10 @@ export class NatsEntrance {
   /** @throws {TlsFilesError} */
   constructor(
     private readonly options: NatsEntranceOptions,
-    { logger }: { readonly logger: Logger },
+    { logger, revoked }: { readonly logger: Logger; readonly revoked?: () => void },
   ) {
     this.#termination = new TlsTermination(options.tls, {
+      revoked,
       now: () => performance.now(),
       opened: (client) => void this.#join(client),
       logger: logger.child({ natsUrl: options.url }),

@@ -26,4 +26,6 @@ export interface RoutesOptions {
 
 export interface RoutesDependencies {
   readonly logger: Logger;
+  /** Called when the certificate of a member is revoked, after its connections have ended. */
+  readonly revoked?: (() => void) | undefined;
 }

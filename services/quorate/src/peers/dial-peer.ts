@@ -6,8 +6,10 @@ import { isEncryptedUrl, parseListenUrl, socketPathOf, type TlsDialer } from "@q
  *
  * @param connected Called after the handshake. A member whose certificate is refused gets an error instead.
  */
-export function dialPeer(peerUrl: string, tls: TlsDialer, connected: () => void): Socket {
+export function dialPeer(peerUrl: string, tls: TlsDialer | undefined, connected: () => void): Socket {
   const path = socketPathOf(peerUrl);
   const address = path === undefined ? parseListenUrl(peerUrl) : { path };
-  return isEncryptedUrl(peerUrl) ? tls.connect(address, connected) : connect(address, connected);
+  if (!isEncryptedUrl(peerUrl)) return connect(address, connected);
+  if (tls === undefined) throw new TypeError("an encrypted peer URL needs a dialer");
+  return tls.connect(address, connected);
 }

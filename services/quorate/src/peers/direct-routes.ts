@@ -1,8 +1,10 @@
 import { resolve } from "node:path";
-import { isEncryptedUrl, TlsFileWatch } from "@quorate/process";
+import { isEncryptedUrl, TlsFilesError, TlsFileWatch } from "@quorate/process";
 import type { BrokerTls } from "../member/broker-config";
+import { whyBrokerCannotRead } from "./broker-readable";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions } from "./broker-routes";
 import { encryptsPlainUrls, type PeerOptions } from "./peer-options";
+import { PEER_FLAGS } from "./peer-tls";
 
 const CHECK_MS = 1000;
 /** A broker always accepts them. It demands a list that isn't empty. */
@@ -21,11 +23,13 @@ export function directRoutes(
     plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
     started: (broker) => {
       if (tls === undefined) return;
-      const { cert, key, trustedCa } = tls;
-      const watch = new TlsFileWatch({ cert, key, trustedCa }, () => performance.now());
+      const files = { ...tls, flags: PEER_FLAGS };
+      const watch = new TlsFileWatch(files, () => performance.now());
       timer = setInterval(() => {
         try {
           if (watch.changed() === undefined) return;
+          const reason = whyBrokerCannotRead(files);
+          if (reason !== undefined) throw new TlsFilesError(reason);
           logger.info("the certificates of the peer URL were replaced, and count for new connections");
           broker.reload();
         } catch (error) {
@@ -36,6 +40,22 @@ export function directRoutes(
     },
     close: () => clearInterval(timer),
   };
+}
+
+/**
+ * Returns why the files demand a relay, although the options don't.
+ *
+ * @throws {TlsFilesError} A file can't be used.
+ */
+export function reasonInFiles(options: PeerOptions): string | undefined {
+  if (!encryptsPlainUrls(options)) return undefined;
+  const reason = whyBrokerCannotRead({ ...brokerTls(options), flags: PEER_FLAGS });
+  // A relay encrypts no http:// URL.
+  if (reason !== undefined && !options.listenPeerUrls.some(isEncryptedUrl))
+    throw new TlsFilesError(`${reason}. Correct the file, or use https:// peer URLs`, {
+      flag: PEER_FLAGS.cert,
+    });
+  return reason;
 }
 
 /** @throws {TypeError} A file is missing: `reasonForRelay` and the checks of the options prevent that. */

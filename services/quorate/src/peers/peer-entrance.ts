@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
-import { isEncryptedUrl, listenOn, TlsTermination, type Logger, type TlsOptions } from "@quorate/process";
+import { isEncryptedUrl, listenOn, TlsTermination, type TlsOptions } from "@quorate/process";
+import type { RoutesDependencies } from "./broker-routes";
 import { joinBrokers } from "./join-brokers";
 import type { LoopbackTls } from "./loopback-tls";
 
@@ -10,11 +11,10 @@ export interface PeerEntranceOptions {
   readonly tls: TlsOptions | undefined;
 }
 
-export interface PeerEntranceDependencies {
+export interface PeerEntranceDependencies extends RoutesDependencies {
   readonly loopback: LoopbackTls;
   /** Gets the addresses of brokers that another one tells about. */
   readonly heardOf: (address: string) => void;
-  readonly logger: Logger;
 }
 
 /** Accepts the other members' brokers at the peer URLs, and connects them with this member's broker. */
@@ -40,13 +40,18 @@ export class PeerEntrance {
   }
 
   #handlerFor(url: string): (socket: Socket) => void {
-    const { loopback, heardOf } = this.dependencies;
+    const { loopback, heardOf, revoked } = this.dependencies;
     const join = (socket: Socket): void =>
       joinBrokers(loopback.connect(this.options.brokerPort), socket.setNoDelay(), heardOf);
     const { tls } = this.options;
     if (tls === undefined || !isEncryptedUrl(url)) return join;
     const logger = this.dependencies.logger.child({ peerUrl: url });
-    const termination = new TlsTermination(tls, { now: () => performance.now(), opened: join, logger });
+    const termination = new TlsTermination(tls, {
+      now: () => performance.now(),
+      opened: join,
+      logger,
+      revoked,
+    });
     return (socket) => termination.take(socket);
   }
 }

@@ -7,7 +7,7 @@ import type { LoopbackTls } from "./loopback-tls";
 import type { Notices } from "./notices";
 
 export interface PeerExitsDependencies {
-  readonly tls: TlsDialer;
+  readonly tls: TlsDialer | undefined;
   readonly loopback: LoopbackTls;
   /** Gets the addresses of brokers that another one tells about. */
   readonly heardOf: (address: string) => void;

@@ -1,4 +1,10 @@
-import { TlsDialer, tlsOptionsOf, type Logger, type TlsFlags, type TlsOptions } from "@quorate/process";
+import {
+  TlsDialer,
+  tlsOptionsOf,
+  type TlsFlags,
+  type TlsGuardDependencies,
+  type TlsOptions,
+} from "@quorate/process";
 import { usesGeneratedCertificates, type PeerOptions } from "./peer-options";
 
 export const PEER_FLAGS: TlsFlags = {
@@ -6,6 +12,11 @@ export const PEER_FLAGS: TlsFlags = {
   key: "--peer-key-file",
   trustedCa: "--peer-trusted-ca-file",
   crl: "--peer-crl-file",
+};
+export const PEER_CLIENT_FLAGS: TlsFlags = {
+  ...PEER_FLAGS,
+  cert: "--peer-client-cert-file",
+  key: "--peer-client-key-file",
 };
 
 /** Returns how a member accepts encrypted connections of other members, or `undefined` without a certificate. */
@@ -39,7 +50,10 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
  *
  * @throws {TlsFilesError}
  */
-export function peerDialerOf(options: PeerOptions, logger?: Pick<Logger, "info" | "warn">): TlsDialer {
+export function peerDialerOf(
+  options: PeerOptions,
+  dependencies: Omit<TlsGuardDependencies, "now"> = {},
+): TlsDialer {
   const {
     peerClientCertFile: cert,
     peerClientKeyFile: key,
@@ -49,7 +63,6 @@ export function peerDialerOf(options: PeerOptions, logger?: Pick<Logger, "info" 
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
   const accepted = peerTlsOf(options);
   const isGenerated = usesGeneratedCertificates(options);
-  const flags = { ...PEER_FLAGS, cert: "--peer-client-cert-file", key: "--peer-client-key-file" };
   const hasClientPair = cert !== undefined && key !== undefined;
   return new TlsDialer(
     {
@@ -58,11 +71,11 @@ export function peerDialerOf(options: PeerOptions, logger?: Pick<Logger, "info" 
       files: {
         ...accepted?.files,
         ...(!isGenerated && { trustedCa, crl }),
-        ...(hasClientPair ? { cert, key, flags } : { flags: PEER_FLAGS }),
+        ...(hasClientPair ? { cert, key, flags: PEER_CLIENT_FLAGS } : { flags: PEER_FLAGS }),
       },
       allowedNames: { commonNames, hostnames },
       expects: isGenerated ? "anybody" : "member",
     },
-    { now: () => performance.now(), logger },
+    { now: () => performance.now(), ...dependencies },
   );
 }

@@ -25,7 +25,7 @@ const PEERS_MAX = 100;
 export async function relayedRoutes(
   options: PeerOptions,
   { advertised, others, folder }: RoutesOptions & { readonly folder: string },
-  { logger }: RoutesDependencies,
+  { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const notices = new Notices(logger);
   const loopback = new LoopbackTls();
@@ -41,8 +41,14 @@ export async function relayedRoutes(
       broker?.connectTo(peers);
     });
   };
-  const entrance = new PeerEntrance({ brokerPort, tls: peerTlsOf(options) }, { loopback, logger, heardOf });
-  const exits = new PeerExits({ tls: peerDialerOf(options, logger), loopback, notices, heardOf });
+  const entrance = new PeerEntrance(
+    { brokerPort, tls: peerTlsOf(options) },
+    { loopback, logger, heardOf, revoked },
+  );
+  // As in etcd, the files don't matter if no URL is encrypted.
+  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others].some(isEncryptedUrl);
+  const tls = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
+  const exits = new PeerExits({ tls, loopback, notices, heardOf });
   await entrance.listen(options.listenPeerUrls);
   const peers = await Promise.all(others.map((url) => exits.open(url)));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
