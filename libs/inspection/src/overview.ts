@@ -71,6 +71,23 @@ export interface GatewayFacts {
     readonly path: string;
     readonly expiresAt: number;
   }[];
+  /** Missing for gateways of earlier builds. */
+  readonly security?: GatewaySecurity | undefined;
+}
+
+/** How the process of a gateway is protected. */
+export interface GatewaySecurity {
+  readonly openAddresses: readonly OpenAddressFacts[];
+  readonly hasAuditLog: boolean;
+  readonly nodeVersion: string;
+  /** Of the broker that it is connected to. */
+  readonly brokerVersion?: string | undefined;
+}
+
+/** An address that demands neither a certificate nor a secret. */
+export interface OpenAddressFacts {
+  readonly url: string;
+  readonly isFor: "clients" | "members" | "metrics";
 }
 
 /** What the active backup agent knows. */
@@ -78,7 +95,13 @@ export interface BackupFacts {
   readonly target: string;
   readonly late: boolean;
   readonly last?:
-    { readonly revision: number; readonly createdAt: number; readonly bytes: number } | undefined;
+    | {
+        readonly revision: number;
+        readonly createdAt: number;
+        readonly bytes: number;
+        readonly encrypted?: boolean;
+      }
+    | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
 }
 

@@ -1,4 +1,5 @@
 export { DatabaseShare } from "./database-share";
+export { engine as loadEngine } from "./engine";
 export { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 export { RocksSnapshotStorage, type RocksSnapshotStorageOptions } from "./rocks-snapshot-storage";
 export { SharedStoreReader, type KeyValueReads } from "./shared-store-reader";

@@ -1,8 +1,9 @@
 import { compareBytes, invariant } from "@quorate/base";
 import { type KeyValueIterator, type KeyValueScanOptions, StorageClosedError } from "@quorate/storage";
-import * as binding from "@nxtedition/rocksdb/binding";
+import type * as binding from "@nxtedition/rocksdb/binding";
 import { mkdir } from "node:fs/promises";
 import type { DatabaseShare } from "./database-share";
+import { engine } from "./engine";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
 
@@ -74,11 +75,12 @@ export class NativeDatabase {
   /** @throws {StorageOpenError | StorageLockedError | StorageCorruptionError} The text says what to do. */
   static async open(options: NativeDatabaseOptions): Promise<NativeDatabase> {
     const { directory, createIfMissing, parallelism, share } = options;
+    engine(); // its error is not about this directory
     try {
       if (createIfMissing) await mkdir(directory, { recursive: true });
-      const database = binding.db_init(directory);
+      const database = engine().db_init(directory);
       const columns = await new Promise<Readonly<Record<string, binding.ColumnHandle>>>((resolve, reject) => {
-        binding.db_open(
+        engine().db_open(
           database,
           {
             ...UNUSED_COLUMN,
@@ -92,7 +94,7 @@ export class NativeDatabase {
       });
       const opened = new NativeDatabase(directory, database, columns);
       opened.#share = share;
-      share?.open(binding.db_get_handle(database));
+      share?.open(engine().db_get_handle(database));
       return opened;
     } catch (error) {
       throw openErrorOf(directory, error);
@@ -101,8 +103,8 @@ export class NativeDatabase {
 
   /** Uses a database that another thread has open. Only that thread may close it, after this object is no longer used. */
   static attach(handle: bigint): NativeDatabase {
-    const database = binding.db_init(handle);
-    const columns = binding.db_open(database, {}, () => undefined);
+    const database = engine().db_init(handle);
+    const columns = engine().db_open(database, {}, () => undefined);
     return new NativeDatabase("another thread", database, columns);
   }
 
@@ -111,7 +113,7 @@ export class NativeDatabase {
     const options = this.#column(column);
     let answers: (Uint8Array | undefined | null)[];
     try {
-      answers = binding.db_get_many_sync(this.#database, keys, options);
+      answers = engine().db_get_many_sync(this.#database, keys, options);
     } catch (error) {
       throw readErrorOf(this.directory, error);
     }
@@ -130,7 +132,7 @@ export class NativeDatabase {
     if (to !== undefined && compareBytes(from, to) >= 0) return new EmptyIterator(() => this.#assertOpen());
     const { reverse = false, keysOnly = false, seeksBack = false, loads = false, expect } = options;
     try {
-      const iterator = binding.iterator_init(this.#database, {
+      const iterator = engine().iterator_init(this.#database, {
         column: handle,
         keyEncoding: "buffer",
         valueEncoding: "buffer",
@@ -157,16 +159,16 @@ export class NativeDatabase {
 
   /** A new batch. Return it with `write` or `drop`. */
   batch(): NativeBatch {
-    return this.#batches.pop() ?? binding.batch_init();
+    return this.#batches.pop() ?? engine().batch_init();
   }
 
   /** Copies key and value. */
   put(batch: NativeBatch, column: string, key: Uint8Array, value: Uint8Array): void {
-    binding.batch_put(batch, key, value, this.#column(column));
+    engine().batch_put(batch, key, value, this.#column(column));
   }
 
   del(batch: NativeBatch, column: string, key: Uint8Array): void {
-    binding.batch_del(batch, key, this.#column(column));
+    engine().batch_del(batch, key, this.#column(column));
   }
 
   /**
@@ -178,7 +180,7 @@ export class NativeDatabase {
   write(batch: NativeBatch, sync: boolean): void {
     this.#assertWritable();
     try {
-      binding.batch_write(this.#database, batch, { sync });
+      engine().batch_write(this.#database, batch, { sync });
     } catch (error) {
       this.#writeFailed = true;
       throw writeErrorOf(this.directory, error);
@@ -189,7 +191,7 @@ export class NativeDatabase {
 
   /** Drops the operations of a batch. */
   drop(batch: NativeBatch): void {
-    binding.batch_clear(batch);
+    engine().batch_clear(batch);
     this.#batches.push(batch);
   }
 
@@ -199,7 +201,7 @@ export class NativeDatabase {
     this.#assertWritable();
     if (compareBytes(from, to) >= 0) return;
     try {
-      binding.db_clear(this.#database, { column: handle, gte: from, lt: to });
+      engine().db_clear(this.#database, { column: handle, gte: from, lt: to });
     } catch (error) {
       this.#writeFailed = true;
       throw writeErrorOf(this.directory, error);
@@ -225,7 +227,7 @@ export class NativeDatabase {
     for (const iterator of [...this.#iterators]) await iterator.loading;
     try {
       await new Promise<void>((resolve, reject) => {
-        binding.db_close(this.#database, (error) => (error ? reject(error) : resolve()));
+        engine().db_close(this.#database, (error) => (error ? reject(error) : resolve()));
       });
     } catch (error) {
       throw writeErrorOf(this.directory, error);

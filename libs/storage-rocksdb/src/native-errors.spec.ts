@@ -1,6 +1,19 @@
-import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
+import { engineErrorOf, openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
 
 const failed = (message: string, code?: string): unknown => ({ message, code });
+
+describe("engineErrorOf", () => {
+  it.each([
+    ["/lib/libc.so.6: version `GLIBC_2.34' not found (required by x.node)", "too old, and lacks GLIBC_2.34."],
+    ["/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found", "too old, and lacks GLIBCXX_3.4.30."],
+    [
+      "No native build was found for arch=arm64\n    loaded from: x",
+      "engine: No native build was found for arch=arm64. On",
+    ],
+  ])("explains %j", (message, text) => {
+    expect(engineErrorOf(failed(message)).message).toContain(text);
+  });
+});
 
 describe("openErrorOf", () => {
   it.each([

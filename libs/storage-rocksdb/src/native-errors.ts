@@ -64,6 +64,18 @@ export function openErrorOf(directory: string, cause: unknown): StorageError {
   return new StorageOpenError(`${what}: ${text}`, { cause });
 }
 
+/** The error for a binding that can't be loaded. The system's loader tells why only in its text. */
+export function engineErrorOf(cause: unknown): StorageError {
+  const text = textOf(cause).split("\n")[0]!;
+  const lacking = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
+  const why = lacking === undefined ? text : `a library of this system is too old, and lacks ${lacking}`;
+  return new StorageOpenError(
+    `Cannot load the storage engine: ${why}. On Linux it needs x86-64, glibc 2.34 and GLIBCXX 3.4.30, as in Debian 12 and ` +
+      "Ubuntu 22.04. Use such a system, or the container image",
+    { cause },
+  );
+}
+
 export function readErrorOf(directory: string, cause: unknown): StorageError {
   // Read errors that aren't about a checksum usually come from the disk too, and will happen again.
   return corruptionOf(directory, cause);

@@ -1,7 +1,8 @@
 import { compareBytes, EMPTY_BYTES, invariant } from "@quorate/base";
 import { type KeyValueIterator, StorageClosedError, type StorageError } from "@quorate/storage";
-import * as binding from "@nxtedition/rocksdb/binding";
+import type * as binding from "@nxtedition/rocksdb/binding";
 import { readErrorOf } from "./native-errors";
+import { engine } from "./engine";
 
 export interface NativeIteratorOptions {
   readonly from: Uint8Array;
@@ -96,7 +97,7 @@ export class NativeIterator implements KeyValueIterator {
       return;
     }
     try {
-      binding.iterator_seek(this.#iterator, target);
+      engine().iterator_seek(this.#iterator, target);
     } catch (error) {
       this.#finished = true;
       throw readErrorOf(this.#owner.directory, error);
@@ -111,13 +112,13 @@ export class NativeIterator implements KeyValueIterator {
 
   #release(): void {
     this.#chunk = [];
-    binding.iterator_close(this.#iterator);
+    engine().iterator_close(this.#iterator);
     this.#owner.closed(this);
   }
 
   #loadChunk(): Promise<void> {
     return new Promise((resolve) =>
-      binding.iterator_nextv(this.#iterator, CHUNK_ROWS_MAX, (error, chunk) => {
+      engine().iterator_nextv(this.#iterator, CHUNK_ROWS_MAX, (error, chunk) => {
         if (error) this.#failure = readErrorOf(this.#owner.directory, error);
         else this.#begin(chunk);
         resolve();
@@ -141,7 +142,7 @@ export class NativeIterator implements KeyValueIterator {
   #readChunk(): boolean {
     if (this.#finished) return false;
     try {
-      this.#begin(binding.iterator_nextv_sync(this.#iterator, this.#chunkRows));
+      this.#begin(engine().iterator_nextv_sync(this.#iterator, this.#chunkRows));
     } catch (error) {
       this.#chunk = [];
       this.#finished = true;

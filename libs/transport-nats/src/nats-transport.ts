@@ -56,7 +56,8 @@ export const NatsTransport = {
         { connection, internals, clock },
       );
       const joined = shortWay?.join(link) ?? link;
-      return new TransportCore(options, { clock, link: joined, scheduler: { post: queueMicrotask } });
+      const core = new TransportCore(options, { clock, link: joined, scheduler: { post: queueMicrotask } });
+      return Object.assign(core, { brokerVersion: () => connection.info?.version });
     } catch (error) {
       await connection.close();
       throw error;

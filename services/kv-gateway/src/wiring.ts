@@ -47,6 +47,8 @@ export interface GatewayEnvironment {
   readonly nearFanout?: bigint | undefined;
   /** Further addresses on which this process lets clients reach the cluster. */
   readonly otherAddresses?: readonly string[];
+  /** Addresses on which this process lets in members without a certificate. */
+  readonly openPeerAddresses?: readonly string[];
   /** Further certificates of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;
   /** Called when the broker forbids something that the gateway needs. The process must end. May be called several times. */

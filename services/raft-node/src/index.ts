@@ -19,3 +19,4 @@ export { checkTarget, fillDirectory, RestoreTargetError } from "./startup/restor
 export { startExitCode } from "./startup/start-exit-code";
 export { STORE_SETTINGS } from "./store-settings";
 export type { RunningNode } from "./wiring";
+export { loadEngine } from "@quorate/storage-rocksdb";

@@ -9,10 +9,18 @@ export interface OpenAddressesDependencies {
 /** Returns the addresses that other machines can reach, and where clients need no certificate. */
 export function openAddresses(
   urls: readonly string[],
+  settings: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
+): readonly string[] {
+  return withoutCertificates(urls, settings).filter((url) => !isLocalUrl(url));
+}
+
+/** Returns the addresses where clients need no certificate, local ones too. */
+export function withoutCertificates(
+  urls: readonly string[],
   { trustedCaFile, clientCertAuth }: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
 ): readonly string[] {
   const needsCertificates = clientCertAuth || trustedCaFile !== undefined;
-  return urls.filter((url) => !isLocalUrl(url) && !(needsCertificates && isEncryptedUrl(url)));
+  return urls.filter((url) => !(needsCertificates && isEncryptedUrl(url)));
 }
 
 /**

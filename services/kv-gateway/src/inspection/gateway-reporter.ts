@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { NoteContents } from "@quorate/inspection";
+import type { GatewaySecurity, NoteContents } from "@quorate/inspection";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";
@@ -14,6 +14,7 @@ export interface GatewayReporterOptions {
 export interface GatewayReporterDependencies {
   readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">;
   readonly certificates: Certificates;
+  readonly security: () => GatewaySecurity;
   readonly clock: Clock;
 }
 
@@ -41,7 +42,7 @@ export class GatewayReporter {
 
   #report(): void {
     const { name, id, homeMember } = this.options;
-    const { gateway, certificates, clock } = this.dependencies;
+    const { gateway, certificates, security, clock } = this.dependencies;
     const at = clock.now();
     this.#timer = clock.setTimer(EVERY_MS, () => this.#report());
     const json = JSON.stringify({
@@ -49,6 +50,7 @@ export class GatewayReporter {
       watchers: gateway.watch.watcherCount,
       watchLag: gateway.watch.lag.revisions,
       certificates: certificates.expiries,
+      security: security(),
       activity: gateway.activity.report(),
     } satisfies NoteContents["gateway"]);
     if (json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;

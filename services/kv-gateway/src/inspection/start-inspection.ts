@@ -1,7 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { systemClock as clock } from "@quorate/base";
+import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
 import { MetricRegistry } from "@quorate/process";
+import type { Transport } from "@quorate/transport";
+import { withoutCertificates } from "../client-port/open-addresses";
 import type { Gateway } from "../gateway";
 import { registerCertificateMetrics, registerNamedMetrics } from "../metrics/inspection-metrics";
 import type { GatewayProcessOptions } from "../options";
@@ -19,14 +22,25 @@ export interface InspectionDependencies {
   readonly gateway: Gateway;
   readonly homeMember: MemberId | undefined;
   readonly registry: MetricRegistry;
+  readonly transport: Pick<Transport, "brokerVersion">;
   readonly otherCertificates?: CertificateFiles;
+  readonly otherAddresses?: readonly string[];
+  readonly openPeerAddresses?: readonly string[];
 }
 
 /** Starts what a gateway does by itself for the page and the metrics. */
 export function startInspection(
   options: GatewayProcessOptions,
-  { gateway, homeMember, registry, otherCertificates }: InspectionDependencies,
+  dependencies: InspectionDependencies,
 ): RunningInspection {
+  const { gateway, homeMember, registry, transport, otherCertificates } = dependencies;
+  const openAddresses = openAddressesOf(options, dependencies);
+  const security = (): GatewaySecurity => ({
+    openAddresses,
+    hasAuditLog: options.auditLog !== undefined,
+    nodeVersion: process.versions.node,
+    brokerVersion: transport.brokerVersion?.(),
+  });
   const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
   // A restarted gateway of a member replaces its own note.
   const id =
@@ -35,7 +49,7 @@ export function startInspection(
       : [homeMember, options.name, options.advertiseClientUrl].join();
   const reporter = new GatewayReporter(
     { name: options.name, id, homeMember },
-    { gateway, certificates, clock },
+    { gateway, certificates, security, clock },
   );
   const sampler = new UsageSampler(options, { api: gateway.inspection, clock });
   const namedMetrics = new MetricRegistry();
@@ -48,6 +62,19 @@ export function startInspection(
       sampler.close();
     },
   };
+}
+
+function openAddressesOf(
+  options: GatewayProcessOptions,
+  { otherAddresses = [], openPeerAddresses = [] }: InspectionDependencies,
+): OpenAddressFacts[] {
+  const { listenClientUrl, listenClientHttpUrl = [], listenPageUrls = [], listenMetricsUrl = [] } = options;
+  const forClients = [...listenClientUrl, ...listenClientHttpUrl, ...listenPageUrls, ...otherAddresses];
+  return [
+    ...withoutCertificates(forClients, options).map((url) => ({ url, isFor: "clients" as const })),
+    ...openPeerAddresses.map((url) => ({ url, isFor: "members" as const })),
+    ...withoutCertificates(listenMetricsUrl, options).map((url) => ({ url, isFor: "metrics" as const })),
+  ];
 }
 
 function certificateFilesOf(options: GatewayProcessOptions): CertificateFiles {

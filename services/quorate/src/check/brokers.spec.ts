@@ -10,7 +10,7 @@ describe("checks of brokers", () => {
     const server = createServer((socket) => {
       socket.on("error", () => undefined);
       socket.write(
-        `INFO ${JSON.stringify({ server_id: "A", version: "2.10.0", max_payload: 1048576, ...info })}\r\n`,
+        `INFO ${JSON.stringify({ server_id: "A", version: "3.0.0", max_payload: 1048576, ...info })}\r\n`,
       );
     });
     servers.push(server);
@@ -22,9 +22,9 @@ describe("checks of brokers", () => {
 
   it("accept a running broker, and say whether it is in a cluster", async () => {
     const [alone] = await checkBrokers([await fakeBroker({})]);
-    expect(alone).toMatchObject({ state: "ok", text: "nats-server 2.10.0, by itself" });
+    expect(alone).toMatchObject({ state: "ok", text: "nats-server 3.0.0, by itself" });
     const [member] = await checkBrokers([await fakeBroker({ cluster: "c", connect_urls: ["a:1", "b:1"] })]);
-    expect(member?.text).toBe("nats-server 2.10.0, in the cluster c, 2 known");
+    expect(member?.text).toBe("nats-server 3.0.0, in the cluster c, 2 known");
   });
 
   it("fail without any broker, and warn if one of several is down", async () => {

@@ -1,6 +1,7 @@
 import { askBroker, BrokerUnreachableError } from "@quorate/transport-nats";
 import { messageOf } from "../command-error";
 import { failure, ok, warning, type Finding } from "./finding";
+import { oldProgramAdvice } from "./versions";
 
 const ANSWER_MS = 2000;
 /** The largest message is a part of a fragmented one. It has 512 KiB and its headers. */
@@ -30,6 +31,8 @@ async function checkBroker(url: string): Promise<Finding> {
         text: "it is about to stop (lame-duck mode)",
         remedy: "Wait until it runs again.",
       });
+    const advice = oldProgramAdvice("nats-server", version);
+    if (advice !== undefined) return warning(subject, advice);
     const shape = cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${others.length} known`;
     return ok(subject, `nats-server ${version}, ${shape}`);
   } catch (error) {

@@ -2,7 +2,8 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { checkOpenFiles } from "./open-files";
-import { checkBrokerProgram, checkNode, checkProcessor } from "./programs";
+import { checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
+import { SHIPPED_VERSIONS } from "./versions";
 
 describe("checks of what a process runs on", () => {
   let folder: string;
@@ -18,10 +19,11 @@ describe("checks of what a process runs on", () => {
   }
 
   it.each([
-    ["2.9.10", "ok"],
-    ["2.10.0", "ok"],
+    ["2.9.10", "warning"],
+    ["2.10.27", "warning"],
+    [SHIPPED_VERSIONS["nats-server"], "ok"],
+    ["2.100.0", "ok"],
     ["3.0.1", "ok"],
-    ["2.8.4", "warning"],
   ])("rates nats-server %s as %s", (version, state) => {
     expect(checkBrokerProgram(file(`#!/bin/sh\necho nats-server: v${version}\n`)).state).toBe(state);
   });
@@ -31,8 +33,17 @@ describe("checks of what a process runs on", () => {
     expect(checkBrokerProgram(file("#!/bin/sh\nexit 3 # anything\n")).state).toBe("error");
   });
 
-  it("refuses an old version of Node", () => {
-    expect(checkNode().state).toBe("ok");
+  it("reports an engine that can't be loaded", () => {
+    expect(checkEngine().state).toBe("ok");
+    const tooOld = (): never => {
+      throw new Error("too old");
+    };
+    expect(checkEngine(tooOld)).toMatchObject({ state: "error", text: "too old" });
+  });
+
+  it("warns of an old version of Node, and refuses one that can't run Quorate", () => {
+    expect(checkNode(SHIPPED_VERSIONS.node).state).toBe("ok");
+    expect(checkNode("24.21.0").state).toBe("warning");
     expect(checkNode("18.20.0").state).toBe("error");
     expect(checkNode("20.18.3").state).toBe("error");
   });

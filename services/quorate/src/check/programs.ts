@@ -1,13 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { loadEngine } from "@quorate/raft-node";
 import { messageOf } from "../command-error";
 import { findProgram } from "../dev/find-program";
 import { failure, ok, warning, type Finding } from "./finding";
+import { isOlder, oldProgramAdvice } from "./versions";
 
-/** The oldest version that is tested. */
-const BROKER_OLDEST = [2, 9] as const;
 /** The oldest version that package.json allows. */
-const NODE_OLDEST = [20, 19] as const;
+const NODE_OLDEST = "20.19";
 const ANSWER_MS = 5000;
 
 /** Checks the nats-server that a member would start. */
@@ -20,11 +20,9 @@ export function checkBrokerProgram(path = findProgram("nats-server")): Finding {
   try {
     const output = execFileSync(path, ["--version"], { encoding: "utf8", timeout: ANSWER_MS });
     const version = /v?(\d+\.\d+\.\d+)/.exec(output)?.[1] ?? output.trim();
-    if (isAtLeast(version, BROKER_OLDEST)) return ok("nats-server", `${version} (${path})`);
-    return warning("nats-server", {
-      text: `${version} is older than ${BROKER_OLDEST.join(".")}, the oldest that is tested`,
-      remedy: "Install a newer one.",
-    });
+    const advice = oldProgramAdvice("nats-server", version);
+    if (advice === undefined) return ok("nats-server", `${version} (${path})`);
+    return warning("nats-server", { ...advice, text: `${advice.text} (${path})` });
   } catch (error) {
     return failure("nats-server", {
       text: `${path} does not run: ${messageOf(error)}`,
@@ -34,11 +32,13 @@ export function checkBrokerProgram(path = findProgram("nats-server")): Finding {
 }
 
 export function checkNode(version = process.versions.node): Finding {
-  if (isAtLeast(version, NODE_OLDEST)) return ok("node", version);
-  return failure("node", {
-    text: `${version} is older than ${NODE_OLDEST.join(".")}`,
-    remedy: "Install a newer one.",
-  });
+  if (isOlder(version, NODE_OLDEST))
+    return failure("node", {
+      text: `${version} is older than ${NODE_OLDEST}`,
+      remedy: "Install a newer one.",
+    });
+  const advice = oldProgramAdvice("node", version);
+  return advice === undefined ? ok("node", version) : warning("node", advice);
 }
 
 /**
@@ -56,7 +56,12 @@ export function checkProcessor(path = "/proc/cpuinfo"): Finding {
   });
 }
 
-function isAtLeast(version: string, [major, minor]: readonly [number, number]): boolean {
-  const [givenMajor = 0, givenMinor = 0] = version.split(".").map(Number);
-  return givenMajor > major || (givenMajor === major && givenMinor >= minor);
+/** Checks that the storage engine can be loaded: it needs newer libraries than Node. */
+export function checkEngine(load: () => unknown = loadEngine): Finding {
+  try {
+    load();
+    return ok("storage engine", "it loads");
+  } catch (error) {
+    return { subject: "storage engine", state: "error", text: messageOf(error) };
+  }
 }

@@ -9,7 +9,7 @@ import type { Finding } from "./finding";
 import { checkOpenFiles } from "./open-files";
 import { checkOpenAddresses } from "./open-addresses";
 import { checkPeers } from "./peers";
-import { checkBrokerProgram, checkNode, checkProcessor } from "./programs";
+import { checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
 import { runningMembers } from "./running-cluster";
 import { checkSyncLatency } from "./sync-latency";
 
@@ -26,7 +26,7 @@ export async function runChecks(plan: CheckPlan, { syncMs }: CheckOptions): Prom
   const members = await runningMembers(plan);
   const findings = [
     checkNode(),
-    ...(data === undefined ? [] : [checkProcessor()]),
+    ...(data === undefined ? [] : engineFindings()),
     ...(startsBroker ? [checkBrokerProgram()] : []),
     checkOpenFiles(),
     ...directory,
@@ -41,4 +41,10 @@ export async function runChecks(plan: CheckPlan, { syncMs }: CheckOptions): Prom
   ];
   // Several checks read the same files.
   return [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()];
+}
+
+/** On the wrong processor, loading the engine may end this process. */
+function engineFindings(): Finding[] {
+  const processor = checkProcessor();
+  return processor.state === "ok" ? [processor, checkEngine()] : [processor];
 }

@@ -13,6 +13,7 @@ import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { withClient, type ReachedCluster } from "../kv/connection";
 import { parseOutputFormat } from "../kv/output-format";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
+import { securityFindings } from "./security";
 import { checkServedCertificates } from "./served-certificates";
 
 /** `quorate doctor`: examines a running cluster. */
@@ -64,7 +65,28 @@ async function examine(
     checkServedCertificates(urls, Date.now()),
   ]);
   const others = [...clocks, ...certificates, ...(overview ? machineProblems(overview) : [])];
-  return diagnose({ members, alarms, backups, shape, others });
+  const security = securityFindings({
+    hasUsers: await hasUsers(client),
+    gateways: overview?.details?.gateways,
+    // Only `quorate member` has peer URLs of this kind, and a gateway of its own name.
+    memberNames: listed
+      .filter(({ name, peerUrls }) => name !== "" && /^(?:http|unix)/.test(peerUrls.join()))
+      .map(({ name }) => name),
+    lastBackup: backups !== undefined && "last" in backups ? backups.last : undefined,
+  });
+  return [...diagnose({ members, alarms, backups, shape, others }), ...security];
+}
+
+/** etcd 3.4 doesn't tell, and newer ones tell only root. */
+async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
+  try {
+    return (await client.auth.status()).enabled;
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    if (error.code === "PERMISSION_DENIED") return true;
+    if (error.code === "UNIMPLEMENTED") return undefined;
+    throw error;
+  }
 }
 
 /** Asks the member itself, at its client addresses. */

@@ -5,7 +5,7 @@ import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
-import { openPeerUrls } from "../peers/peer-options";
+import { openPeerUrls, peerUrlsWithoutCertificates } from "../peers/peer-options";
 import { directHosts } from "./direct-hosts";
 import { startMemberBroker } from "./member-broker";
 import { writeMember, type MemberIdentity } from "./member-file";
@@ -150,6 +150,7 @@ export class MemberProcess {
         "--peer-client-cert-file": this.options.peerClientCertFile,
         "--peer-trusted-ca-file": this.options.peerTrustedCaFile,
       },
+      openPeerAddresses: natsUrl === undefined ? peerUrlsWithoutCertificates(this.options) : [],
       memberChecks: [...node.readiness.member, voteCheck(() => node.status())],
     });
     stack.defer(() => gateway.stop());

@@ -42,11 +42,16 @@ export function encryptsPlainUrls({
 
 /** Returns the addresses that other machines can reach, and where members need no certificate. */
 export function openPeerUrls(options: PeerOptions): readonly string[] {
+  return peerUrlsWithoutCertificates(options).filter((url) => !isLocalUrl(url));
+}
+
+/** Returns the addresses where members need no certificate, local ones too. */
+export function peerUrlsWithoutCertificates(options: PeerOptions): readonly string[] {
   const needsCertificates =
     !usesGeneratedCertificates(options) &&
     (options.peerTrustedCaFile !== undefined || options.peerClientCertAuth === true);
   return options.listenPeerUrls.filter(
-    (url) => !isLocalUrl(url) && !(needsCertificates && (isEncryptedUrl(url) || encryptsPlainUrls(options))),
+    (url) => !(needsCertificates && (isEncryptedUrl(url) || encryptsPlainUrls(options))),
   );
 }
 

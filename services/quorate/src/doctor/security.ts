@@ -1,0 +1,125 @@
+import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
+import { isLocalUrl, type Advice } from "@quorate/process";
+import { ok, warning, type Finding } from "../check/finding";
+import { oldProgramAdvice } from "../check/versions";
+
+export interface SecurityFacts {
+  /** `undefined`: the cluster doesn't tell. */
+  readonly hasUsers: boolean | undefined;
+  /** `undefined`: the caller isn't root, or the cluster has no overview. */
+  readonly gateways: readonly Pick<GatewayFacts, "name" | "security">[] | undefined;
+  /** The members that should have a gateway. */
+  readonly memberNames: readonly string[];
+  readonly lastBackup: BackupFacts["last"];
+}
+
+const SUBJECT = "security";
+
+/** Returns the part of `quorate doctor` on security. What it can't find out is a warning, too. */
+export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityFacts): Finding[] {
+  const known = (gateways ?? []).flatMap(({ name, security }) => (security ? [{ name, ...security }] : []));
+  const advice = [
+    ...known.flatMap(({ name, openAddresses }) =>
+      openAddresses.map((address) => addressAdvice(name, address, hasUsers === true)),
+    ),
+    usersAdvice(hasUsers),
+    auditAdvice(known.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name)),
+    lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,
+    ...oldPrograms(
+      "node",
+      known.map(({ name, nodeVersion }) => [name, nodeVersion]),
+    ),
+    ...oldPrograms(
+      "nats-server",
+      known.map(({ name, brokerVersion }) => [name, brokerVersion]),
+    ),
+    unknownAdvice(gateways, memberNames),
+  ].filter((each) => each !== undefined);
+  if (advice.length > 0) return advice.map((each) => warning(SUBJECT, each));
+  return [ok(SUBJECT, "no address is open, users and the audit log are on, and the programs are current")];
+}
+
+const UNENCRYPTED_BACKUPS: Advice = {
+  text: "backups are not encrypted, so whoever reads them has all keys",
+  remedy: "Give the backup agent --encryption-key-file.",
+};
+
+function addressAdvice(
+  name: string,
+  { url, isFor }: OpenAddressFacts,
+  hasUsers: boolean,
+): Advice | undefined {
+  const who = isLocalUrl(url) ? "every user of that machine" : "whoever reaches it";
+  const open = (what: string, remedy: string): Advice => ({
+    text: `${url} of ${name} is open: ${who} can ${what}`,
+    remedy,
+  });
+  if (isFor === "members")
+    return open("act as a member", "Demand certificates from members: --peer-trusted-ca-file and https://.");
+  if (isFor === "metrics")
+    return isLocalUrl(url)
+      ? undefined
+      : open(
+          "read metrics, with prefixes of keys and names of users",
+          "Use a firewall, or https:// with --trusted-ca-file.",
+        );
+  const scheme = /^(?:nats|tls):/.test(url) ? "tls://" : "https://";
+  if (!hasUsers)
+    return open(
+      "read and write all keys",
+      `Demand client certificates (${scheme} and --trusted-ca-file), or turn on users.`,
+    );
+  if (isLocalUrl(url) || url.startsWith(scheme)) return undefined;
+  return {
+    text: `${url} of ${name} is open: it has no TLS, so passwords and values can be read on the network`,
+    remedy: `Use ${scheme} with --cert-file and --key-file.`,
+  };
+}
+
+function usersAdvice(hasUsers: boolean | undefined): Advice | undefined {
+  if (hasUsers !== false) return undefined;
+  return {
+    text: "users are off, so every client that gets in may do everything",
+    remedy: "If clients should differ in their rights, add users and roles, then run quorate auth enable.",
+  };
+}
+
+function auditAdvice(names: readonly string[]): Advice | undefined {
+  if (names.length === 0) return undefined;
+  return {
+    text: `there is no audit log on ${names.join(", ")}, so nobody can tell who changed a key`,
+    remedy: "Give --audit-log FILE.",
+  };
+}
+
+/** Returns one warning for each old version. */
+function oldPrograms(
+  program: "node" | "nats-server",
+  versions: readonly (readonly [name: string, version: string | undefined])[],
+): (Advice | undefined)[] {
+  return [...Map.groupBy(versions, ([, version]) => version)].map(([version, users]) => {
+    const advice = version === undefined ? undefined : oldProgramAdvice(program, version);
+    return advice && { ...advice, text: `${users.map(([name]) => name).join(", ")}: ${advice.text}` };
+  });
+}
+
+function unknownAdvice(
+  gateways: SecurityFacts["gateways"],
+  memberNames: readonly string[],
+): Advice | undefined {
+  const what = "addresses, audit logs and programs were not examined";
+  if (gateways === undefined)
+    return {
+      text: what,
+      remedy: "Quorate tells them only to a user with the role root: give such a --user.",
+    };
+  const silent = [
+    ...gateways.filter(({ security }) => security === undefined).map(({ name }) => name),
+    ...memberNames.filter((member) => gateways.every(({ name }) => name !== member)),
+  ];
+  if (silent.length === 0 && gateways.length > 0) return undefined;
+  return {
+    text: silent.length === 0 ? what : `${what} on ${silent.join(", ")}`,
+    remedy: "A member tells them a second after its start, unless it runs an earlier build.",
+  };
+}
