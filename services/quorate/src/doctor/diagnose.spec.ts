@@ -44,6 +44,20 @@ describe("quorate doctor", () => {
     expect(troubles({ members: [member(1)] })).toEqual([]);
   });
 
+  it("doesn't advise removing a member that only this command can't reach", () => {
+    const state = {
+      version: "3.6.4",
+      clusterVersion: 1,
+      revision: 50,
+      lagEntries: 0,
+      usedBytes: 1,
+      quotaBytes: 0,
+    };
+    const seen = { id: "1", name: "m1", clientUrls: [], role: "leader", state } as const;
+    const findings = diagnose({ ...sound, members: [{ ...member(1, "unknown CA"), seen }] });
+    expect(findings[0]).toMatchObject({ subject: "m1", remedy: expect.stringContaining("--cacert") });
+  });
+
   it("puts what stops writes first", () => {
     const members = [member(1), member(2, "no route"), member(3, "no route"), member(4, {}, true)];
     const findings = troubles({ members, alarms: [{ type: "NOSPACE", memberId: 1n }] });

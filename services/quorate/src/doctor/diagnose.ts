@@ -92,6 +92,14 @@ function memberFindings(one: ExaminedMember, all: readonly ExaminedMember[]): Fi
     const problems = memberProblems(seen);
     return problems.length > 0 ? problems : [wellFinding(name, seen.role === "leader", seen.state)];
   }
+  if (status === undefined && seen?.state !== undefined)
+    return [
+      warning(name, {
+        text: `it runs, but can't be asked at its client address: ${silence}`,
+        remedy: "If clients need TLS, give --endpoints with --cacert, --cert and --key.",
+      }),
+      ...memberProblems(seen),
+    ];
   if (status === undefined)
     return [
       silenceProblem(
