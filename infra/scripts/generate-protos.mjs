@@ -27,7 +27,7 @@ const require = createRequire(import.meta.url);
 const cliManifest = require.resolve("protobufjs-cli/package.json");
 const pbjs = join(dirname(cliManifest), "bin/pbjs");
 
-const protos = protoFilesIn(protoRoot);
+const protos = protoFilesIn(protoRoot).filter((name) => !name.startsWith("google/"));
 const stamp = stampOf([...protos.map((name) => join(protoRoot, name)), cliManifest, script]);
 if (!existsSync(stampFile) || readFileSync(stampFile, "utf8") !== stamp) generate();
 
