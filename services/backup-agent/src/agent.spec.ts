@@ -1,4 +1,4 @@
-import { setImmediate as turn, setTimeout as realPause } from "node:timers/promises";
+import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { BackupRepository, BlobStoreError, type Manifest, MemoryBlobStore } from "@quorate/backup";
 import { MetricRegistry, SILENT_LOGGER } from "@quorate/process";
@@ -8,6 +8,20 @@ import { BackupAgent, type AgentOptions } from "./agent";
 import type { AgentStatus, BackupNotice } from "./agent-status";
 import { cronSchedule } from "./cron-schedule";
 import { CLUSTER, HASH, ScriptedCluster, SUBJECTS } from "./testing/scripted-cluster";
+
+// zlib compresses in threads, in real time. Here it does so at once, so that only virtual time passes.
+jest.mock("node:zlib", () => {
+  const zlib = jest.requireActual<typeof import("node:zlib")>("node:zlib");
+  const atOnce =
+    (work: typeof zlib.zstdCompressSync) =>
+    (bytes: Uint8Array, options: object, done: (error: null, result: Buffer) => void) =>
+      done(null, work(bytes, options));
+  return {
+    ...zlib,
+    zstdCompress: atOnce(zlib.zstdCompressSync),
+    zstdDecompress: atOnce(zlib.zstdDecompressSync),
+  };
+});
 
 /** 2026-11-23, a Monday, at noon. */
 const NOON = Date.UTC(2026, 10, 23, 12);
@@ -73,13 +87,12 @@ class TestBed {
     return agent;
   }
 
-  /** Advances the virtual time. It goes slowly while an agent works, because compression runs in threads in real time. */
+  /** Advances the virtual time. It takes small steps while an agent works, so that answers come before their deadlines. */
   async pass(ms: number, busyStepMs = 50): Promise<void> {
     for (const end = this.time.now() + ms; this.time.now() < end;) {
       const isBusy = this.#agents.some(({ running }) => running !== undefined);
       this.time.advance(Math.min(isBusy ? busyStepMs : 500, end - this.time.now()));
-      for (let turns = 0; turns < 5; turns += 1) await turn();
-      if (isBusy) await realPause(1);
+      await turn();
     }
   }
 
