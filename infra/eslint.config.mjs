@@ -1,77 +1,35 @@
 // Rules that find mistakes; how code looks is Prettier's business.
 import tseslint from "typescript-eslint";
 import { noBytesSlice } from "./no-bytes-slice.mjs";
+import { projects } from "./scripts/projects.mjs";
 
-/**
- * The layers, top to bottom: who may import whom. A project may import the libraries its own line lists, and nothing
- * else of this repository. Arrows point downwards only; `testing` is for specs and `tests/`.
- */
-const base = ["base"];
-const cores = {
-  raft: [],
-  bbolt: [],
-  auth: [],
-  lease: [],
-  mvcc: ["lease"],
-  "state-machine": ["auth", "lease", "mvcc", "raft"],
-  watch: ["mvcc"],
-};
-const ports = {
-  storage: ["raft", "mvcc"],
-  transport: [],
-  inspection: [],
-  wire: ["raft", "auth", "lease", "mvcc", "state-machine", "watch"],
-};
-const adapters = {
-  "storage-rocksdb": ["raft", "storage"],
-  "transport-nats": ["transport"],
-  process: ["auth", "transport", "transport-nats", "wire"],
-  http2: [],
-  backup: [],
-  "state-source": ["mvcc", "raft", "state-machine", "storage", "transport", "wire"],
-  restore: ["mvcc", "raft", "state-machine", "storage", "storage-rocksdb", "wire"],
-  page: ["inspection"],
-  client: ["inspection", "mvcc", "transport", "transport-nats", "watch", "wire"],
-  testcontainers: ["client"],
-};
-const everyLibrary = [
-  ...base,
-  ...Object.keys(cores),
-  ...Object.keys(ports),
-  ...Object.keys(adapters),
-  "testing",
-];
-const mayImport = {
-  base: [],
-  ...Object.fromEntries(
-    Object.entries({ ...cores, ...ports, ...adapters }).map(([name, below]) => [name, [...base, ...below]]),
-  ),
-  testing: [...base, ...Object.keys(cores), ...Object.keys(ports)],
-};
-const services = ["raft-node", "kv-gateway", "watch-fanout", "backup-agent", "quorate"];
+/** The layers, from the bottom up. A project's first tag in its package.json is its layer. */
+const LAYERS = ["base", "core", "port", "adapter", "service"];
+
+const all = projects();
+const levelOf = (name) => LAYERS.indexOf(all.find((project) => project.name === name).layer);
 
 /** What runs only in tests and benchmarks, wherever it stands. */
 const testFiles = ["**/*.spec.ts", "**/*.bench.ts", "**/*.contract.ts", "**/testing/**/*.ts"];
 
-/** What only specs may import besides: in-memory versions and a virtual clock from any layer that is not a service. */
-const specsMayImport = everyLibrary;
+/** Returns the projects that the source of a project may import: those of its package.json that aren't in a layer above it. */
+function sourceMayImport({ name, layer, uses, testsUse, isBundled }) {
+  if (layer === "testing") return uses;
+  // A bundled package carries the projects that it uses, so npm must not install them with it.
+  return (isBundled ? [...uses, ...testsUse] : uses).filter((used) => {
+    // Only `quorate` puts services together.
+    const isOtherService = LAYERS[levelOf(used)] === "service" && name !== "quorate";
+    return levelOf(used) >= 0 && levelOf(used) <= levelOf(name) && !isOtherService;
+  });
+}
 
-/** Puts services together to one process, as `main.ts` of each would: it alone may know them. */
-const composes = { quorate: ["raft-node", "kv-gateway", "watch-fanout", "backup-agent"] };
-
-const forbidden = (allowed, own, extra = []) => [
+const onlyImports = (allowed, own) => [
   "error",
   {
-    paths: extra,
     patterns: [
       {
-        group: everyLibrary
-          .filter((name) => !allowed.includes(name) && name !== own)
-          .flatMap((name) => [`@quorate/${name}`])
-          .concat(
-            services.filter((name) => !composes[own]?.includes(name)).map((name) => `@quorate/${name}`),
-          ),
-        message: "This layer must not know that one: see the table in infra/eslint.config.mjs.",
+        group: ["@quorate/*", ...[...allowed, own].map((name) => `!@quorate/${name}`)],
+        message: "A project imports only what its package.json names, and nothing of a layer above it.",
       },
       { group: [`@quorate/${own}`], message: "Inside a project, import the file itself." },
       { group: ["@quorate/*/*"], message: "Import a package through its index." },
@@ -80,28 +38,26 @@ const forbidden = (allowed, own, extra = []) => [
         regex: "^\\.\\./.*/src/(?!testing/)",
         message: "Import another project by its package name.",
       },
-    ].filter(({ group }) => group === undefined || group.length > 0),
+    ],
   },
 ];
 
-const boundaries = [
-  ...Object.entries(mayImport).map(([name, allowed]) => ({ name, path: `libs/${name}`, allowed })),
-  ...services.map((name) => ({
-    name,
-    path: `services/${name}`,
-    allowed: everyLibrary.filter((library) => library !== "testing"),
-  })),
-].flatMap(({ name, path, allowed }) => [
-  {
-    files: [`${path}/src/**/*.{ts,tsx}`],
-    ignores: testFiles,
-    rules: { "no-restricted-imports": forbidden(allowed, name) },
-  },
-  {
-    files: testFiles.map((pattern) => `${path}/src/${pattern}`),
-    rules: { "no-restricted-imports": forbidden(specsMayImport, name) },
-  },
-]);
+const boundaries = all
+  .filter(({ layer }) => layer !== "tests")
+  .flatMap((project) => {
+    const { name, folder, uses, testsUse } = project;
+    return [
+      {
+        files: [`${folder}/src/**/*.{ts,tsx}`],
+        ignores: testFiles,
+        rules: { "no-restricted-imports": onlyImports(sourceMayImport(project), name) },
+      },
+      {
+        files: testFiles.map((pattern) => `${folder}/src/${pattern}`),
+        rules: { "no-restricted-imports": onlyImports([...uses, ...testsUse], name) },
+      },
+    ];
+  });
 
 /** Cores get time, chance and I/O as arguments, so that a seed repeats a run exactly. */
 const impureGlobals = [
@@ -139,19 +95,19 @@ const failsWhenLarge = [
       "About 120,000 items overflow the stack: use a loop, or pushAll, maxOf or minOf of @quorate/base.",
   });
 
-const coreFiles = Object.keys(cores).map((name) => `libs/${name}/src/**/*.ts`);
+const coreFiles = all.filter(({ layer }) => layer === "core").map(({ folder }) => `${folder}/src/**/*.ts`);
 
 export default tseslint.config(
   {
-    ignores: [
-      "**/dist/**",
-      "**/node_modules/**",
-      "libs/wire/gen/**",
-      "**/*.js",
-      "**/*.cjs",
-      "**/*.mjs",
-      "**/*.d.ts",
-    ],
+    ignores: ["**/dist/**", "**/node_modules/**", "libs/wire/gen/**", ".nx/**", "**/*.d.ts"],
+  },
+  {
+    files: ["**/*.{js,cjs,mjs}"],
+    extends: [tseslint.configs.recommended],
+    rules: {
+      "@typescript-eslint/no-require-imports": "off",
+      eqeqeq: ["error", "always", { null: "ignore" }],
+    },
   },
   {
     files: ["**/*.{ts,tsx}"],

@@ -1,9 +1,10 @@
 "use strict";
-// One jest project per workspace folder that has specs. Unit specs run straight from TypeScript source; whatever
-// starts processes or worker threads runs the compiled `dist`, which `npm test` brings up to date first.
+// One jest project for each folder that has specs. Specs run straight from TypeScript source. Processes and worker threads run the
+// bundles in `dist`, which the npm scripts bring up to date first. QUORATE_TIER selects a tier; without it, all specs run.
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { join, resolve } = require("node:path");
+const { tierOf } = require("./tiers.cjs");
 
 const root = resolve(__dirname, "..");
 
@@ -30,38 +31,34 @@ const common = {
   modulePathIgnorePatterns: ["/dist/"],
 };
 
-const folders = ["libs", "services"].flatMap((group) =>
-  readdirSync(join(root, group))
-    .map((name) => join(group, name))
-    .filter((path) => existsSync(join(root, path, "src"))),
-);
-const suites = [
-  "checkers",
-  "past-bugs",
-  "mutants",
-  "fuzz",
-  "simulation",
-  "integration",
-  "compatibility",
-  "limits",
-  "faults-shim",
-  "performance",
-  "e2e",
-  "inspection",
-  "clients",
-  "recipes",
-  "upgrade",
-  "chaos",
-  "containers",
-  "deployment",
-  "release",
-  "docs",
-  "structure",
-].filter((name) => existsSync(join(__dirname, name)));
+const foldersIn = (group) =>
+  readdirSync(join(root, group), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !["dist", "node_modules"].includes(entry.name))
+    .map(({ name }) => `${group}/${name}`);
+
+function projectOf(displayName, folder) {
+  const { QUORATE_TIER: tier } = process.env;
+  const specs = existsSync(join(root, folder)) ? readdirSync(join(root, folder), { recursive: true }) : [];
+  const testMatch = specs
+    .map((name) => `${folder}/${name}`)
+    .filter((path) => path.endsWith(".spec.ts") && (tier === undefined || tierOf(path) === tier))
+    .map((path) => `<rootDir>/${path}`);
+  if (testMatch.length === 0) return [];
+  return [
+    {
+      ...common,
+      displayName,
+      rootDir: root,
+      roots: [join(root, folder)],
+      testMatch,
+      ...wholeRunHooks(folder),
+    },
+  ];
+}
 
 /** What a suite does once, before and after all its specs, if it has such files. */
-function wholeRunHooks(name) {
-  const [setup, teardown] = ["setup", "teardown"].map((when) => join(__dirname, name, `global-${when}.ts`));
+function wholeRunHooks(folder) {
+  const [setup, teardown] = ["setup", "teardown"].map((when) => join(root, folder, `global-${when}.ts`));
   return existsSync(setup) ? { globalSetup: setup, globalTeardown: teardown } : {};
 }
 
@@ -71,19 +68,13 @@ module.exports = {
   maxWorkers: Math.max(3, availableParallelism() - 1),
   // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
   testTimeout: 60_000,
+  ...(process.env.QUORATE_SKIPS === "fail" && {
+    reporters: ["default", join(__dirname, "skips-reporter.cjs")],
+  }),
   projects: [
-    ...folders.map((path) => ({
-      ...common,
-      displayName: path.split("/")[1],
-      rootDir: root,
-      roots: [join(root, path, "src")],
-    })),
-    ...suites.map((name) => ({
-      ...common,
-      displayName: `tests/${name}`,
-      rootDir: root,
-      roots: [join(__dirname, name)],
-      ...wholeRunHooks(name),
-    })),
+    ...["libs", "services"]
+      .flatMap(foldersIn)
+      .flatMap((folder) => projectOf(folder.split("/")[1], `${folder}/src`)),
+    ...foldersIn("tests").flatMap((folder) => projectOf(folder, folder)),
   ],
 };

@@ -118,8 +118,9 @@ function bundlePrograms() {
   return bundle(entryPoints, root, { external: ["@nxtedition/rocksdb", "koffi"] });
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const bundles = { programs: bundlePrograms, client: bundleClient };
-  const [name] = process.argv.slice(2);
-  await Promise.all((name === undefined ? Object.values(bundles) : [bundles[name]]).map((make) => make()));
+export function bundleAll() {
+  return Promise.all([bundlePrograms(), bundleClient()]);
 }
+
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  await (process.argv[2] === "client" ? bundleClient() : bundleAll());

@@ -5,4 +5,4 @@ const entryPoints = {
   "simulate.bundle": "tests/simulation/simulate.ts",
   "seed-worker.bundle": "tests/simulation/seed-worker.ts",
 };
-await bundle(entryPoints, "tests/dist/simulation", { target: "node20", sourcemap: true });
+await bundle(entryPoints, process.argv[2] ?? "tests/dist/simulation", { target: "node20", sourcemap: true });

@@ -1,82 +1,61 @@
-// Brings node_modules in step with package-lock.json, so that every documented command works in a fresh clone. With `--runtime` it
-// installs only what building and running the programs needs, which takes a fraction of the time.
-// Runs on Node 18 and newer and imports only built-in modules, because it installs the others.
-import { createHash } from "node:crypto";
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { dirname, join, resolve } from "node:path";
+// Brings node_modules in step with package-lock.json, so that every documented command works in a fresh clone. A sound installation
+// stays as it is, whoever made it. Runs on Node 18 and newer and imports only built-in modules, because it installs the others.
+import { existsSync, mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import { root } from "./projects.mjs";
 import { runStep } from "./run-step.mjs";
 
-const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
-const stampPath = join(root, "node_modules", ".quorate-deps");
+/** npm writes this list of what it has installed as its last step, so an interrupted installation has none. */
+const INSTALLED_LIST = "node_modules/.package-lock.json";
 // Not in node_modules, which `npm ci` removes.
 const lockPath = join(root, ".nx", "install.lock");
 const NODE_MAJOR_MIN = 24;
 const LOCK_WAIT_MS = 10 * 60_000;
 
-let runtimeOnly = false;
-const lockHash = createHash("sha256")
-  .update(readFileSync(join(root, "package-lock.json")))
-  .update(`${process.platform}/${process.arch}`)
-  .digest("hex");
-
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  await ensureDependencies({ runtime: process.argv.includes("--runtime") });
-
-/** @param options `runtime`: only what building and running the programs needs. */
-export async function ensureDependencies({ runtime }) {
-  runtimeOnly = runtime;
-  if (!isInstalled()) await withLock(install);
+/** @param options `tools`: also the packages of tests and checks, which take most of the time. */
+export async function ensureDependencies({ tools }) {
+  if (npmArguments(root, { tools }) !== undefined) await withLock(() => install(tools));
   checkNode();
 }
 
-function isInstalled() {
-  const stamp = installed();
-  return stamp === stampOf("all") || (runtimeOnly && stamp === stampOf("runtime"));
+/** Returns the arguments with which npm installs what the checkout in `folder` lacks, or `undefined` if it lacks nothing. */
+export function npmArguments(folder, { tools }) {
+  const packagesIn = (file) =>
+    existsSync(join(folder, file)) ? JSON.parse(readFileSync(join(folder, file), "utf8")).packages : {};
+  const installed = packagesIn(INSTALLED_LIST);
+  const wrong = Object.entries(packagesIn("package-lock.json"))
+    // npm leaves out the optional packages of other platforms.
+    .filter(([path, { optional }]) => path.includes("node_modules/") && (!optional || path in installed))
+    .filter(
+      ([path, { version }]) =>
+        !(path in installed) || installed[path].version !== version || !existsSync(join(folder, path)),
+    )
+    .map(([, wanted]) => wanted);
+  if (wrong.some(({ dev, devOptional }) => !dev && !devOptional)) {
+    const hasTools = Object.values(installed).some(({ dev }) => dev);
+    return tools || hasTools ? ["ci", "--include=dev"] : ["ci", "--omit=dev"];
+  }
+  // `npm ci` deletes node_modules first. A cluster may run from there, so the tools are only added.
+  return tools && wrong.length > 0 ? ["install", "--no-save", "--include=dev"] : undefined;
 }
 
-function installed() {
-  return existsSync(stampPath) ? readFileSync(stampPath, "utf8") : undefined;
-}
-
-function stampOf(extent) {
-  return extent === "all" ? lockHash : `${lockHash} runtime`;
-}
-
-async function install() {
-  if (isInstalled()) return; // another process did it while this one waited for the lock
-  // `npm ci` deletes node_modules first. A cluster may run from there, so what is missing is only added.
-  const adds = installed() === stampOf("runtime");
-  // After an interruption nothing says which packages are complete, so the next start installs all of them.
-  rmSync(stampPath, { force: true });
-  const env = installEnvironment();
+async function install(tools) {
+  const args = npmArguments(root, { tools });
+  if (args === undefined) return; // another process did it while this one waited for the lock
+  rmSync(join(root, INSTALLED_LIST), { force: true });
   // `npm_execpath` is the npm that runs this script; without it, the one on PATH.
   const npm = process.env.npm_execpath;
-  const args = [
-    ...(adds ? ["install", "--no-save"] : ["ci"]),
-    ...(runtimeOnly ? ["--omit=dev"] : []),
-    ...["--loglevel=error", "--no-progress", "--no-audit", "--no-fund"],
-  ];
-  const command = npm !== undefined && npm.endsWith(".js") ? ["node", npm] : ["npm"];
-  const title = adds ? "Installing the packages of the tests and checks" : "Installing packages";
-  const [program, ...first] = command;
-  const options = { cwd: root, env, stdio: ["ignore", 2, 2] };
-  const { code, error } = await runStep(title, program, [...first, ...args], options);
+  const [program, ...first] = npm !== undefined && npm.endsWith(".js") ? ["node", npm] : ["npm"];
+  const quiet = ["--loglevel=error", "--no-progress", "--no-audit", "--no-fund"];
+  const title = args[0] === "ci" ? "Installing packages" : "Installing the packages of the tests and checks";
+  const options = { cwd: root, env: installEnvironment(), stdio: ["ignore", 2, 2] };
+  const { code, error } = await runStep(title, program, [...first, ...args, ...quiet], options);
   if (code !== 0) {
-    fail(
+    throw new Error(
       `npm ${args[0]} failed (${error?.message ?? `exit code ${code}`}). Fix what it reports above and try again.`,
     );
   }
-  writeFileSync(stampPath, stampOf(runtimeOnly ? "runtime" : "all"));
 }
 
 /**
@@ -110,7 +89,7 @@ async function withLock(work) {
       continue;
     }
     if (Date.now() > giveUpAt)
-      fail(`Another installation still runs. If it does not, remove ${lockPath} and try again.`);
+      throw new Error(`Another installation still runs. If it does not, remove ${lockPath} and try again.`);
     if (!told) console.error("Waiting for another process that installs dependencies ...");
     told = true;
     await pause(250);
@@ -153,13 +132,8 @@ function holderIsGone() {
 function checkNode() {
   if (existsSync(join(root, "node_modules", ".bin", "node"))) return;
   if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) return;
-  fail(
+  throw new Error(
     `Quorate runs on Node ${NODE_MAJOR_MIN} or newer, but ${process.execPath} is ${process.version}. No ready Node comes with the ` +
       `dependencies for ${process.platform}/${process.arch}: install Node ${NODE_MAJOR_MIN} and try again.`,
   );
-}
-
-function fail(message) {
-  console.error(message);
-  process.exit(1);
 }

@@ -1,11 +1,9 @@
-// Makes sure that a Docker daemon answers: installs Docker with the system's package manager if there is none, and starts the
-// daemon, which then stays, if none runs. Needs root for both.   node ensure-docker.mjs
+// Starts the Docker daemon if none answers, which needs root. The daemon stays.   node ensure-docker.mjs
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, openSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 
 const LOG = join(tmpdir(), "quorate-dockerd.log");
 const LOG_LINES_SHOWN = 15;
@@ -16,20 +14,8 @@ const ATTEMPTS = [[], ["--storage-driver=vfs"]];
 
 const path = `${process.env.PATH ?? ""}:/usr/sbin:/sbin`;
 
-if (!answers()) {
-  if (programOf("dockerd") === undefined) install();
-  await startDaemon();
-}
+if (!answers()) await startDaemon();
 console.error(`Docker ${said("version", "--format", "{{.Server.Version}}")} answers.`);
-
-function install() {
-  const script = join(dirname(fileURLToPath(import.meta.url)), "ensure-system.mjs");
-  // Tests use the last two to break networks.
-  const { status } = spawnSync(process.execPath, [script, "docker.io", "iptables", "iproute2"], {
-    stdio: ["inherit", 2, 2],
-  });
-  if (status !== 0) process.exit(1);
-}
 
 async function startDaemon() {
   const program = programOf("dockerd");

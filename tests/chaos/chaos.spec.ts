@@ -51,7 +51,7 @@ describe("a cluster of real processes keeps its promises while", () => {
           ...{ seed, workloads, faults: left, faultMsMax: FAULT_MS_MAX, topology: THREE_OF_EACH },
           seconds: 0,
           inTurn: true,
-          command: `QUORATE_SEED=${seed} npm test -- --selectProjects tests/chaos -t "${what}"`,
+          command: `QUORATE_SEED=${seed} npm run test:all -- --selectProjects tests/chaos -t "${what}"`,
         },
         () => undefined,
       );

@@ -65,21 +65,23 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     expect(proxy.seen.size).toBeGreaterThan(4);
   });
 
-  (server === MINIO ? it : it.skip)("takes large backups into a bucket with Object Lock", async () => {
-    await storage.client.makeBucket("locked", "us-east-1", { ObjectLocking: true });
-    // Its types know only the form without a promise.
-    const retain = storage.client.setObjectLockConfig.bind(storage.client) as unknown as (
-      bucket: string,
-      retention: object,
-    ) => Promise<void>;
-    await retain("locked", { mode: "COMPLIANCE", unit: "Days", validity: 1 });
-    await using store = await openBlobStore(addressOf("here", "locked").href, S3_CREDENTIALS);
-    const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
-    const chunks = Array.from({ length: 18 }, () => randomBytes(1_000_000));
-    const manifest = await repository.write(headOf(), pieces(...chunks), () => endOf());
-    await repository.verify(manifest);
-    expect(manifest.data.bytes).toBeGreaterThan(PART_BYTES);
-  });
+  // Only MinIO is tried with Object Lock.
+  if (server === MINIO)
+    it("takes large backups into a bucket with Object Lock", async () => {
+      await storage.client.makeBucket("locked", "us-east-1", { ObjectLocking: true });
+      // Its types know only the form without a promise.
+      const retain = storage.client.setObjectLockConfig.bind(storage.client) as unknown as (
+        bucket: string,
+        retention: object,
+      ) => Promise<void>;
+      await retain("locked", { mode: "COMPLIANCE", unit: "Days", validity: 1 });
+      await using store = await openBlobStore(addressOf("here", "locked").href, S3_CREDENTIALS);
+      const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
+      const chunks = Array.from({ length: 18 }, () => randomBytes(1_000_000));
+      const manifest = await repository.write(headOf(), pieces(...chunks), () => endOf());
+      await repository.verify(manifest);
+      expect(manifest.data.bytes).toBeGreaterThan(PART_BYTES);
+    });
 
   it("removes old unfinished uploads under its own prefix", async () => {
     await using store = await open("mine");

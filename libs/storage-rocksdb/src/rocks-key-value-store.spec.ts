@@ -60,8 +60,14 @@ describe("RocksKeyValueStore", () => {
     });
   });
 
-  // Root may write anywhere.
-  (process.getuid?.() === 0 ? it.skip : it)("says that it lacks a permission", async () => {
+  it("says that it lacks a permission", async () => {
+    // Root may write anywhere, so this test then runs as another user.
+    using restore = new DisposableStack();
+    if (process.geteuid?.() === 0) {
+      chmodSync(root, 0o777);
+      process.seteuid?.("nobody");
+      restore.defer(() => process.seteuid?.(0));
+    }
     const directory = newDirectory();
     await (await open(directory))[Symbol.asyncDispose]();
     chmodSync(directory, 0o500);

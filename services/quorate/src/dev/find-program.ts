@@ -1,8 +1,13 @@
 import { accessSync, constants } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 
-/** Debian installs servers in folders that are not in the PATH of an ordinary user. */
-const MORE_FOLDERS = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
+/** A checkout keeps its own nats-server. Debian installs servers in folders that are not in the PATH of an ordinary user. */
+const MORE_FOLDERS = [
+  join(dirname(process.execPath), "../../.bin"),
+  "/usr/sbin",
+  "/usr/local/sbin",
+  "/opt/homebrew/bin",
+];
 
 /** Returns the path of a program, or `undefined` if it is not installed. */
 export function findProgram(name: string, path = process.env.PATH ?? ""): string | undefined {

@@ -1,0 +1,118 @@
+// Gets nats-server, which npm doesn't have, as a copy inside the checkout. It needs no root and installs nothing on the system.
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const NATS_SERVER_VERSION = "2.15.1";
+/** The SHA-256 of Debian's packages of this version. */
+const DEBIAN = {
+  revision: "1",
+  amd64: "31ef4ceaa84e8248d449e508472e3770c17c3695cb5cb0ee96e03912724ea884",
+  arm64: "68923b614b6b5594bbd63ffdce7258c2155ec448fb4cb7efd099bf9273eca128",
+};
+const RELEASES = "https://github.com/nats-io/nats-server/releases";
+const DOWNLOAD_MS_MAX = 60_000;
+
+const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
+/** npm scripts have this folder first on their PATH. */
+const ownCopy = join(root, "node_modules/.bin/nats-server");
+const architecture = process.arch === "x64" ? "amd64" : process.arch;
+
+/**
+ * Returns the path of nats-server, and fetches it first if the checkout has no current one.
+ *
+ * @param options `current`: fail if it can't be fetched. Otherwise an older one of the system is good enough then.
+ */
+export async function ensureNatsServer({ current = false } = {}) {
+  if (versionOf(ownCopy) === NATS_SERVER_VERSION) return ownCopy;
+  console.error(`Fetching nats-server ${NATS_SERVER_VERSION} ...`);
+  const failures = await fetchNatsServer(ownCopy, [fromDebianMirror, fromRelease]);
+  if (failures === undefined) return ownCopy;
+  const reason = [`Can't fetch nats-server ${NATS_SERVER_VERSION}:`, ...failures].join("\n  ");
+  const installed = current ? undefined : installedNatsServer();
+  if (installed === undefined)
+    throw new Error(`${reason}\nTake it from ${RELEASES} and save it as ${ownCopy}.`);
+  console.error(`${reason}\nUsing ${installed} (${versionOf(installed)}).`);
+  return installed;
+}
+
+/**
+ * Saves the program of the first source that works as `target`.
+ *
+ * @param sources Each unpacks the program into the folder that it is given, and returns its path.
+ * @returns The reason for each source if none has worked.
+ */
+export async function fetchNatsServer(target, sources) {
+  const failures = [];
+  mkdirSync(dirname(target), { recursive: true });
+  for (const source of sources) {
+    // On the file system of the target, so that the program appears there in one step.
+    const folder = mkdtempSync(`${target}-`);
+    try {
+      const program = await source(folder);
+      if (versionOf(program) !== NATS_SERVER_VERSION) throw new Error("The program doesn't run here.");
+      renameSync(program, target);
+      return undefined;
+    } catch (error) {
+      failures.push([error.message.split("\n")[0], error.cause?.message ?? []].flat().join(": "));
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+    }
+  }
+  return failures;
+}
+
+/** Takes Debian's package from the mirror that this system uses, with apt's settings for proxies. */
+function fromDebianMirror(folder) {
+  const mirror = run("apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)")
+    .split("\n")
+    .find((uri) => /\/debian(?:\.list)?\/?$/.test(uri));
+  if (mirror === undefined) throw new Error("This system has no mirror of Debian.");
+  const name = `nats-server_${NATS_SERVER_VERSION}-${DEBIAN.revision}_${architecture}.deb`;
+  const uri = `${mirror.replace(/\/$/, "")}/pool/main/n/nats-server/${name}`;
+  const file = join(folder, name);
+  run("/usr/lib/apt/apt-helper", "download-file", uri, file, `SHA256:${DEBIAN[architecture]}`);
+  run("dpkg-deb", "--extract", file, folder);
+  return join(folder, "usr/sbin/nats-server");
+}
+
+/** Takes the archive that the makers of nats-server publish. */
+export async function fromRelease(folder, releases = RELEASES) {
+  const name = `nats-server-v${NATS_SERVER_VERSION}-${process.platform}-${architecture}`;
+  const base = `${releases}/download/v${NATS_SERVER_VERSION}`;
+  const [archive, sums] = await Promise.all(
+    [`${name}.tar.gz`, "SHA256SUMS"].map((file) => download(`${base}/${file}`)),
+  );
+  if (!sums.includes(`${createHash("sha256").update(archive).digest("hex")}  ${name}.tar.gz`))
+    throw new Error(`${name}.tar.gz has the wrong checksum.`);
+  writeFileSync(join(folder, "archive.tar.gz"), archive);
+  run("tar", "-xzf", join(folder, "archive.tar.gz"), "-C", folder);
+  return join(folder, name, "nats-server");
+}
+
+async function download(url) {
+  const response = await fetch(url, { signal: AbortSignal.timeout(DOWNLOAD_MS_MAX) });
+  if (!response.ok) throw new Error(`${url} answers with status ${response.status}.`);
+  return Buffer.from(await response.arrayBuffer());
+}
+
+function installedNatsServer() {
+  // Debian keeps it in /usr/sbin, which is not on an ordinary user's PATH.
+  return [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/usr/local/sbin"]
+    .map((folder) => join(folder, "nats-server"))
+    .find((path) => versionOf(path) !== undefined);
+}
+
+function versionOf(program) {
+  try {
+    return /\d+\.\d+\.\d+/.exec(run(program, "--version"))?.[0];
+  } catch {
+    return undefined;
+  }
+}
+
+function run(program, ...args) {
+  return execFileSync(program, args, { encoding: "utf8", stdio: "pipe", timeout: DOWNLOAD_MS_MAX });
+}

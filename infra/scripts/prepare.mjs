@@ -1,0 +1,20 @@
+// Gets a checkout ready for a command, a fresh clone too:   node prepare.mjs NEED...
+//   tools      the packages of tests and checks; without it, only those that the programs need
+//   broker     nats-server
+//   programs   the bundled programs, without a check of types
+//   build      the programs and all else that the compiler makes; includes `tools`
+import { ensureEverythingBuilt, ensureProgramsBuilt } from "./ensure-build.mjs";
+import { ensureDependencies } from "./ensure-deps.mjs";
+import { ensureNatsServer } from "./nats-server.mjs";
+
+const needs = (name) => process.argv.includes(name, 2);
+
+try {
+  await ensureDependencies({ tools: needs("tools") || needs("build") });
+  if (needs("broker")) await ensureNatsServer();
+  if (needs("build")) await ensureEverythingBuilt();
+  else if (needs("programs")) await ensureProgramsBuilt();
+} catch (error) {
+  console.error(error.message);
+  process.exit(1);
+}

@@ -1,0 +1,47 @@
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+
+import { succeed } from "../harness/child-process";
+import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
+
+const script = (body: string) =>
+  succeed(nodeExecutable, [
+    "--input-type=module",
+    "-e",
+    `import * as nats from ${JSON.stringify(join(repositoryRoot, "infra/scripts/nats-server.mjs"))}; ${body}`,
+  ]);
+
+describe("a download of nats-server", () => {
+  it.each([
+    ["is kept if it is sound", {}, "undefined"],
+    ["is refused if its checksum is wrong", { sum: "0".repeat(64) }, "wrong checksum"],
+    ["is refused if it doesn't run", { program: "exit 126" }, "doesn't run here"],
+  ])("%s", async (_, { sum, program }: { sum?: string; program?: string }, said) => {
+    await using folder = await temporaryFolder("download");
+    const version = (await script("console.log(nats.NATS_SERVER_VERSION)")).trim();
+    const name = `nats-server-v${version}-${process.platform}-${process.arch.replace("x64", "amd64")}`;
+    mkdirSync(join(folder.path, name));
+    writeFileSync(join(folder.path, name, "nats-server"), `#!/bin/sh\n${program ?? `echo v${version}`}\n`, {
+      mode: 0o755,
+    });
+    await succeed("tar", ["-czf", join(folder.path, "archive"), "-C", folder.path, name]);
+    const archive = readFileSync(join(folder.path, "archive"));
+    const sums = `${sum ?? createHash("sha256").update(archive).digest("hex")}  ${name}.tar.gz\n`;
+    await using server = createServer(({ url }, response) =>
+      response.end(url?.endsWith("SHA256SUMS") ? sums : archive),
+    );
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+
+    const target = join(folder.path, "bin/nats-server");
+    const releases = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const source = `(folder) => nats.fromRelease(folder, "${releases}")`;
+    expect(
+      await script(`console.log(await nats.fetchNatsServer(${JSON.stringify(target)}, [${source}]))`),
+    ).toContain(said);
+    expect(existsSync(target)).toBe(said === "undefined");
+  });
+});
