@@ -220,12 +220,12 @@ describe.each([
     expect(await probe.denied(attempts)).toEqual(attempts.map(textOf));
   });
 
-  it("lets no application hear the answers to others, if they have secrets for the broker", async () => {
+  it("lets no application hear the answers to others", async () => {
     await using probe = await BrokerProbe.connect(place.brokerUrl, place.brokerCredentials);
     const inboxes = ["_INBOX.>", `quorate.${place.cluster}.inbox.>`, `quorate.${place.cluster}.inbox.*.>`];
     const attempts = inboxes.map((subject) => ({ operation: "subscribe", subject, queue: "none" }) as const);
     const hasSecret = place.brokerCredentials !== undefined;
-    expect(await probe.denied(attempts)).toEqual(attempts.slice(hasSecret ? 0 : 1).map(textOf));
+    expect(await probe.denied(attempts)).toEqual(attempts.map(textOf));
     if (hasSecret) await expect(BrokerProbe.connect(place.brokerUrl)).rejects.toThrow(/authorization/i);
   });
 

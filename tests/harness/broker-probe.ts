@@ -62,7 +62,9 @@ export class BrokerProbe implements AsyncDisposable {
       if (permissionContext === undefined) continue;
       // The type of the package lacks some fields.
       const context: { operation: string; subject: string; queue?: string } = permissionContext;
-      const { operation, subject, queue = PLAIN } = context;
+      const { operation, queue = PLAIN } = context;
+      // A member's entrance marks the subjects that it wants the broker to refuse.
+      const subject = context.subject.replace(/^not-your-inbox\./, "");
       this.#denied.add(
         textOf(operation === "publish" ? { operation, subject } : { operation: "subscribe", subject, queue }),
       );

@@ -98,7 +98,7 @@ function brokerConfig(options: {
 }): string {
   const { name, clientPort, routePort, routeUrls } = options;
   return [
-    `server_name: "${name}"`,
+    `server_name: "${name}-private"`,
     `listen: "127.0.0.1:${clientPort}"`,
     "max_payload: 8MB",
     // Detects within seconds that a link loses all data.

@@ -141,8 +141,8 @@ export class QuorateCluster implements AsyncDisposable {
       ...["--client-urls", ports.map((port) => `http://127.0.0.1:${port}`).join(",")],
       ...["--detach", ...(keepData ? [] : ["--fresh"])],
       // Two clusters that start at the same time would both see port 4222 as free. An earlier version may not support
-      // the option.
-      ...(options.build === undefined ? ["--broker-port", `${brokerPort}`] : []),
+      // the option. Tests ask members and start services on the broker, without a secret.
+      ...(options.build === undefined ? ["--broker-port", `${brokerPort}`, "--open-broker"] : []),
       ...flags,
     ]);
     await this.untilWritable(20_000);

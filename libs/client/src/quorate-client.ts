@@ -120,6 +120,8 @@ export interface ClientDependencies {
   readonly randomId?: () => bigint;
   /** The prefix of the subjects on which the broker lets this client receive. Default: `_INBOX`. */
   readonly inboxPrefix?: string;
+  /** Returns an error while others could hear a password or token on the transport. Default: nobody can. */
+  readonly secrecy?: () => QuorateError | undefined;
 }
 
 /** Makes a namespace of a client: it sees only some keys, and shares everything else. */
@@ -156,6 +158,7 @@ export class QuorateClient implements AsyncDisposable {
   readonly auth = new ClusterAuth({
     send: (method, request, options, isWrite, decode) =>
       this.#ask(this.#subjects.api("auth", method), request, options, isWrite, decode),
+    secrecy: () => this.#dependencies.secrecy?.(),
   });
   readonly #options: ClientOptions;
   readonly #dependencies: ClientDependencies;
@@ -231,11 +234,12 @@ export class QuorateClient implements AsyncDisposable {
     checkCredentialsSource(options.credentials);
     parseClusterName(options.cluster);
     const clock = dependencies.clock ?? systemClock;
-    const { transport, inboxPrefix } =
+    const connected =
       "connection" in options
         ? shareConnection(options, { clock })
         : await connectToBroker(options, { clock });
-    const client = new QuorateClient(options, { ...dependencies, transport, inboxPrefix }, async () => {
+    const { transport } = connected;
+    const client = new QuorateClient(options, { ...dependencies, ...connected }, async () => {
       await transport[Symbol.asyncDispose]();
     });
     // Its loops over watches would wait for ever.
@@ -769,7 +773,7 @@ export class QuorateClient implements AsyncDisposable {
     const subject = this.#subjects.api("auth", "authenticate");
     return new Login(
       { credentials, subject, timeoutMs: this.#timeoutMs },
-      { transport: this.#transport, clock: this.#clock },
+      { transport: this.#transport, clock: this.#clock, secrecy: this.#dependencies.secrecy },
     );
   }
 

@@ -7,7 +7,7 @@ import {
   type BrokerSettings,
   type PatientOptions,
 } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName, type BrokerRole } from "@quorate/wire";
+import { brokerUserOptions, parseClusterName, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
 import type { Logger } from "./telemetry/logger";
 
 /** The options of a service that say how it reaches its brokers; see `SERVICE_OPTIONS`. */
@@ -58,7 +58,13 @@ export async function connectService(
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
   return connectWithRetry(
-    { ...access, ...brokerUserOptions(parseClusterName(options.cluster), user), ...connection, name },
+    {
+      ...access,
+      ...brokerUserOptions(parseClusterName(options.cluster), user),
+      inboxTag: SERVICE_INBOX_TAG,
+      ...connection,
+      name,
+    },
     { waitMs: options.brokerWaitMs, logger, ...(failed && { denied: failed }) },
     { clock: systemClock, shortWay },
   );

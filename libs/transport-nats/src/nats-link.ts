@@ -11,7 +11,7 @@ import {
   type Subscription,
   type TransportStatus,
 } from "@quorate/transport";
-import { createInbox, type Msg, type NatsConnection } from "nats";
+import { createInbox, type Msg, type NatsConnection, type ServerInfo } from "nats";
 import { BrokerPings, type BrokerPingsOptions } from "./broker-pings";
 import { endpointStatsOf, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
@@ -26,6 +26,8 @@ const LARGE_BYTES = 64 * 1024;
 
 export interface NatsLinkOptions {
   readonly inboxPrefix: string | undefined;
+  readonly inboxTag?: string | undefined;
+  readonly onBroker?: ((info: ServerInfo) => void) | undefined;
   readonly drainTimeoutMs: number;
   readonly neededPayloadBytes: number;
   readonly onNotice: (notice: TransportNotice) => void;
@@ -64,7 +66,11 @@ export class NatsLink implements BrokerLink {
     this.#clock = clock;
     this.#connection = connection;
     this.#internals = internals;
-    this.inbox = createInbox(options.inboxPrefix);
+    this.inbox = createInbox(options.inboxPrefix).replace(
+      /[^.]+$/,
+      (name) => `${options.inboxTag ?? ""}${name}`,
+    );
+    this.#tellBroker();
     this.#status = internals.connected ? "connected" : "disconnected";
     const onNotice = (notice: TransportNotice): void => {
       options.onNotice(notice);
@@ -223,8 +229,14 @@ export class NatsLink implements BrokerLink {
     this.#change("closed");
   }
 
+  #tellBroker(): void {
+    const { info } = this.#connection;
+    if (info !== undefined) this.options.onBroker?.(info);
+  }
+
   readonly #change = (status: TransportStatus): void => {
     if (status === this.#status || this.#status === "closed") return;
+    if (status === "connected") this.#tellBroker();
     this.#status = status;
     this.#statusChanged(status);
   };

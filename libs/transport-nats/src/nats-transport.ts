@@ -44,6 +44,8 @@ export const NatsTransport = {
       const link = new NatsLink(
         {
           inboxPrefix: options.inboxPrefix,
+          inboxTag: options.inboxTag,
+          onBroker: options.onBroker,
           drainTimeoutMs: options.drainTimeoutMs ?? 1000,
           neededPayloadBytes: neededPayloadBytes(options),
           onNotice: options.onNotice ?? (() => {}),

@@ -1,5 +1,5 @@
 import { DEFAULT_FRAGMENT_BYTES, type TransportCoreOptions } from "@quorate/transport";
-import type { Authenticator, ConnectionOptions, TlsOptions } from "nats";
+import type { Authenticator, ConnectionOptions, ServerInfo, TlsOptions } from "nats";
 import { TransportConfigurationError } from "./errors";
 import type { TransportNotice } from "./notice";
 
@@ -16,6 +16,8 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly tls?: TlsOptions;
   /** The prefix of the private reply subjects. The user needs permission for `<prefix>.>`. Default `_INBOX`. */
   readonly inboxPrefix?: string;
+  /** The beginning of the inbox's name, which follows the prefix. Default: none. */
+  readonly inboxTag?: string;
   /** Milliseconds between pings to the broker. Default 500. */
   readonly pingIntervalMs?: number;
   /** The number of unanswered pings after which the connection is closed, at the next ping. Default 2. */
@@ -36,6 +38,8 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly beforeMove?: () => Promise<void>;
   /** The maximum time for `beforeMove` and for sending pending messages, in milliseconds. Default 1000. */
   readonly moveWithinMs?: number;
+  /** Gets the greeting of each broker, before any message is sent there. Must not throw. */
+  readonly onBroker?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */
   readonly onNotice?: (notice: TransportNotice) => void;
 }

@@ -1,6 +1,7 @@
 import { textOf, utf8, type Clock, type Timer } from "@quorate/base";
 import type { BrokerLink } from "./broker-link";
 import { FRAGMENT_HEADER } from "./fragment";
+import { inboxOf } from "./subject";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "./transport";
 
 /*
@@ -35,7 +36,12 @@ export class HeldAnswer {
 
   /** @param forget Called once, when no more requests come. */
   constructor(
-    private readonly options: { readonly payload: Uint8Array; readonly partBytes: number },
+    private readonly options: {
+      readonly payload: Uint8Array;
+      /** The inbox of the requester. Nobody else gets a part. */
+      readonly inbox: string;
+      readonly partBytes: number;
+    },
     private readonly dependencies: {
       readonly link: BrokerLink;
       readonly clock: Clock;
@@ -47,10 +53,11 @@ export class HeldAnswer {
 
   /** The message contains the position of the requested part. */
   readonly receive = ({ payload: from, reply }: InboundMessage): void => {
-    const { payload, partBytes } = this.options;
+    const { payload, inbox, partBytes } = this.options;
+    if (reply === undefined || inboxOf(reply) !== inbox) return;
     this.#forgetLater();
     const start = Number(textOf(from));
-    if (reply === undefined || !(start < payload.length)) return;
+    if (!(start < payload.length)) return;
     this.dependencies.link.send(reply, payload.subarray(start, start + partBytes), undefined, undefined);
   };
 

@@ -9,7 +9,7 @@ export interface SubscriptionIntakeOptions {
   readonly scope: string;
   readonly handler: (message: InboundMessage) => void;
   /** See `TransportCoreOptions`. */
-  readonly acceptsReply: (reply: string) => boolean;
+  readonly acceptsReply: (reply: string, subject: string) => boolean;
 }
 
 /** Passes a subscription's messages to its handler: small ones directly, large ones when all parts have arrived. */
@@ -27,7 +27,7 @@ export class SubscriptionIntake {
 
   readonly receive = (message: LinkMessage): void => {
     if (this.#closed) return;
-    if (message.reply !== undefined && !this.options.acceptsReply(message.reply)) return;
+    if (message.reply !== undefined && !this.options.acceptsReply(message.reply, message.subject)) return;
     const headers = message.headers;
     if (headers === undefined && message.payload.length > 0) return this.options.handler(message);
     if (message.payload.length === 0 && message.noResponders) return;
@@ -35,6 +35,12 @@ export class SubscriptionIntake {
     if (header === undefined) return this.options.handler(message);
     const fragment = decodeFragment(header);
     if (fragment !== undefined) this.#receivePart(fragment, message);
+  };
+
+  /** Takes a part of a request whose first part came by the subscription, and nothing else. */
+  readonly receiveFurtherPart = (message: LinkMessage): void => {
+    const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
+    if (fragment !== undefined && fragment.part > 0) this.receive(message);
   };
 
   #receivePart(fragment: Fragment, message: InboundMessage): void {

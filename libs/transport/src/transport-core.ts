@@ -5,7 +5,7 @@ import { announceHeld, HeldAnswer } from "./held-answer";
 import { headerBytesOf } from "./header-bytes";
 import { Reassembler } from "./reassembler";
 import { RequestMux } from "./request-mux";
-import { isAnswerSubject } from "./subject";
+import { inboxOf, isAnswerSubject } from "./subject";
 import { SubscriptionIntake } from "./subscription-intake";
 import type {
   InboundMessage,
@@ -33,10 +33,10 @@ export interface TransportCoreOptions {
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
   /**
-   * True if this client may answer to the given reply subject. Requests with any other one are dropped, because their
+   * True if this client may answer a request on `subject` to `reply`. Requests with any other one are dropped, because their
    * sender may want this client to publish where it may not publish itself. Default: all are accepted.
    */
-  readonly acceptsReply?: (reply: string) => boolean;
+  readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
 export interface TransportCoreDependencies {
@@ -54,8 +54,8 @@ export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
  * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
  *
  * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens are
- * `r.<n>` for the answer to a request, and `s.<n>` for the parts of a large request that a subscription has accepted.
- * The two have different tokens, so that a broker can allow other clients to send only one of them.
+ * `r.<n>` for the answer to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message.
+ * They have different tokens, so that a broker can allow applications to send only the last kind.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -67,7 +67,7 @@ export class TransportCore implements Transport {
   readonly #messageBytesMax: number;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
   readonly #tokenAt: number;
-  readonly #acceptsReply: (reply: string) => boolean;
+  readonly #acceptsReply: (reply: string, subject: string) => boolean;
   #subscribed = 0;
   #status: TransportStatus;
 
@@ -139,9 +139,9 @@ export class TransportCore implements Transport {
   /** Only a requester can fetch the parts. */
   #hold(subject: string, payload: Uint8Array, options: PublishOptions | undefined): boolean {
     if (!isAnswerSubject(subject)) return false;
-    const scope = this.#takeScope();
+    const scope = this.#takeScope("s");
     const held = new HeldAnswer(
-      { payload, partBytes: this.#fragmenter.options.fragmentBytes },
+      { payload, inbox: inboxOf(subject), partBytes: this.#fragmenter.options.fragmentBytes },
       { link: this.#link, clock: this.#clock, forget: () => this.#closeIntake(scope) },
     );
     this.#intakes.set(scope, held);
@@ -165,7 +165,7 @@ export class TransportCore implements Transport {
   }
 
   openInbox(handler: (message: InboundMessage) => void): Inbox {
-    const { scope } = this.#openIntake(handler);
+    const { scope } = this.#openIntake(handler, "i");
     return { subject: `${this.#link.inbox}.${scope}`, unsubscribe: () => this.#closeIntake(scope) };
   }
 
@@ -240,22 +240,27 @@ export class TransportCore implements Transport {
     else this.#intakes.get(token)?.receive(message);
   };
 
-  #openIntake(handler: (message: InboundMessage) => void): {
+  #openIntake(
+    handler: (message: InboundMessage) => void,
+    kind: "s" | "i" = "s",
+  ): {
     readonly scope: string;
     readonly intake: SubscriptionIntake;
   } {
-    const scope = this.#takeScope();
+    const scope = this.#takeScope(kind);
     const intake = new SubscriptionIntake(
       { scope, handler, acceptsReply: this.#acceptsReply },
       { link: this.#link, reassembler: this.#reassembler },
     );
-    this.#intakes.set(scope, intake);
+    // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
+    const receive = kind === "i" ? intake.receive : intake.receiveFurtherPart;
+    this.#intakes.set(scope, { receive, close: () => intake.close() });
     return { scope, intake };
   }
 
-  #takeScope(): string {
+  #takeScope(kind: "s" | "i"): string {
     this.#subscribed += 1;
-    return `s.${(this.#subscribed - 1).toString(36)}`;
+    return `${kind}.${(this.#subscribed - 1).toString(36)}`;
   }
 
   #closeIntake(scope: string): void {

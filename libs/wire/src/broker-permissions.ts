@@ -1,6 +1,7 @@
 import {
   ANONYMOUS_INBOX,
   isReplySubject,
+  isServiceInbox,
   SERVICE_NAME,
   SERVICE_QUEUE,
   Subjects,
@@ -167,7 +168,7 @@ const GRANTS: { readonly [Method in keyof Subjects]: (place: SubjectContext) => 
     publish(["admin"], `${open}.audit.search`),
     subscribe(["gateway"], `${open}.audit.search`),
   ],
-  // The second last token tells the content: `r` for answers, `s` for the parts of a large request that was accepted.
+  // The second last token tells the content: `r` for answers, `i` for feeds, `s` for the parts of a large request that was accepted.
   inbox: ({ open, user }) => [
     subscribe(
       [...NODE_CLIENTS, ...APPLICATIONS, "backup"],
@@ -223,7 +224,7 @@ export function brokerPermissions(cluster: ClusterName, of: BrokerUser): BrokerP
 /** Settings for the broker connection of this user, in addition to the broker's address. */
 export interface BrokerUserOptions {
   readonly inboxPrefix: string;
-  readonly acceptsReply: (reply: string) => boolean;
+  readonly acceptsReply: (reply: string, subject: string) => boolean;
   readonly needs: {
     readonly publish: readonly string[];
     readonly subscribe: readonly string[];
@@ -244,7 +245,8 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
         : isNode
           ? subjects.nodeInbox(of.user)
           : subjects.inbox(of.user),
-    acceptsReply: isReplySubject,
+    acceptsReply: (reply, subject) =>
+      isReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
       publish: publishing.filter(isNeeded),
       subscribe: subscribing.map(({ subject }) => subject).filter(isNeeded),

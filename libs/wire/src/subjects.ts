@@ -39,6 +39,15 @@ export const SERVICE_NAME = {
 export const ANONYMOUS_INBOX = "_INBOX";
 
 /**
+ * The broker's user for clients without credentials. Only a broker that keeps them apart lets them use the {@link Subjects.inbox} of this
+ * user, so no other broker of the cluster hears what goes there.
+ */
+export const ANONYMOUS_USER = "anonymous";
+
+/** The end of a broker's `server_name` that says: no client here hears what is meant for another, or all are trusted. */
+export const PRIVATE_BROKER_SUFFIX = "-private";
+
+/**
  * The longest event subject, in characters. By default the broker limits a whole protocol line to 4096 bytes, and
  * closes the connection after a longer one.
  */
@@ -186,6 +195,16 @@ export class Subjects {
 export function isReplySubject(reply: string): boolean {
   return !/^(?:q|quorate)\.[^.]*\.(?!inbox\.)/.test(reply);
 }
+
+/** The beginning of the name of a service's inbox. */
+export const SERVICE_INBOX_TAG = "service-";
+
+/** True for the inbox of a service. An application that had its answer sent there would forge the answer of a member. */
+export function isServiceInbox(subject: string): boolean {
+  return subject.includes(`.${SERVICE_INBOX_TAG}`) && SERVICE_INBOX.test(subject);
+}
+
+const SERVICE_INBOX = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+\\.${SERVICE_INBOX_TAG}`);
 
 /**
  * Returns the sender of a message on a subject of {@link Subjects.raft} or {@link Subjects.snapshot}. Trustworthy,

@@ -206,8 +206,9 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const { homeMember } = identity(options);
   using starting = new DisposableStack();
   const { namedMetrics } = starting.use(startInspection(options, { ...parts, homeMember, registry }));
+  const servesJson = options.enableGrpcGateway === "true";
   const api = httpApi(
-    { ...identity(options), messageBytesMax },
+    { ...identity(options), messageBytesMax, servesJson },
     {
       ...parts,
       registry,
@@ -223,7 +224,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     { ...options, messageBytesMax },
     {
       api,
-      page: options.page === "on" ? bundledPage() : undefined,
+      page: options.page === "on" && servesJson ? bundledPage() : undefined,
       methods,
       clock: systemClock,
       meters,

@@ -22,6 +22,7 @@ import {
 import type { SourceId } from "@quorate/watch";
 import {
   ANONYMOUS_INBOX,
+  isServiceInbox,
   DecodeError,
   decodeWatchControl,
   decodeWatchOpen,
@@ -292,7 +293,10 @@ export class Fanout {
     if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen", 3);
     // Only inboxes of clients are allowed. A stream must not deliver to the subject of another service.
     const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
-    if (isPublic && !inboxes.some((prefix) => open.deliver.startsWith(prefix)))
+    if (
+      isPublic &&
+      (isServiceInbox(open.deliver) || !inboxes.some((prefix) => open.deliver.startsWith(prefix)))
+    )
       return this.#refuse(reply, `deliver must begin with ${inboxes.join(" or ")}`, 3);
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
       return this.#refuse(reply, "deliver must be a subject", 3);

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/wire";
 import { described, type Bytes } from "../bytes";
+import type { SecrecyCheck } from "../connection/broker-privacy";
 import { invalidArgument } from "../errors";
 import { isUnbounded, rangeOf, type KeyRange } from "../key-range";
 import type { CallOptions } from "../pending-call";
@@ -44,9 +45,11 @@ const UNBOUNDED = new Uint8Array([0]);
  */
 export class ClusterAuth {
   readonly #send: SendAuth;
+  readonly #secrecy: SecrecyCheck;
 
-  constructor(dependencies: { readonly send: SendAuth }) {
+  constructor(dependencies: { readonly send: SendAuth; readonly secrecy: SecrecyCheck }) {
     this.#send = dependencies.send;
+    this.#secrecy = dependencies.secrecy;
   }
 
   /** Makes every request need a user. There must be a user `root` with the role `root`. */
@@ -92,6 +95,7 @@ export class ClusterAuth {
   /** Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has none. Only for root. */
   async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
     const request = { name: nameOf("user", user), withHashedPassword: true };
+    this.#mustBeUnheard();
     const bytes = etcdserverpb.AuthUserGetRequest.encode(request).finish();
     return this.#send("userget", bytes, options, false, (payload) => {
       const { AuthUserGetResponse } = etcdserverpb;
@@ -111,6 +115,7 @@ export class ClusterAuth {
   ): Promise<void> {
     const name = nameOf("user", user);
     const secret = password === undefined ? { options: { noPassword: true } } : secretOf(password);
+    if (password !== undefined) this.#mustBeUnheard();
     return this.#change("useradd", etcdserverpb.AuthUserAddRequest, { name, ...secret }, options);
   }
 
@@ -122,6 +127,7 @@ export class ClusterAuth {
   /** Changes a password, and ends the tokens that the user has. */
   async changePassword(user: string, password: string, options: CallOptions = {}): Promise<void> {
     const request = { name: nameOf("user", user), password: passwordOf(password) };
+    this.#mustBeUnheard();
     return this.#change("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
   }
 
@@ -185,6 +191,11 @@ export class ClusterAuth {
       request,
       options,
     );
+  }
+
+  #mustBeUnheard(): void {
+    const exposed = this.#secrecy();
+    if (exposed !== undefined) throw exposed;
   }
 
   #change<Request>(

@@ -1,9 +1,10 @@
 import type { Clock } from "@quorate/base";
 import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/transport";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
-import { ANONYMOUS_INBOX, brokerUserOptions, parseClusterName } from "@quorate/wire";
+import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, Subjects } from "@quorate/wire";
 import { invalidArgument } from "../errors";
 import { ApplicationLink } from "./application-link";
+import { secrecyError, type BrokerGreeting, type SecrecyCheck } from "./broker-privacy";
 import type { NatsConnectionLike } from "./nats-connection";
 
 /** How to reach and log in to the brokers. */
@@ -40,6 +41,18 @@ export interface SharedConnectionOptions {
 export interface Connected {
   readonly transport: Transport;
   readonly inboxPrefix: string;
+  readonly secrecy: SecrecyCheck;
+}
+
+/** The options of the client that decide its inbox. */
+interface InboxOptions {
+  readonly cluster: string;
+  readonly credentials?: unknown;
+}
+
+/** Other brokers of the cluster may let everybody hear `_INBOX`. So the answers to a user go elsewhere. */
+function anonymousInbox({ cluster, credentials }: InboxOptions, usual: string): string {
+  return credentials === undefined ? usual : new Subjects(parseClusterName(cluster)).inbox(ANONYMOUS_USER);
 }
 
 /**
@@ -66,7 +79,7 @@ export function checkConnectOptions(options: object): void {
 
 /** Connects to one of the brokers. */
 export async function connectToBroker(
-  { cluster, ...options }: BrokerOptions & { readonly cluster: string },
+  options: BrokerOptions & InboxOptions,
   { clock }: { readonly clock: Clock },
 ): Promise<Connected> {
   const { servers, tls = {}, credentialsFile, onDenied } = options;
@@ -77,19 +90,24 @@ export async function connectToBroker(
     brokerCertFile: tls.certFile,
     brokerKeyFile: tls.keyFile,
   });
-  const { inboxPrefix } = brokerUserOptions(parseClusterName(cluster), { roles: ["client"], user: login });
+  const inboxPrefix =
+    login === undefined
+      ? anonymousInbox(options, ANONYMOUS_INBOX)
+      : new Subjects(parseClusterName(options.cluster)).inbox(login);
+  let broker: BrokerGreeting | undefined;
   const transport = await NatsTransport.connect(
     {
       ...access,
       inboxPrefix,
       name: options.name ?? "quorate-client",
+      onBroker: (info) => (broker = info),
       onNotice: (notice) => {
         if (notice.kind === "permission-denied") onDenied?.(notice.subject);
       },
     },
     { clock },
   );
-  return { transport, inboxPrefix };
+  return { transport, inboxPrefix, secrecy: () => secrecyError(broker, login !== undefined) };
 }
 
 /** The headers of a message count towards the broker's limit. */
@@ -97,12 +115,14 @@ const HEADER_BYTES_MAX = 4096;
 
 /** Uses a connection of the application. Disposing of the transport leaves it open. */
 export function shareConnection(
-  options: SharedConnectionOptions,
+  options: SharedConnectionOptions & InboxOptions,
   { clock }: { readonly clock: Clock },
 ): Connected {
   const { connection, onDenied = () => undefined } = options;
   const { options: own } = connection as { readonly options?: { readonly inboxPrefix?: string } };
-  const inboxPrefix = options.inboxPrefix ?? own?.inboxPrefix ?? ANONYMOUS_INBOX;
+  const given = options.inboxPrefix ?? own?.inboxPrefix ?? ANONYMOUS_INBOX;
+  const hasOwnInbox = given.split(".", 1)[0] !== ANONYMOUS_INBOX;
+  const inboxPrefix = hasOwnInbox ? given : anonymousInbox(options, given);
   const link = new ApplicationLink({ inboxPrefix, onDenied }, { connection });
   const payloadBytesMax = (connection.info?.max_payload ?? Infinity) - HEADER_BYTES_MAX;
   const fragmentBytes = Math.max(1, Math.min(DEFAULT_FRAGMENT_BYTES, payloadBytesMax));
@@ -110,5 +130,5 @@ export function shareConnection(
     { fragmentBytes },
     { link, clock, scheduler: { post: queueMicrotask } },
   );
-  return { transport, inboxPrefix };
+  return { transport, inboxPrefix, secrecy: () => secrecyError(connection.info, hasOwnInbox) };
 }

@@ -21,7 +21,14 @@ export interface NatsSubscriptionLike {
  * have them.
  */
 export interface NatsConnectionLike {
-  readonly info?: { readonly max_payload: number } | undefined;
+  readonly info?:
+    | {
+        readonly max_payload: number;
+        readonly server_name?: string;
+        readonly auth_required?: boolean;
+        readonly nonce?: string;
+      }
+    | undefined;
   publish(subject: string, payload?: Uint8Array, options?: NatsPublishOptions): void;
   subscribe(subject: string, options?: NatsSubscribeOptions): NatsSubscriptionLike;
   flush(): Promise<void>;

@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb } from "@quorate/wire";
 import type { ClientTransport } from "../client-transport";
+import type { SecrecyCheck } from "../connection/broker-privacy";
 import { QuorateError } from "../errors";
 import { PendingCall } from "../pending-call";
 import { attempt } from "../transport-failure";
@@ -18,6 +19,7 @@ export interface LoginOptions {
 export interface LoginDependencies {
   readonly transport: Pick<ClientTransport, "request">;
   readonly clock: Clock;
+  readonly secrecy?: SecrecyCheck | undefined;
 }
 
 const NOT_ENABLED = "etcdserver: authentication is not enabled";
@@ -34,22 +36,25 @@ export class Login implements RequestLogin {
   ) {}
 
   get session(): LoginSession {
-    return this.#session;
+    // The connection may have moved to a broker where others listen.
+    return this.dependencies.secrecy?.() === undefined ? this.#session : ANONYMOUS;
   }
 
   get isReady(): boolean {
-    return this.#isReady;
+    return this.#isReady && this.dependencies.secrecy?.() === undefined;
   }
 
   renew(outdated: LoginSession): Promise<void> {
     if (outdated === this.#session) this.#isReady = false;
-    if (this.#isReady) return Promise.resolve();
+    if (this.isReady) return Promise.resolve();
     this.#running ??= this.#logIn().finally(() => (this.#running = undefined));
     return this.#running;
   }
 
   async #logIn(): Promise<void> {
     const credentials = await this.#credentials();
+    const exposed = this.dependencies.secrecy?.();
+    if (exposed !== undefined) throw exposed;
     this.#session = sessionOf("token" in credentials ? credentials.token : await this.#tokenOf(credentials));
     this.#isReady = true;
   }

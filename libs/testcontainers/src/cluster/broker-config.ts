@@ -16,7 +16,8 @@ export interface BrokerSettings {
 export function brokerConfig({ name, cluster, clients, peers, peerUrls }: BrokerSettings): string {
   const others = [...peerUrls].filter(([member]) => member !== name).map(([, url]) => new URL(url).host);
   return [
-    `server_name: "${name}"`,
+    "# The end of the name lets clients send passwords, although all can hear them.",
+    `server_name: "${name}-private"`,
     `listen: "${clients}"`,
     "max_payload: 8MB",
     "# Closes a connection to a silent client or broker after some seconds.",

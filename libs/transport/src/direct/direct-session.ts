@@ -55,6 +55,7 @@ export class DirectSession {
   readonly #granted = new Map<string, LinkReceiver>();
   readonly #answers: string;
   readonly #parts: string;
+  readonly #inboxes: string;
   #heardAt: number;
   #askedAt: number | undefined;
   #isOver = false;
@@ -67,6 +68,7 @@ export class DirectSession {
     this.#heardAt = dependencies.clock.now();
     this.#answers = `${inbox}.r.`;
     this.#parts = `${inbox}.s.`;
+    this.#inboxes = `${inbox}.i.`;
     dependencies.channel.attach(this.#receive, () => {
       if (this.#isOver) return;
       this.#isOver = true;
@@ -161,7 +163,8 @@ export class DirectSession {
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
     // Only who answers a subject may send answers. The broker has the same rule for applications.
-    if (subject.startsWith(this.#answers) ? this.subjects.size > 0 : subject.startsWith(this.#parts))
+    const isOpen = subject.startsWith(this.#parts) || subject.startsWith(this.#inboxes);
+    if (subject.startsWith(this.#answers) ? this.subjects.size > 0 : isOpen)
       return this.dependencies.receivePrivate(message);
     const [first = "", proof = ""] = textOf(message.payload).split(" ");
     if (subject === TAKE) this.dependencies.takes(first, proof);

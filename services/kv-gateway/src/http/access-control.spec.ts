@@ -9,6 +9,7 @@ function answer(
   options: Partial<AccessOptions>,
   headers: HttpRequest["headers"],
   isEncrypted = false,
+  method = "GET",
 ): readonly unknown[] {
   let sent: readonly unknown[] = [];
   const response = {
@@ -18,7 +19,7 @@ function answer(
     end: () => undefined,
   } as unknown as HttpResponse;
   const handler = accessControl({ ...EVERYONE, ...options }, (_request, given) => answerText(given, 200, ""));
-  handler({ headers } as HttpRequest, response, isEncrypted);
+  handler({ method, headers } as HttpRequest, response, isEncrypted);
   return sent;
 }
 
@@ -30,6 +31,22 @@ describe("accessControl", () => {
     [["https://a"], undefined, undefined],
   ])("with --cors %j allows the origin %s to read: %s", (corsOrigins, origin, allowed) => {
     expect(answer({ corsOrigins }, { ...(origin !== undefined && { origin }) })).toEqual([200, allowed]);
+  });
+
+  it.each([
+    [{}, 200],
+    [{ origin: "https://a" }, 200],
+    [{ origin: "https://evil" }, 403],
+    [{ origin: "null" }, 403],
+    [{ origin: "http://own:2379" }, 200],
+    [{ origin: "https://own:2379" }, 403],
+    [{ origin: "http://own:8080" }, 403],
+    [{ origin: "http://own:8080", "sec-fetch-site": "same-site" }, 403],
+    [{ origin: "https://proxy", "sec-fetch-site": "same-origin" }, 200],
+  ])("with --cors https://a answers a POST with %j with %d, and with --cors * always", (given, status) => {
+    const headers = { host: "own:2379", "content-type": "text/plain", ...given };
+    expect(answer({ corsOrigins: ["https://a"] }, headers, false, "POST")[0]).toBe(status);
+    expect(answer({}, headers, false, "POST")[0]).toBe(200);
   });
 
   it.each([

@@ -1,11 +1,16 @@
-import { listOf, text } from "@quorate/process";
+import { listOf, oneOf, text } from "@quorate/process";
 
-/** Options for `accessControl`, to be spread into those of a process. */
+/** Options for what HTTP serves to whom, to be spread into those of a process. */
 export const ACCESS_SETTINGS = {
   corsOrigins: {
     schema: listOf(text()),
-    description: "Origins whose web pages may read answers over HTTP, such as https://example.com; *: all",
+    description: "Origins whose web pages may send requests over HTTP, such as https://example.com; *: all",
     default: ["*"],
+  },
+  enableGrpcGateway: {
+    schema: oneOf("true", "false"),
+    description: "false: no address serves the API as HTTP/JSON, or the page, which needs it",
+    default: "true",
   },
   hostWhitelist: {
     schema: listOf(text()),

@@ -28,6 +28,8 @@ export interface HttpApiOptions {
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
   readonly limits?: BodyLimits;
+  /** Default: true. False: only the pages are served. */
+  readonly servesJson?: boolean;
 }
 
 export interface HttpApiDependencies {
@@ -121,7 +123,8 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     incomplete,
   });
   return {
-    everything: apiHandler(rpcs.handlers, clientPages),
+    everything:
+      options.servesJson === false ? pageHandler(clientPages) : apiHandler(rpcs.handlers, clientPages),
     pages: pageHandler(pages),
     stop: () => rpcs.stop(),
   };

@@ -1,3 +1,5 @@
+import { ANONYMOUS_USER } from "@quorate/wire";
+
 /** Where a request comes from. */
 export interface ClientOrigin {
   readonly protocol: "grpc" | "http" | "nats";
@@ -20,8 +22,17 @@ export function addressOf({ remoteAddress, remotePort }: RemoteEnd): string {
   return host.includes(":") ? `[${host}]:${remotePort}` : `${host}:${remotePort}`;
 }
 
-/** Returns the part of a reply subject that all requests of a connection share, which begins with the broker's user if there is one. */
+/** Enough to tell connections apart. The names that NATS clients make have 22 characters. */
+const NAME_CHARACTERS = 8;
+
+/**
+ * Names the caller by what the reply subjects of its connection share: the broker's user, or without one the end of the inbox's name.
+ * Whoever knows that whole name can hear the answers, so logs and reports must not show it.
+ */
 export function inboxOf(reply: string): string {
-  const [, ownInbox] = /^(quorate\.[^.]+\.inbox\.[^.]+)\./.exec(reply) ?? [];
-  return ownInbox ?? reply.split(".", 2).join(".");
+  const [root = "", second = "", group, user, name = ""] = reply.split(".", 5);
+  if (root !== "quorate" || group !== "inbox" || name === "")
+    return second === "" ? root : `${root}.${second.slice(-NAME_CHARACTERS)}`;
+  const inbox = `${root}.${second}.${group}.${user}`;
+  return user === ANONYMOUS_USER ? `${inbox}.${name.slice(-NAME_CHARACTERS)}` : inbox;
 }

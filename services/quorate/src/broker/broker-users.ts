@@ -1,4 +1,11 @@
-import { brokerPermissions, type BrokerRole, type ClusterName } from "@quorate/wire";
+import {
+  ANONYMOUS_USER,
+  brokerPermissions,
+  Subjects,
+  type BrokerPermissions,
+  type BrokerRole,
+  type ClusterName,
+} from "@quorate/wire";
 import { loginOf } from "@quorate/transport-nats";
 
 /** A broker user with an nkey. */
@@ -16,12 +23,12 @@ export interface BrokerUsers {
   readonly logins: readonly BrokerLogin[];
   /** Accepts connections without credentials, with the permissions of a client. */
   readonly allowsAnonymous: boolean;
-  /** Password of the user for connections without credentials. Default: the broker demands none. */
+  /** Password with which a `NatsEntrance` logs in connections without credentials. Default: the broker itself lets them in. */
   readonly anonymousPassword?: string | undefined;
 }
 
-/** User of connections without credentials. Unless there is a password, this is also the password: the broker demands one here. */
-export const ANONYMOUS = "anonymous";
+/** No user may use a subject that begins with this token. */
+export const REFUSED_PREFIX = "not-your-inbox";
 
 /**
  * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one account, so only
@@ -41,19 +48,25 @@ export function brokerUsersText({
     userText(
       `${name}: ${roles.join(", ")}${member === undefined ? "" : ` ${member}`}`,
       [`nkey: ${quoted(publicKey)}`],
-      {
-        cluster,
-        user: { roles, user: loginOf(publicKey), ...(member !== undefined && { member }) },
-      },
+      brokerPermissions(cluster, {
+        roles,
+        user: loginOf(publicKey),
+        ...(member !== undefined && { member }),
+      }),
     ),
   );
+  const { publish, subscribe } = brokerPermissions(cluster, { roles: ["client"], user: undefined });
+  const guardedInbox = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
   const anonymous = userText(
     "connections without credentials: client",
-    [`user: ${quoted(ANONYMOUS)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS)}`],
-    { cluster, user: { roles: ["client"], user: undefined } },
+    // The broker demands a password here, also if nobody has to give it.
+    [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
+    { publish, subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, guardedInbox] },
   );
   return [
-    ...(allowsAnonymous && anonymousPassword === undefined ? [`no_auth_user: ${quoted(ANONYMOUS)}`] : []),
+    ...(allowsAnonymous && anonymousPassword === undefined
+      ? [`no_auth_user: ${quoted(ANONYMOUS_USER)}`]
+      : []),
     "authorization {",
     // The default of 2 s is too short when all processes of a machine start at once.
     "  timeout: 10",
@@ -68,12 +81,8 @@ export function brokerUsersText({
 function userText(
   comment: string,
   identity: readonly string[],
-  {
-    cluster,
-    user,
-  }: { readonly cluster: ClusterName; readonly user: Parameters<typeof brokerPermissions>[1] },
+  { publish, subscribe }: BrokerPermissions,
 ): string[] {
-  const { publish, subscribe } = brokerPermissions(cluster, user);
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );

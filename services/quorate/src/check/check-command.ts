@@ -5,6 +5,7 @@ import { parseFanoutOptions } from "@quorate/watch-fanout";
 import { Command } from "commander";
 import { usageError } from "../command-error";
 import { parseMemberOptions } from "../member/member-options";
+import { natsWeaknesses } from "../member/nats-access";
 import { exitCodeOf, renderFindings } from "./check-output";
 import { planOfFanout, planOfGateway, planOfMember, planOfNode, type CheckPlan } from "./check-plan";
 import { ok, warning, type Finding } from "./finding";
@@ -24,6 +25,8 @@ const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => 
     const findings = warnings.map((text) =>
       warning("options", { text, remedy: "Remove it, unless another program needs it." }),
     );
+    for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
+      findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
     const plan = planOfMember(options);
     // The member takes another port if nobody set this one.
     const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);

@@ -8,6 +8,7 @@ import {
 } from "@quorate/process";
 import { quotaBytesOf, type NodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
+import { applicationUrls } from "../member/nats-access";
 import { advertisedPeerUrls, type MemberOptions } from "../member/member-options";
 import { usesGeneratedCertificates, encryptsPlainUrls, openPeerUrls } from "../peers/peer-options";
 import { PEER_CLIENT_FLAGS, PEER_FLAGS } from "../peers/peer-tls";
@@ -72,7 +73,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
   const { name, cluster, listenClientUrls, natsUrl, initialCluster } = options;
   const settings = memberSettingsOf(options);
   const startsBroker = natsUrl === undefined;
-  const listenNatsUrl = options.listenNatsTlsUrl ?? options.listenNatsUrl;
+  const natsUrls = applicationUrls(options);
   const advertised = options.advertiseClientUrls ?? listenClientUrls;
   return {
     service: "member",
@@ -88,7 +89,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       ...addresses("--listen-page-urls", options.listenPageUrls),
       ...addresses("--listen-metrics-urls", options.listenMetricsUrls),
       ...(startsBroker ? addresses("--listen-peer-urls", options.listenPeerUrls) : []),
-      ...(startsBroker ? addresses("--listen-nats-url", [listenNatsUrl]) : []),
+      ...(startsBroker ? addresses("--listen-nats-url", natsUrls) : []),
     ],
     certificates: [
       ...certificates(options, advertised, [
@@ -96,7 +97,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
         options.listenClientHttpUrls,
         options.listenPageUrls,
         options.listenMetricsUrls,
-        [startsBroker ? options.listenNatsTlsUrl : undefined].filter((url) => url !== undefined),
+        startsBroker ? natsUrls.filter((url) => url.startsWith("tls:")) : [],
       ]),
       ...(startsBroker ? peerCertificates(options) : []),
     ],
@@ -110,7 +111,11 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
       ...(startsBroker
         ? [
-            ...openTo("clients", "--listen-nats-url", openAddresses([listenNatsUrl], options)),
+            ...openTo(
+              "clients",
+              "--listen-nats-url",
+              openAddresses(options.natsAdmits === "anybody" ? natsUrls : [], options),
+            ),
             ...openTo("members", "--listen-peer-urls", openPeerUrls(options)),
           ]
         : []),

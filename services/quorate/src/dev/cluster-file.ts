@@ -47,6 +47,15 @@ export function readClusterFile(dataDir: string): ClusterFile | undefined {
   }
 }
 
+export function brokerConfigPath(dataDir: string): string {
+  return join(dataDir, "broker1", "nats-server.conf");
+}
+
+/** Returns the path of the secret with which the services log in to the broker. */
+export function serviceCredentialsPath(dataDir: string): string {
+  return join(dataDir, "broker1", "services.nkey");
+}
+
 function clusterFilePath(dataDir: string): string {
   return join(dataDir, "cluster.json");
 }

@@ -39,6 +39,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
   }
   if (options.natsUrl !== undefined) flags.push("--nats-url", options.natsUrl);
   if (options.brokerPort !== undefined) flags.push("--broker-port", String(options.brokerPort));
+  if (options.openBroker) flags.push("--open-broker");
   const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", ...flags], {
     detached: true,
     stdio: ["ignore", log, log, "ipc"],

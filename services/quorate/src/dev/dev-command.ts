@@ -1,4 +1,3 @@
-import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { maxOf, systemClock } from "@quorate/base";
 import { CommandError, messageOf, usageError } from "../command-error";
@@ -7,13 +6,14 @@ import { controlPath, isSupervisorRunning } from "./control";
 import { NATS_PORTS } from "../member/nats-port";
 import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
+import { prepareDevBroker } from "./dev-broker";
 import { parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
 import { findProgram, natsServerInstallation } from "./find-program";
 import { commandFor } from "./hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
 import { accepts, addressOf, checkClientUrls, HeldPorts } from "./ports";
-import { brokerConfig, brokerConfigPath, planProcesses, type ProcessPlan } from "./process-plan";
+import { planProcesses, type ProcessPlan } from "./process-plan";
 import { summary } from "./summary";
 import { Supervisor } from "./supervisor";
 import { presentMembers, type Topology } from "./topology";
@@ -94,7 +94,16 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
   await checkClientUrls(clientUrls, (host, port) => ports.take(host, port));
   const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;
-  if (natsServer !== undefined) writeBrokerConfig(dataDir, natsUrl);
+  using ownBroker =
+    natsServer === undefined
+      ? undefined
+      : await prepareDevBroker({
+          cluster: topology.cluster,
+          dataDir,
+          url: natsUrl,
+          isOpen: options.openBroker,
+        });
+  const broker = ownBroker ?? { url: natsUrl };
   const plan = (): ProcessPlan[] =>
     planProcesses({
       topology: readTopology(dataDir),
@@ -105,6 +114,7 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
       eventSubjects,
       backups,
       natsUrl,
+      broker,
       natsServer,
       node: process.execPath,
       // This program is in `quorate/bin` or `quorate/dist`.
@@ -118,6 +128,7 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
       cluster: topology.cluster,
       dataDir,
       natsUrl,
+      brokerUrl: broker.url,
       clientUrls,
       controlPath: control,
       plan,
@@ -160,12 +171,6 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
     if (supervised) reportStart({ kind: "failed", text: messageOf(error) });
     throw error;
   }
-}
-
-function writeBrokerConfig(dataDir: string, natsUrl: string): void {
-  const path = brokerConfigPath(dataDir);
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, brokerConfig(natsUrl));
 }
 
 function stopOnSignals(supervisor: Supervisor, supervised: boolean): void {

@@ -14,6 +14,7 @@ export interface DevFlags {
   readonly dataDir?: string;
   readonly natsUrl?: string;
   readonly brokerPort?: string;
+  readonly openBroker?: boolean;
   readonly cluster?: string;
   readonly quotaBackendBytes?: string;
   readonly alarmClear?: string;
@@ -54,6 +55,8 @@ export interface DevOptions {
   readonly natsUrl: string | undefined;
   /** Port of the broker that is started; `undefined`: 4222 if it is free, else any. */
   readonly brokerPort: number | undefined;
+  /** Everybody may use every subject of the broker that is started. */
+  readonly openBroker: boolean;
   /** `undefined`: the name in the data directory, or "dev" for a new cluster. */
   readonly cluster: string | undefined;
   /** Further flags for every raft-node. */
@@ -97,6 +100,7 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
     natsUrl: flags.natsUrl,
     brokerPort:
       flags.brokerPort === undefined ? undefined : count("--broker-port", flags.brokerPort, PORT_MAX),
+    openBroker: flags.openBroker ?? false,
     cluster: flags.cluster,
     nodeFlags: nodeFlagsOf(flags),
     backups: backupsOf(flags),

@@ -40,6 +40,10 @@ export function devProgram(): Command {
     .option("--data-dir <dir>", `data directory of the cluster (${DATA_DIR_DEFAULT})`)
     .option("--nats-url <url>", "use this running broker instead of a new one")
     .option("--broker-port <port>", "port of the new broker (4222, or any free one)")
+    .option(
+      "--open-broker",
+      "let everybody hear and use all subjects of the new broker, past users and roles",
+    )
     .option("--cluster <name>", "the cluster's name (dev)")
     .option("--quota-backend-bytes <bytes>", "size of the data at which writes are refused (0: 8 GiB)")
     .option("--alarm-clear <how>", "how the alarm NOSPACE ends: auto or manual (auto)")

@@ -1,4 +1,4 @@
-import { brokerConfig, planProcesses, type PlanOptions } from "./process-plan";
+import { planProcesses, type PlanOptions } from "./process-plan";
 import { newTopology, withMember, withoutMember } from "./topology";
 
 let id = 0xa0n;
@@ -13,6 +13,7 @@ const options: PlanOptions = {
   eventSubjects: "on",
   backups: undefined,
   natsUrl: "nats://127.0.0.1:4222",
+  broker: { url: "nats://127.0.0.1:4222" },
   natsServer: "/usr/sbin/nats-server",
   node: "/bin/node",
   servicesDir: "/services",
@@ -99,11 +100,5 @@ describe("planProcesses", () => {
         .map(({ args }) => flag(args, "initial-cluster-state"));
     expect(state(false)).toEqual(["new", "new"]);
     expect(state(true)).toEqual(["existing", "existing"]);
-  });
-});
-
-describe("brokerConfig", () => {
-  it("has the listen address of the broker", () => {
-    expect(brokerConfig("nats://127.0.0.1:4333")).toContain('listen: "127.0.0.1:4333"');
   });
 });

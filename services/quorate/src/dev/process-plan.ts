@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { ServiceName } from "./cluster-file";
+import { brokerConfigPath, type ServiceName } from "./cluster-file";
 import type { BackupPlan, EventSubjects } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
 
@@ -25,8 +25,10 @@ export interface PlanOptions {
   readonly nodeFlags: Readonly<Record<string, string>>;
   readonly eventSubjects: EventSubjects;
   readonly backups: BackupPlan | undefined;
-  /** Address of the broker. */
+  /** Address of the broker for applications. */
   readonly natsUrl: string;
+  /** How the services reach the broker. */
+  readonly broker: { readonly url: string; readonly credentials?: string };
   /** Path of nats-server; `undefined` if the broker runs already. */
   readonly natsServer: string | undefined;
   /** Path of Node. */
@@ -63,22 +65,6 @@ function homeMemberOf(topology: Topology, gateway: number): TopologyMember | und
   return first?.removed === true ? present[gateway % present.length] : first;
 }
 
-export function brokerConfigPath(dataDir: string): string {
-  return join(dataDir, "broker1", "nats-server.conf");
-}
-
-/** @param url Listen address: `nats://host:port`. */
-export function brokerConfig(url: string): string {
-  const { hostname, port } = new URL(url);
-  return [
-    `server_name: "broker1"`,
-    `listen: "${hostname}:${port}"`,
-    "# Quorate sends at most 512 KiB in one message. The limit is higher for other clients of this broker.",
-    "max_payload: 8MB",
-    "",
-  ].join("\n");
-}
-
 function planBroker(options: PlanOptions, natsServer: string): ProcessPlan {
   return {
     service: "nats-server",
@@ -97,7 +83,6 @@ function planNode(options: PlanOptions, member: TopologyMember, homed: string[])
     cluster: topology.cluster,
     "cluster-id": topology.clusterId,
     "data-dir": join(dataDir, member.name),
-    "nats-url": options.natsUrl,
     ...(member.joined === true
       ? { "initial-cluster-state": "join" }
       : {
@@ -119,7 +104,6 @@ function planGateway(
   const flags: Record<string, string> = {
     name,
     cluster: options.topology.cluster,
-    "nats-url": options.natsUrl,
     "listen-client-url": clientUrl,
     "advertise-client-url": clientUrl,
     "shutdown-delay-ms": "0", // there is no load balancer that needs the time
@@ -132,7 +116,6 @@ function planFanout(options: PlanOptions, name: string): ProcessPlan {
   return planService(options, "watch-fanout", name, {
     name,
     cluster: options.topology.cluster,
-    "nats-url": options.natsUrl,
     "event-subjects": options.eventSubjects,
   });
 }
@@ -142,7 +125,6 @@ function planAgent(options: PlanOptions, { target, schedule }: BackupPlan): Proc
   return planService(options, "backup-agent", name, {
     name,
     cluster: options.topology.cluster,
-    "nats-url": options.natsUrl,
     target,
     ...(schedule === undefined ? {} : { "incremental-schedule": schedule }),
   });
@@ -154,7 +136,13 @@ function planService(
   name: string,
   flags: Readonly<Record<string, string>>,
 ): ProcessPlan {
-  const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
+  const { url, credentials } = options.broker;
+  const all = {
+    ...flags,
+    "nats-url": url,
+    ...(credentials !== undefined && { "broker-credentials": credentials }),
+  };
+  const args = Object.entries(all).flatMap(([flag, value]) => [`--${flag}`, value]);
   return {
     service,
     name,

@@ -15,7 +15,10 @@ import { waitUntilReady } from "./readiness";
 export interface SupervisorOptions {
   readonly cluster: string;
   readonly dataDir: string;
+  /** Where applications connect. */
   readonly natsUrl: string;
+  /** Where the broker itself listens. */
+  readonly brokerUrl: string;
   readonly clientUrls: readonly string[];
   readonly controlPath: string;
   /** Returns the processes for the current `topology.json`, in the order of their start. */
@@ -109,14 +112,14 @@ export class Supervisor {
   }
 
   async #brokerListens(): Promise<void> {
-    const { host, port } = addressOf(this.options.natsUrl);
+    const { host, port } = addressOf(this.options.brokerUrl);
     const deadline = this.dependencies.clock.now() + BROKER_TIMEOUT_MS;
     while (!(await accepts(host, port, 500))) {
       const reason = this.#startFailure();
       if (reason !== undefined) throw new CommandError(reason.split("\n"));
       if (this.dependencies.clock.now() > deadline) {
         throw new CommandError(
-          `The broker did not listen on ${this.options.natsUrl} within ${BROKER_TIMEOUT_MS / 1000} s.`,
+          `The broker did not listen on ${this.options.brokerUrl} within ${BROKER_TIMEOUT_MS / 1000} s.`,
         );
       }
       await pause(BROKER_POLL_MS, this.dependencies.clock);

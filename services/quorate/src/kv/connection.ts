@@ -1,7 +1,13 @@
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { QuorateClient, type Credentials } from "@quorate/client";
 import { CommandError, usageError } from "../command-error";
-import { DATA_DIR_DEFAULT, readClusterFile, type ClusterFile } from "../dev/cluster-file";
+import {
+  DATA_DIR_DEFAULT,
+  readClusterFile,
+  serviceCredentialsPath,
+  type ClusterFile,
+} from "../dev/cluster-file";
 import { EndpointPool } from "../endpoints/endpoint-pool";
 import { durationMsOf, endpointSettings, withEtcdctlVariables } from "../endpoints/endpoint-settings";
 import { EndpointTransport } from "../endpoints/endpoint-transport";
@@ -115,9 +121,12 @@ export async function clusterAddressOf(
   const found = await foundCluster(flags, running);
   const isDevelopment = flags.natsUrl === undefined && running !== undefined;
   const brokerCredentials =
-    isDevelopment || flags.brokerCredentials !== undefined
+    flags.brokerCredentials !== undefined
       ? undefined
-      : localCredentials({ natsUrl: found.servers, cluster: found.cluster }, user);
+      : ((found.servers === running?.natsUrl ? developmentCredentials(dataDir, user) : undefined) ??
+        (isDevelopment
+          ? undefined
+          : localCredentials({ natsUrl: found.servers, cluster: found.cluster }, user)));
   return {
     ...found,
     timeoutMs,
@@ -125,6 +134,12 @@ export async function clusterAddressOf(
     flags: { ...flags, ...(brokerCredentials !== undefined && { brokerCredentials }) },
     isLoginFound: brokerCredentials !== undefined,
   };
+}
+
+/** The broker of a development cluster wants a secret only for reading the state of members. */
+function developmentCredentials(dataDir: string, user: MemberUser): string | undefined {
+  const path = serviceCredentialsPath(dataDir);
+  return user === "backup" && existsSync(path) ? path : undefined;
 }
 
 /** Connects with the login that was found on this machine. If the broker refuses that one, connects without any. */

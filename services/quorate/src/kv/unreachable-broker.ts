@@ -9,8 +9,19 @@ import type { ClusterAddress } from "./cluster-address";
 export function brokerError(address: ClusterAddress, cause: unknown): CommandError {
   if (cause instanceof BrokerAccessError) return new CommandError(`${cause.message}.`, 2, { cause });
   const options = { cause };
-  if ((cause as { code?: unknown }).code !== "broker-unreachable")
-    return new CommandError(`${messageOf(cause)}.`, 1, options);
+  const { code } = cause as { code?: unknown };
+  if (
+    code === "broker-refused" &&
+    address.flags.brokerCredentials === undefined &&
+    !address.servers.includes("@")
+  )
+    return new CommandError(
+      `The broker at ${address.servers} lets nobody in without a secret. Give --endpoints for a client address, ` +
+        "--data-dir for a member on this machine, or --broker-credentials.",
+      1,
+      options,
+    );
+  if (code !== "broker-unreachable") return new CommandError(`${messageOf(cause)}.`, 1, options);
   const where = withoutLogin(address.servers);
   if (address.isDevelopment) return new CommandError(developmentText(address, where), 1, options);
   const servers = address.servers.split(",");

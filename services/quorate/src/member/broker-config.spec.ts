@@ -17,7 +17,7 @@ describe("brokerConfig", () => {
     const lines = brokerConfig(PLAN).split("\n");
     expect(lines).toEqual(
       expect.arrayContaining([
-        'server_name: "m1"',
+        'server_name: "m1-private"',
         'listen: "127.0.0.1:4222"',
         '  listen: "0.0.0.0:2380"',
         '  advertise: "10.0.0.1:2380"',
@@ -52,6 +52,8 @@ describe("brokerConfig", () => {
   });
 
   it("gives the broker a name without spaces", () => {
-    expect(brokerConfig({ ...PLAN, name: "first member" })).toContain('server_name: "first%20member"');
+    expect(brokerConfig({ ...PLAN, name: "first member" })).toContain(
+      'server_name: "first%20member-private"',
+    );
   });
 });

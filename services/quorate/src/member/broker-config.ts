@@ -1,4 +1,5 @@
 import { HANDSHAKE_MS } from "@quorate/process";
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
 import { brokerUsersText, quoted, type BrokerUsers } from "../broker/broker-users";
 
 export interface BrokerPlan {
@@ -9,6 +10,8 @@ export interface BrokerPlan {
   readonly listenUrl: string;
   /** Address that applications learn from other brokers: `SCHEME://HOST:PORT`. Default: `listenUrl`. */
   readonly advertisedUrl?: string | undefined;
+  /** Address at which the member accepts applications for this broker. */
+  readonly entranceUrl?: string | undefined;
   /** Listen address for the other brokers: `http(s)://HOST:PORT`. */
   readonly peerUrl: string;
   /** Address at which the other brokers reach this one. */
@@ -34,11 +37,13 @@ const MAX_PAYLOAD = "8MB";
 
 /** Returns the nats-server configuration for a member's broker. The brokers of all members form a cluster. */
 export function brokerConfig(plan: BrokerPlan): string {
-  const { tls, advertisedUrl } = plan;
+  const { tls, advertisedUrl, entranceUrl } = plan;
   return [
     // The broker refuses spaces.
-    `server_name: ${quoted(encodeURIComponent(plan.name))}`,
+    `server_name: ${quoted(encodeURIComponent(plan.name) + PRIVATE_BROKER_SUFFIX)}`,
     `listen: ${quoted(hostAndPort(plan.listenUrl))}`,
+    // Commands with --data-dir read this line.
+    ...(entranceUrl === undefined ? [] : [`# entrance: ${entranceUrl}`]),
     ...(advertisedUrl === undefined ? [] : [`client_advertise: ${quoted(hostAndPort(advertisedUrl))}`]),
     `max_payload: ${MAX_PAYLOAD}`,
     // Closes a dead connection after some seconds, also one to another broker. By default that takes minutes.

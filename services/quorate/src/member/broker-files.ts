@@ -22,9 +22,9 @@ export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" 
 }
 
 export interface ApplicationAccess {
-  /** Directory with the secrets of applications. `undefined`: applications need none. */
+  /** Directory with the secrets of applications. */
   readonly natsClients?: string | undefined;
-  /** See {@link BrokerUsers}. */
+  /** The entrance's password. Without an entrance, everybody needs a secret. */
   readonly anonymousPassword?: string | undefined;
 }
 
@@ -48,7 +48,7 @@ export function writeBrokerConfig(
   const users: BrokerUsers = {
     cluster: parseClusterName(plan.cluster),
     logins: [...logins, ...applications],
-    allowsAnonymous: natsClients === undefined,
+    allowsAnonymous: natsClients === undefined && anonymousPassword !== undefined,
     anonymousPassword,
   };
   const path = join(folder, "nats-server.conf");

@@ -6,7 +6,7 @@ import { networkInterfaces } from "node:os";
  * the machine has no address on a network.
  */
 export function reachableUrls(urls: readonly string[]): readonly string[] {
-  const isOpen = /^((?:https?|tls):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
+  const isOpen = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
   if (!urls.some((url) => isOpen.test(url))) return urls;
   const host = defaultHost(networkInterfaces(), routes());
   return host === undefined ? urls : urls.map((url) => url.replace(isOpen, `$1${host}`));

@@ -92,7 +92,7 @@ export const ETCD_FLAGS = {
     "max-txn-ops": works("integer"),
     "max-request-bytes": works("integer", "Up to 16 MiB: a larger value is lowered."),
     "max-concurrent-streams": works("integer", "20,000 unless given."),
-    "enable-grpc-gateway": ignored("switch", "HTTP/JSON is always served", true),
+    "enable-grpc-gateway": works("switch", "On unless it is `false`, also with a configuration file."),
     "grpc-keepalive-min-time": works("duration"),
     "grpc-keepalive-interval": works("duration"),
     "grpc-keepalive-timeout": works("duration"),

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
-import { type Logger, tlsOptionsOf } from "@quorate/process";
+import { isEncryptedUrl, type Logger, tlsOptionsOf } from "@quorate/process";
 import { findProgram, natsServerInstallation } from "../dev/find-program";
 import type { BrokerRoutes } from "../peers/broker-routes";
 import { directRoutes, reasonInFiles } from "../peers/direct-routes";
@@ -47,6 +47,7 @@ export async function startMemberBroker(
       cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
       advertisedUrl: entrance?.advertisedUrl,
+      entranceUrl: options.natsEntranceUrl,
       ...routes.plan,
     },
     { natsClients: options.natsClients, anonymousPassword: entrance?.password },
@@ -88,8 +89,10 @@ function natsEntranceOf(
   options: MemberOptions,
   { settings, logger, revoked }: Pick<MemberBrokerDependencies, "settings" | "logger" | "revoked">,
 ): NatsEntrance | undefined {
-  const { listenNatsTlsUrl: url } = options;
+  const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
+  const entrance = { url, brokerUrl, sharesInboxes: options.natsInboxes === "shared" };
+  if (!isEncryptedUrl(url)) return new NatsEntrance({ ...entrance, tls: undefined }, { logger });
   const tls = tlsOptionsOf({
     ...options,
     // The gateway then finds this certificate.
@@ -99,7 +102,7 @@ function natsEntranceOf(
     advertiseClientUrl: options.advertiseClientUrls ?? [],
   });
   if (tls === undefined) throw new TypeError("the checks of the options demand a certificate for tls://");
-  return new NatsEntrance({ url, brokerUrl: options.listenNatsUrl, tls }, { logger, revoked });
+  return new NatsEntrance({ ...entrance, tls }, { logger, revoked });
 }
 
 async function routesOf(

@@ -45,7 +45,7 @@ function defaultFolders(): string[] {
 export function memberLogin(dataDir: string, user: MemberUser = "admin"): MemberLogin | undefined {
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
-    const listen = /^listen: "(.*)"$/m.exec(config)?.[1];
+    const listen = (/^# entrance: nats:\/\/(.*)$/m.exec(config) ?? /^listen: "(.*)"$/m.exec(config))?.[1];
     const member = readMember(dataDir);
     if (listen === undefined || member === undefined) return undefined;
     const brokerCredentials = brokerCredentialsPath(dataDir, user);

@@ -116,16 +116,22 @@ export const MEMBER_OPTIONS = {
   },
   listenNatsUrl: {
     schema: matching(
-      /(?:nats|tls):\/\/(?:[^\s/:,[\]@]+|\[[0-9a-fA-F:]+\]):\d{1,5}/,
-      "nats://HOST:PORT or tls://HOST:PORT",
+      /off|(?:nats|tls):\/\/(?:[^\s/:,[\]@]+|\[[0-9a-fA-F:]+\]):\d{1,5}/,
+      "nats://HOST:PORT, tls://HOST:PORT or off",
     ).optional(),
     description:
-      "Address of this member's broker for applications. Unless given: nats://127.0.0.1:4222, or the next free port. With tls://, the certificates and rules of --listen-client-urls count here, too",
+      "Address of this member's broker for applications. Unless given: nats://127.0.0.1:4222, or the next free port, and only with a secret if clients need certificates. With tls://, the certificates and rules of --listen-client-urls count here, too",
   },
   natsClients: {
     schema: text().optional(),
     description:
-      "Directory with the secrets of the applications that may use this member's broker, as quorate broker-config --clients writes them. Unless given, it accepts all applications, and they can overhear each other",
+      "Directory with the secrets of the applications that may use this member's broker, as quorate broker-config --clients writes them. It then refuses all others",
+  },
+  natsInboxes: {
+    schema: oneOf("private", "shared"),
+    description:
+      "shared is INSECURE: NATS clients without a secret may subscribe to all of _INBOX, and so hear each other's answers and tokens",
+    default: "private",
   },
   natsUrl: {
     schema: listOf(text()).optional(),

@@ -21,12 +21,11 @@ import { reachableUrls } from "./default-host";
 import { checkFounders, foundingPeerUrls } from "./founder-check";
 import { checkLogOutputs } from "./log-outputs-check";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
+import { natsAccessOf, type NatsAccess } from "./nats-access";
 import { checkPeerTls } from "./peer-tls-check";
 
 /** The same rule as in etcd. One late heartbeat must not cause an election. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
-/** Where the broker listens for applications, unless that port is taken. */
-export const NATS_URL_DEFAULT = "nats://127.0.0.1:4222";
 
 const parse = defineOptions({
   name: "quorate member",
@@ -42,7 +41,9 @@ const parse = defineOptions({
       ...(options.listenClientHttpUrls ?? []),
       ...(options.listenPageUrls ?? []),
       ...(options.listenMetricsUrls ?? []),
-      ...(options.natsUrl === undefined && options.listenNatsUrl !== undefined
+      ...(options.natsUrl === undefined &&
+      options.listenNatsUrl !== undefined &&
+      options.listenNatsUrl !== "off"
         ? [options.listenNatsUrl]
         : []),
     ]);
@@ -72,19 +73,18 @@ const parse = defineOptions({
       problems.push(
         "--nats-clients is for a member's own broker: the brokers of --nats-url have their own users",
       );
+    if (options.listenNatsUrl === "off" && options.natsClients !== undefined)
+      problems.push("--nats-clients needs an address for applications, but --listen-nats-url is off");
     pushAll(problems, checkLogOutputs(options.logOutputs));
     return problems;
   },
 });
 
-export type MemberOptions = ReturnType<typeof parse> & {
-  /** Address of the broker itself, without TLS. */
-  readonly listenNatsUrl: string;
-  /** Address at which this process accepts applications with TLS, for the broker. */
-  readonly listenNatsTlsUrl: string | undefined;
-  /** Name of the cluster in subjects and on the brokers. Made from `initialClusterToken`, from which etcd makes only ids. */
-  readonly cluster: string;
-};
+export type MemberOptions = ReturnType<typeof parse> &
+  NatsAccess & {
+    /** Name of the cluster in subjects and on the brokers. Made from `initialClusterToken`, from which etcd makes only ids. */
+    readonly cluster: string;
+  };
 
 export interface ParsedMemberOptions {
   readonly options: MemberOptions;
@@ -170,8 +170,6 @@ function finish(
   });
   const parsed = parse([...translated.args, ...rest], env);
   const options = { ...parsed, initialCluster: parsed.initialCluster ?? discoveredFounders(parsed) };
-  const isNatsEncrypted = isEncryptedUrl(options.listenNatsUrl ?? "");
-  const plainNatsUrl = isNatsEncrypted ? undefined : options.listenNatsUrl;
   return {
     options: {
       ...options,
@@ -181,13 +179,12 @@ function finish(
         reachableUrls(options.listenPeerUrls),
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
       dataDir: dataDirOf(options),
-      listenNatsUrl: plainNatsUrl ?? NATS_URL_DEFAULT,
-      listenNatsTlsUrl: isNatsEncrypted ? options.listenNatsUrl : undefined,
+      ...natsAccessOf(options),
       cluster:
         (hasToken || options.forceNewCluster ? undefined : storedCluster(options)) ??
         clusterNameOf(options.initialClusterToken),
     },
-    choosesNatsPort: plainNatsUrl === undefined && options.natsUrl === undefined,
+    choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
     warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],
   };
 }

@@ -18,7 +18,8 @@ import {
   nodeOptionsOf,
   type MemberSettings,
 } from "./service-options";
-import type { ChosenNatsPort } from "./nats-port";
+import { applicationUrls, natsWeaknesses } from "./nats-access";
+import type { NatsPorts } from "./nats-port";
 import type { ServiceNotices } from "./service-notices";
 import { publishedCheck } from "./published-check";
 import { voteCheck } from "./vote-check";
@@ -35,8 +36,7 @@ interface SharedDependencies {
 export interface MemberProcessDependencies {
   readonly logger: Logger;
   readonly notices: ServiceNotices;
-  /** The port in `listenNatsUrl`, if the member has chosen it. */
-  readonly natsPort: ChosenNatsPort | undefined;
+  readonly natsPorts: NatsPorts;
 }
 
 /** Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as its child. */
@@ -75,6 +75,8 @@ export class MemberProcess {
         urls,
         remedy: "demand certificates from members (--peer-trusted-ca-file)",
       });
+    for (const { text, url, remedy } of natsWeaknesses(this.options))
+      this.#logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
     const broker = await startMemberBroker(this.options, {
       settings,
       peers: stored?.peers ?? [],
@@ -83,10 +85,9 @@ export class MemberProcess {
       logger: this.#logger,
     });
     await broker.listening();
-    this.dependencies.natsPort?.inUse(settings.dataDir);
-    this.#logger.info("the broker serves applications", {
-      url: this.options.listenNatsTlsUrl ?? this.options.listenNatsUrl,
-    });
+    this.dependencies.natsPorts.inUse();
+    for (const url of applicationUrls(this.options))
+      this.#logger.info("the broker serves applications", { url, admits: this.options.natsAdmits });
     return broker;
   }
 
@@ -138,13 +139,13 @@ export class MemberProcess {
       ...shared,
     });
     stack.defer(() => fanout.stop());
-    const { natsUrl, listenNatsUrl, listenNatsTlsUrl } = this.options;
+    const { natsUrl, natsAdmits } = this.options;
     const gatewayLogger = this.#logger.child({ service: "kv-gateway" });
     const gateway = await startGateway(gatewayOptionsOf(this.options, this.#settings, memberId), {
       logger: gatewayLogger,
       ...shared,
       nearFanout: fanout.source,
-      otherAddresses: natsUrl === undefined ? [listenNatsTlsUrl ?? listenNatsUrl] : [],
+      otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],
       otherCertificates: {
         "--peer-cert-file": this.options.peerCertFile,
         "--peer-client-cert-file": this.options.peerClientCertFile,

@@ -34,7 +34,7 @@ describe("NatsEntrance", () => {
     url = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     const port = await freePort("127.0.0.1", 0);
     entrance = new NatsEntrance(
-      { url, brokerUrl: `nats://127.0.0.1:${port}`, tls },
+      { url, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );
     const logins = [{ name: "admin", roles: ["admin"], publicKey }] as const;
@@ -78,7 +78,7 @@ describe("NatsEntrance", () => {
     const gone = await freePort("127.0.0.1", 0);
     const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     const alone = new NatsEntrance(
-      { url: other, brokerUrl: `nats://127.0.0.1:${gone}`, tls },
+      { url: other, brokerUrl: `nats://127.0.0.1:${gone}`, tls, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );
     await alone.listen();
@@ -95,7 +95,7 @@ describe("NatsEntrance", () => {
     const { port } = endless.address() as AddressInfo;
     const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     const alone = new NatsEntrance(
-      { url: other, brokerUrl: `nats://127.0.0.1:${port}`, tls },
+      { url: other, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );
     await alone.listen();

@@ -1,30 +1,32 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { listenOn, parseListenUrl, TlsTermination, type Logger, type TlsOptions } from "@quorate/process";
-import { ANONYMOUS } from "../broker/broker-users";
+import { ANONYMOUS_USER } from "@quorate/wire";
 import { reachableUrls } from "./default-host";
+import { InboxGuard, type InboxGuardOptions } from "./inbox-guard";
 import { readLine } from "./read-line";
 
-export interface NatsEntranceOptions {
-  /** Where applications connect: `tls://HOST:PORT`. */
+export interface NatsEntranceOptions extends InboxGuardOptions {
+  /** Where applications connect: `tls://HOST:PORT` or `nats://HOST:PORT`. */
   readonly url: string;
   /** Address of this member's broker, on the loopback address. */
   readonly brokerUrl: string;
-  readonly tls: TlsOptions;
+  /** For `tls://`. */
+  readonly tls: TlsOptions | undefined;
 }
 
 /** The first lines of both sides are longer in no client or broker. A login with a JWT has some KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
 
 /**
- * Accepts applications with TLS, and connects them with this member's broker. nats-server itself knows neither lists of revoked
- * certificates nor allowed names, and would encrypt the member's own connections, too.
+ * Accepts applications, and connects them with this member's broker. nats-server itself can't keep clients without a secret apart. It
+ * knows neither lists of revoked certificates nor allowed names, and would encrypt the member's own connections, too.
  */
 export class NatsEntrance {
-  /** Lets clients without credentials in. Other programs of this machine don't know it, so they can't go around TLS. */
+  /** Lets clients without credentials in. Other programs of this machine don't know it, so they can't go around this entrance. */
   readonly password = randomBytes(24).toString("base64url");
   readonly #server: Server;
-  readonly #termination: TlsTermination;
+  readonly #termination: TlsTermination | undefined;
   /** The connection to the broker for each client, by the client's address, until the end of its handshake. */
   readonly #waiting = new Map<string, Socket>();
 
@@ -33,12 +35,14 @@ export class NatsEntrance {
     private readonly options: NatsEntranceOptions,
     { logger, revoked }: { readonly logger: Logger; readonly revoked?: () => void },
   ) {
-    this.#termination = new TlsTermination(options.tls, {
-      revoked,
-      now: () => performance.now(),
-      opened: (client) => void this.#join(client),
-      logger: logger.child({ natsUrl: options.url }),
-    });
+    this.#termination =
+      options.tls &&
+      new TlsTermination(options.tls, {
+        revoked,
+        now: () => performance.now(),
+        opened: (client) => void this.#join(client),
+        logger: logger.child({ natsUrl: options.url }),
+      });
     this.#server = createServer({ noDelay: true }, (client) => void this.#greet(client));
   }
 
@@ -75,7 +79,10 @@ export class NatsEntrance {
     const greeting = await readLine(broker, LINE_BYTES_MAX);
     if (greeting === undefined || client.destroyed) return void client.destroy();
     this.#waiting.set(address, broker);
-    client.write(this.#withTls(greeting), () => this.#termination.take(client));
+    client.write(this.#greeting(greeting), () => {
+      if (this.#termination === undefined) void this.#join(client);
+      else this.#termination.take(client);
+    });
   }
 
   async #join(client: Socket): Promise<void> {
@@ -85,18 +92,23 @@ export class NatsEntrance {
     client.on("error", () => client.destroy());
     // The broker may have told the client why it closes the connection.
     broker.once("close", () => client.destroySoon());
-    const login = await readLine(client, LINE_BYTES_MAX);
-    if (login === undefined) return void client.destroy();
-    broker.write(withLogin(login, this.password));
-    client.pipe(broker).pipe(client);
+    broker.pipe(client);
+    const given = await readLine(client, LINE_BYTES_MAX);
+    if (given === undefined) return void client.destroy();
+    const login = withLogin(given, this.password);
+    broker.write(login);
+    // A client with a secret has an inbox of its own, which the broker guards.
+    if (!login.includes(this.password)) return void client.pipe(broker);
+    const guard = new InboxGuard(this.options).on("error", () => client.destroy());
+    client.pipe(guard).pipe(broker);
   }
 
   /** Nobody needs credentials here, but whoever has some signs the nonce. */
-  #withTls(greeting: string): string {
+  #greeting(greeting: string): string {
+    const { tls } = this.options;
     return changed(greeting, "INFO", ({ auth_required: _, ...info }) => ({
       ...info,
-      tls_required: true,
-      tls_verify: this.options.tls.clientCertificates,
+      ...(tls && { tls_required: true, tls_verify: tls.clientCertificates }),
     }));
   }
 }
@@ -106,7 +118,7 @@ export function withLogin(line: string, password: string): string {
   return changed(line, "CONNECT", (login) =>
     ["user", "auth_token", "nkey", "jwt"].some((name) => Boolean(login[name]))
       ? login
-      : { ...login, user: ANONYMOUS, pass: password },
+      : { ...login, user: ANONYMOUS_USER, pass: password },
   );
 }
 

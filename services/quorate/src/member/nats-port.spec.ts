@@ -1,9 +1,12 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ChosenNatsPort } from "./nats-port";
+import { natsAccessOf, type NatsAccess } from "./nats-access";
+import { NatsPorts } from "./nats-port";
 
-describe("ChosenNatsPort", () => {
+const DEFAULTS = natsAccessOf({ clientCertAuth: false, trustedCaFile: undefined, natsInboxes: "private" });
+
+describe("NatsPorts", () => {
   let dataDir: string;
 
   beforeAll(() => {
@@ -12,13 +15,20 @@ describe("ChosenNatsPort", () => {
   });
   afterAll(() => rmSync(dataDir, { recursive: true }));
 
-  it("differs for members that start at the same time, and is the same at the next start", async () => {
-    const others = await Promise.all([1, 2, 3].map(() => ChosenNatsPort.choose(dataDir)));
-    const own = await ChosenNatsPort.choose(dataDir);
-    expect(new Set([own, ...others].map(({ url }) => url)).size).toBe(4);
-    own.inUse(dataDir);
-    for (const other of others) other[Symbol.dispose](); // lower ports are free again
-    using next = await ChosenNatsPort.choose(dataDir);
-    expect(next.url).toBe(own.url);
+  async function start(): Promise<{ readonly ports: NatsPorts; readonly access: NatsAccess }> {
+    const ports = new NatsPorts(dataDir);
+    return { ports, access: await ports.choose(DEFAULTS, true) };
+  }
+
+  it("differ for members that start at the same time, and are the same at the next start", async () => {
+    const others = await Promise.all([1, 2, 3].map(start));
+    const own = await start();
+    const urls = [own, ...others].flatMap(({ access }) => [access.natsEntranceUrl, access.listenNatsUrl]);
+    expect(new Set(urls).size).toBe(8);
+    own.ports.inUse();
+    for (const { ports } of others) ports[Symbol.dispose](); // lower ports are free again
+    const next = await start();
+    next.ports[Symbol.dispose]();
+    expect(next.access).toEqual(own.access);
   });
 });

@@ -1,6 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, holdPort, isPortFree } from "../dev/ports";
+import { isEncryptedUrl } from "@quorate/process";
+import { HeldPorts } from "../dev/ports";
+import type { NatsAccess } from "./nats-access";
 
 const HOST = "127.0.0.1";
 /** NATS's own port comes first, so that programs find the broker without an address. */
@@ -10,54 +12,58 @@ export function localNatsUrl(port: number): string {
   return `nats://${HOST}:${port}`;
 }
 
-/** The port where a member's broker listens for applications if nobody has set an address. */
-export class ChosenNatsPort implements Disposable {
-  private constructor(
-    private readonly port: number,
-    private readonly release: () => void,
-  ) {}
+/** Chooses the ports of a member's broker that nobody has set. Members that start at the same time get different ones. */
+export class NatsPorts implements Disposable {
+  readonly #held = new HeldPorts();
+  /** By the name of the file that notes it for the next start. */
+  readonly #chosen = new Map<string, number>();
 
-  /**
-   * Chooses the port of the last start, else the first free one of {@link NATS_PORTS}, else any. Members that start at the same time get
-   * different ports: until the broker listens, each holds the UDP port with the same number, which NATS doesn't use.
-   *
-   * @param except A port that this process will listen on itself.
-   */
-  static async choose(dataDir: string, except?: number): Promise<ChosenNatsPort> {
-    for (const port of [...lastPort(dataDir), ...NATS_PORTS]) {
-      if (port === except) continue;
-      const release = await holdPort(HOST, port);
-      if (release === undefined) continue;
-      if (await isPortFree(HOST, port)) return new ChosenNatsPort(port, release);
-      release();
-    }
-    return new ChosenNatsPort(await freePort(HOST, 0), () => undefined);
+  constructor(private readonly dataDir: string) {}
+
+  /** @param isDefault Nobody has set a plain address. */
+  async choose(access: NatsAccess, isDefault: boolean): Promise<NatsAccess> {
+    const { natsEntranceUrl: entrance, natsAdmits } = access;
+    if (natsAdmits === "off") return { ...access, listenNatsUrl: await this.#url("inner-port", []) };
+    const isEncrypted = entrance !== undefined && isEncryptedUrl(entrance);
+    const url = isDefault
+      ? await this.#url("nats-port", NATS_PORTS, isEncrypted ? entrance : undefined)
+      : access.listenNatsUrl;
+    if (entrance === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
+    return { ...access, natsEntranceUrl: url, listenNatsUrl: await this.#url("inner-port", [], url) };
   }
 
-  get url(): string {
-    return localNatsUrl(this.port);
-  }
-
-  /** Call this once the broker listens. Notes the port for the next start. */
-  inUse(dataDir: string): void {
-    writeFileSync(pathIn(dataDir), `${this.port}\n`);
-    this.release();
+  /** Call this once the broker listens. Notes the ports for the next start. */
+  inUse(): void {
+    for (const [file, port] of this.#chosen) writeFileSync(this.#path(file), `${port}\n`);
+    this[Symbol.dispose]();
   }
 
   [Symbol.dispose](): void {
-    this.release();
+    this.#held[Symbol.dispose]();
   }
-}
 
-function lastPort(dataDir: string): number[] {
-  try {
-    const port = Number(readFileSync(pathIn(dataDir), "utf8"));
-    return port > 0 && port < 65_536 ? [port] : [];
-  } catch {
-    return []; // the first start
+  /**
+   * Chooses the port of the last start, else the first free one of `preferred`, else any.
+   *
+   * @param except An address that this process will listen on itself.
+   */
+  async #url(file: string, preferred: readonly number[], except?: string): Promise<string> {
+    const ports = [...this.#lastPort(file), ...preferred].filter((port) => !except?.endsWith(`:${port}`));
+    const port = await this.#held.choose(HOST, ports);
+    this.#chosen.set(file, port);
+    return localNatsUrl(port);
   }
-}
 
-function pathIn(dataDir: string): string {
-  return join(dataDir, "broker", "nats-port");
+  #lastPort(file: string): number[] {
+    try {
+      const port = Number(readFileSync(this.#path(file), "utf8"));
+      return port > 0 && port < 65_536 ? [port] : [];
+    } catch {
+      return []; // the first start
+    }
+  }
+
+  #path(file: string): string {
+    return join(this.dataDir, "broker", file);
+  }
 }

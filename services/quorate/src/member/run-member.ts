@@ -8,7 +8,7 @@ import {
 import { EXIT, startExitCode } from "@quorate/raft-node";
 import { parseMemberOptions } from "./member-options";
 import { MemberProcess } from "./member-process";
-import { ChosenNatsPort } from "./nats-port";
+import { NatsPorts } from "./nats-port";
 import { checkOwnAddresses } from "./own-addresses";
 import { ServiceNotices } from "./service-notices";
 import { memberSettingsOf } from "./service-options";
@@ -29,15 +29,13 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const unwatch = onUnexpectedError(refuse);
   try {
     const notices = await ServiceNotices.take(process.env, { logger });
-    const natsPort = given.choosesNatsPort
-      ? await ChosenNatsPort.choose(
-          memberSettingsOf(given.options).dataDir,
-          Number(given.options.listenNatsTlsUrl?.split(":").at(-1)),
-        )
-      : undefined;
-    const options = { ...given.options, ...(natsPort && { listenNatsUrl: natsPort.url }) };
+    const natsPorts = new NatsPorts(memberSettingsOf(given.options).dataDir);
+    const options =
+      given.options.natsUrl === undefined
+        ? { ...given.options, ...(await natsPorts.choose(given.options, given.choosesNatsPort)) }
+        : given.options;
     await checkOwnAddresses(options);
-    const node = await new MemberProcess(options, { logger, notices, natsPort }).start();
+    const node = await new MemberProcess(options, { logger, notices, natsPorts }).start();
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
     unwatch();

@@ -140,6 +140,7 @@ export function gatewayOptionsOf(
     "bcrypt-cost": String(options.bcryptCost),
     "strict-reconfig-check": options.strictReconfigCheck ? "on" : "off",
     "cors-origins": options.corsOrigins.join(),
+    "enable-grpc-gateway": options.enableGrpcGateway,
     "host-whitelist": options.hostWhitelist.join(),
     "grpc-keepalive-min-time-ms": pingMs(options.grpcKeepaliveMinTime, PINGS_MS_UNLESS_SET),
     "grpc-keepalive-interval-ms": pingMs(options.grpcKeepaliveInterval, PROBE_MS_UNLESS_SET, PROBE_MS_MIN),

@@ -1,0 +1,35 @@
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
+import { QuorateError } from "../errors";
+
+/** The parts of a broker's greeting that tell who else can listen. */
+export interface BrokerGreeting {
+  readonly server_name?: string | undefined;
+  readonly auth_required?: boolean | undefined;
+  /** A broker sends it if some of its users have keys, also if it lets others in without one. */
+  readonly nonce?: string | undefined;
+}
+
+/** Returns why a password or token must not be sent at the moment, or `undefined` if it may. */
+export type SecrecyCheck = () => QuorateError | undefined;
+
+/**
+ * Refuses secrets where another client of the broker could hear them, or the answers to them.
+ *
+ * @param hasOwnInbox Whether the connection logs in to the broker, and receives at the inbox of its user.
+ */
+export function secrecyError(
+  broker: BrokerGreeting | undefined,
+  hasOwnInbox: boolean,
+): QuorateError | undefined {
+  if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true) return undefined;
+  const hasUsers = broker?.auth_required === true || broker?.nonce !== undefined;
+  if (hasUsers && hasOwnInbox) return undefined;
+  const remedy = hasUsers
+    ? "Log in to the broker with a secret of your own (credentialsFile, --broker-credentials), or use a client address (--endpoints)"
+    : `Give the broker users (quorate broker-config). If all its clients are trusted, end its server_name with ${PRIVATE_BROKER_SUFFIX}`;
+  return new QuorateError(
+    "FAILED_PRECONDITION",
+    `Cannot send a password or token: other clients of this broker could hear it. ${remedy}`,
+    "definite",
+  );
+}
