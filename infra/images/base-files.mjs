@@ -1,6 +1,6 @@
 // Collects the files of this machine that the given programs need, as a base image for places without a registry.
 import { spawnSync } from "node:child_process";
-import { copyFileSync, chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, chmodSync, existsSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 /** The user of all programs. As a number, Kubernetes can tell that it is not root. */
@@ -16,8 +16,9 @@ const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
 export function layOutBase(folder, programs, libraries = []) {
   const sources = Object.values(programs);
   for (const [path, source] of Object.entries(programs)) place(folder, path, source);
-  for (const needed of new Set([...sources, ...libraries].flatMap(sharedLibraries)))
-    place(folder, needed, needed);
+  const needed = [...new Set([...sources, ...libraries].flatMap(sharedLibraries))];
+  for (const path of [...needed, ...copyrightFiles([...sources, ...needed, CERTIFICATES])])
+    place(folder, path, path);
   if (existsSync(CERTIFICATES)) place(folder, CERTIFICATES, CERTIFICATES);
   write(
     folder,
@@ -29,6 +30,19 @@ export function layOutBase(folder, programs, libraries = []) {
   write(folder, "etc/nsswitch.conf", "hosts: files dns\n");
   mkdirSync(join(folder, "tmp"));
   chmodSync(join(folder, "tmp"), 0o1777);
+}
+
+/** The licences of the files that belong to packages of Debian or Ubuntu; none on other systems. */
+function copyrightFiles(paths) {
+  // Packages name their files with or without /usr.
+  const real = paths.filter((path) => existsSync(path)).map((path) => realpathSync(path));
+  const names = [...real, ...real.map((path) => path.replace(/^\/usr/, ""))];
+  const { stdout } = spawnSync("dpkg-query", ["--search", ...names], { encoding: "utf8" });
+  const files = [...(stdout ?? "").matchAll(/^([\w.+-]+):/gm)].map(
+    ([, name]) => `/usr/share/doc/${name}/copyright`,
+  );
+  const common = ["GPL-2", "GPL-3", "LGPL-2.1", "LGPL-3"].map((name) => `/usr/share/common-licenses/${name}`);
+  return [...files, ...common].filter((path) => existsSync(path));
 }
 
 /** Absolute paths of the libraries that the loader would load; none for a static program. */

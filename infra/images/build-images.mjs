@@ -1,12 +1,13 @@
 // Builds `quorate:local`, which holds all programs of Quorate, from the sources of this checkout.
 //   node infra/images/build-images.mjs [--base IMAGE] [--broker IMAGE] [--tag NAME]
-// Without --base and --broker nothing is fetched: both are made of this machine's files, as `quorate-base:local` and
-// `quorate-nats:local`.
+// Without --base and --broker no registry is needed: both are made of local files, as `quorate-base:local` and `quorate-nats:local`.
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { shippable, SHIPPED } from "../release/shipped-programs.mjs";
+import { ensureNatsServer } from "../scripts/nats-server.mjs";
 import { layOutBase, USER_ID } from "./base-files.mjs";
 import { bundlePrograms, rocksdbLibrary } from "./bundle-programs.mjs";
 import { docker, imageSize, importImage } from "./docker.mjs";
@@ -43,10 +44,10 @@ try {
 async function makeBase(root) {
   mkdirSync(root);
   const programs = {
-    "/usr/local/bin/node": findLocalProgram("node"),
+    "/usr/local/bin/node": shippable("node", findLocalProgram("node")),
     "/bin/sh": findLocalProgram("sh"),
   };
-  layOutBase(root, programs, [rocksdbLibrary(), findLocalProgram("nats-server")]);
+  layOutBase(root, programs, [rocksdbLibrary(), await ensureNatsServer({ current: true })]);
   const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
   tell(BASE, await importImage(BASE, root, [`ENV PATH=${path}`, 'CMD ["node"]']));
 }
@@ -54,7 +55,7 @@ async function makeBase(root) {
 /** Has the layout of the public image of that name, so that it can replace it. */
 async function makeBroker(root) {
   mkdirSync(root);
-  layOutBase(root, { "/nats-server": findLocalProgram("nats-server") });
+  layOutBase(root, { "/nats-server": await ensureNatsServer({ current: true }) });
   const changes = [`USER ${USER_ID}`, "EXPOSE 4222 6222 8222", 'ENTRYPOINT ["/nats-server"]'];
   tell(BROKER, await importImage(BROKER, root, changes));
 }
@@ -68,6 +69,8 @@ async function buildImage(context) {
     "build",
     "--target=bundled",
     ...Object.entries(args).map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...(options.base === undefined ? [`--label=quorate.node=${SHIPPED.node}`] : []),
+    ...(options.broker === undefined ? [`--label=quorate.nats-server=${SHIPPED["nats-server"]}`] : []),
     `--tag=${options.tag}`,
     resolve(context),
   ]);

@@ -1,9 +1,10 @@
 // Bundles each program into one file, so that the image needs no node_modules.
 //   node infra/images/bundle-programs.mjs FOLDER     for the Dockerfile beside this
-import { chmodSync, mkdirSync, symlinkSync } from "node:fs";
+import { chmodSync, copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
 import { bundle, PROGRAMS, root, THREADS } from "../scripts/bundle-programs.mjs";
 
 /** Their folder in the image. */
@@ -49,7 +50,7 @@ export async function bundlePrograms(folder) {
     ...Object.entries(THREADS),
     ["quorate-health", "infra/images/health.mjs"],
   ]);
-  await bundle(entryPoints, programs, {
+  const packages = await bundle(entryPoints, programs, {
     banner: { js: "#!/usr/local/bin/node" },
     loader: { ".node": "copy" },
     assetNames: "[name]",
@@ -57,6 +58,8 @@ export async function bundlePrograms(folder) {
     alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
     plugins: [rocksdbBinding, koffiBinding],
   });
+  copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
+  writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences());
   const commands = join(folder, "programs/usr/local/bin");
   mkdirSync(commands, { recursive: true });
   for (const name of COMMANDS) {

@@ -2,21 +2,38 @@
 import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { root } from "../scripts/bundle-programs.mjs";
+import { LICENCES_FILE } from "./licences.mjs";
 import { run, tell } from "./run.mjs";
+import { SHIPPED_TEXT } from "./shipped-programs.mjs";
 import { VERSION } from "./version.mjs";
 
-const CONTROL = `Package: quorate
+const MAINTAINER = "The Quorate developers <quorate@localhost>";
+const control = ({ depends, kibibytes }) => `Package: quorate
 Version: ${VERSION}
 Architecture: amd64
-Maintainer: The Quorate developers <quorate@localhost>
+Maintainer: ${MAINTAINER}
 Section: database
 Priority: optional
-Depends: libc6 (>= 2.28), libstdc++6
+Installed-Size: ${kibibytes}
+Depends: ${depends}, passwd
 Recommends: bash-completion
 Description: replicated key-value store for cluster state, compatible with etcd
- Quorate keeps the state of a cluster, such as that of Kubernetes. etcd's clients use it unmodified.
+ Quorate keeps the state of a cluster, such as that of Kubernetes. etcd's
+ clients use it unmodified. It brings ${SHIPPED_TEXT}.
  .
- "systemctl start quorate" runs one member. Its settings are in /etc/default/quorate.
+ "systemctl start quorate" runs one member. Its settings are in
+ /etc/default/quorate.
+`;
+const COPYRIGHT = `Quorate. Copyright 2026 The Quorate developers.
+It has the Apache License 2.0: /usr/share/common-licenses/Apache-2.0.
+The licences of the code of others in this package are in
+/usr/lib/quorate/${LICENCES_FILE}.
+`;
+const changelog = () => `quorate (${VERSION}) stable; urgency=medium
+
+  * Release ${VERSION}, with ${SHIPPED_TEXT}.
+
+ -- ${MAINTAINER}  ${new Date().toUTCString().replace("GMT", "+0000")}
 `;
 /** Starting it is up to the administrator: an etcd may still use the ports. */
 const AFTER_INSTALL = `#!/bin/sh
@@ -47,30 +64,61 @@ export async function debianPackage(target, program, work) {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text, { mode });
   };
-  write("DEBIAN/control", CONTROL);
   write("DEBIAN/conffiles", "/etc/default/quorate\n");
   write("DEBIAN/postinst", AFTER_INSTALL, 0o755);
   write("DEBIAN/prerm", BEFORE_REMOVAL, 0o755);
   write("etc/default/quorate", SETTINGS);
   write("usr/lib/systemd/system/quorate.service", unit());
-  for (const name of ["bin", "lib"])
+  for (const name of ["bin", "lib", "VERSIONS", LICENCES_FILE])
     cpSync(join(program, name), join(work, "usr/lib/quorate", name), {
       recursive: true,
       verbatimSymlinks: true,
     });
+  // npm packages come with stray files and modes.
+  const lib = join(work, "usr/lib/quorate/lib");
+  await run("find", [lib, "-name", ".eslintrc*", "-delete"]);
+  await run("find", [
+    lib,
+    "-type",
+    "f",
+    "-regex",
+    ".*\\(\\.node\\|/LICENSE\\)",
+    "-exec",
+    "chmod",
+    "644",
+    "{}",
+    "+",
+  ]);
   mkdirSync(join(work, "usr/bin"), { recursive: true });
   symlinkSync("../lib/quorate/bin/quorate", join(work, "usr/bin/quorate"));
-  write("usr/share/doc/quorate/copyright", readFileSync(join(program, "LICENSE")));
+  write("usr/share/doc/quorate/copyright", COPYRIGHT);
+  write("usr/share/doc/quorate/changelog", changelog());
+  write("usr/share/lintian/overrides/quorate", readFileSync(join(root, "infra/release/lintian-overrides")));
   const completion = (shell) => readFileSync(join(program, `share/completions/quorate.${shell}`));
   write("usr/share/bash-completion/completions/quorate", completion("bash"));
   write("usr/share/zsh/vendor-completions/_quorate", completion("zsh"));
   write("usr/share/fish/vendor_completions.d/quorate.fish", completion("fish"));
   const pages = join(program, "share/man/man1");
   for (const name of readdirSync(pages)) write(`usr/share/man/man1/${name}`, readFileSync(join(pages, name)));
-  await run("sh", ["-c", 'gzip -9n "$0"/*', join(work, "usr/share/man/man1")]);
+  await run("sh", ["-c", "gzip -9n man/man1/* doc/quorate/changelog"], { cwd: join(work, "usr/share") });
+  const kibibytes = Number.parseInt(await run("du", ["-sk", "--apparent-size", work]));
+  write("DEBIAN/control", control({ depends: await librariesNeeded(work), kibibytes }));
   const path = join(target, `quorate_${VERSION}_amd64.deb`);
-  await run("dpkg-deb", ["--root-owner-group", "-Zzstd", "-z9", "--build", work, path]);
+  await run("dpkg-deb", ["--root-owner-group", "-Zgzip", "-z6", "--build", work, path]);
   tell(path);
+}
+
+/** Returns the packages, with their versions, that have the symbols which the native files need. So apt refuses a system that is too old. */
+async function librariesNeeded(work) {
+  const files = readdirSync(work, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && /^(?:node|nats-server|.*\.node)$/.test(entry.name))
+    .map(({ parentPath, name }) => join(parentPath, name));
+  // It wants the control file of a source package in its directory.
+  const cwd = `${work}-source`;
+  mkdirSync(join(cwd, "debian"), { recursive: true });
+  writeFileSync(join(cwd, "debian/control"), "");
+  const output = await run("dpkg-shlibdeps", ["-O", "--warnings=0", ...files], { cwd });
+  return /^shlibs:Depends=(.+)$/m.exec(output)[1];
 }
 
 /** The unit for a member, with the paths of the package. */

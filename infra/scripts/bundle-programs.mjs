@@ -4,6 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { LICENCES_FILE, packageLicences, packagesIn } from "../release/licences.mjs";
 
 export const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 
@@ -34,11 +35,12 @@ const sources = {
 
 /** The code that browsers run. Gateways carry it as text, so a program stays one file. */
 async function bundlePage() {
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: ["libs/page/src/main.tsx", "libs/page/src/page.css"],
     outdir: "page",
     write: false,
+    metafile: true,
     bundle: true,
     minify: true,
     target: "es2023",
@@ -50,7 +52,7 @@ async function bundlePage() {
     logLevel: "warning",
   });
   const textOf = (suffix) => outputFiles.find(({ path }) => path.endsWith(suffix)).text;
-  return { script: textOf(".js"), style: textOf(".css") };
+  return { script: textOf(".js"), style: textOf(".css"), packages: packagesIn(metafile) };
 }
 
 let page;
@@ -58,9 +60,10 @@ let page;
 /**
  * @param entryPoints Files of the workspace by their path in `outdir`, without the suffix.
  * @param options More options for esbuild. These plugins come first.
+ * @returns The folders of the npm packages in the bundles.
  */
 export async function bundle(entryPoints, outdir, { plugins = [], ...options }) {
-  const { script, style } = await (page ??= bundlePage());
+  const { script, style, packages } = await (page ??= bundlePage());
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints,
@@ -78,6 +81,7 @@ export async function bundle(entryPoints, outdir, { plugins = [], ...options }) 
   });
   const scripts = Object.keys(metafile.outputs).filter((path) => path.endsWith(".js"));
   await Promise.all(scripts.map((path) => escapeComments(resolve(root, path))));
+  return [...packages, ...packagesIn(metafile)];
 }
 
 /**
@@ -101,7 +105,7 @@ function bundleClient() {
   });
 }
 
-function bundlePrograms() {
+async function bundlePrograms() {
   const entryPoints = Object.fromEntries([
     ...PROGRAMS.map((name) => [`services/${name}/dist/main`, `services/${name}/src/main.ts`]),
     ...Object.keys(THREADS_OF).flatMap((service) =>
@@ -115,7 +119,8 @@ function bundlePrograms() {
     ),
   ]);
   // These packages look for their native libraries beside themselves.
-  return bundle(entryPoints, root, { external: ["@nxtedition/rocksdb", "koffi"] });
+  const packages = await bundle(entryPoints, root, { external: ["@nxtedition/rocksdb", "koffi"] });
+  await writeFile(join(root, "services/quorate/dist", LICENCES_FILE), packageLicences(packages));
 }
 
 export function bundleAll() {

@@ -25,7 +25,7 @@ async function build(folder: string, hasDocker: boolean): Promise<void> {
   const parts = [
     "packages",
     "archive",
-    ...(existsSync("/usr/bin/dpkg-deb") ? ["debian"] : []),
+    ...(existsSync("/usr/bin/dpkg-shlibdeps") ? ["debian"] : []),
     ...(hasDocker ? ["image"] : []),
   ];
   const script = join(repositoryRoot, "infra/release/build-release.mjs");

@@ -107,7 +107,7 @@ backups:
 
 # The rest is for the external topology only.
 brokers:
-  image: nats:2.10
+  image: nats:2.15.1
   replicas: 3
   resources:
     requests:
