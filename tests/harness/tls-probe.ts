@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 
@@ -37,6 +38,15 @@ export async function certificateShownTo(
       socket.destroy();
     });
   });
+}
+
+/** Returns a connection to an HTTP listener that has got an answer. It stays open for the next request. */
+export async function openConnection({ cert, key }: ConnectionOptions, { port }: { readonly port: number }): Promise<TLSSocket> {
+  const socket = connect({ host: "127.0.0.1", port, cert, key, rejectUnauthorized: false });
+  // The second request is incomplete, so the listener doesn't count the connection as idle.
+  socket.write("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\nGET /livez HTTP/1.1\r\n");
+  await once(socket, "data");
+  return socket.on("error", () => undefined).resume();
 }
 
 /** Begins a handshake and never goes on. @returns After how many milliseconds the server has closed the connection. */
