@@ -15,7 +15,16 @@ import { freePorts } from "../harness/ports";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 import { certificateShownTo, openConnection, type Protocol } from "../harness/tls-probe";
 import { ANY_KEY, OUTGOING, speaksTo, type ClientPaths } from "./certificates/outgoing";
-import { FILE_FORMS, HOST, newChain, revocations, ROOT, SETUPS, textsOf, type FileTexts } from "./certificates/setups";
+import {
+  FILE_FORMS,
+  HOST,
+  newChain,
+  revocations,
+  ROOT,
+  SETUPS,
+  textsOf,
+  type FileTexts,
+} from "./certificates/setups";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 
 type Listeners = Readonly<Record<string, { readonly port: number; readonly protocol: Protocol }>>;
@@ -50,18 +59,26 @@ whereEtcdIsInstalled("certificates", () => {
     return PageServer.listen(options, { ready: [], logger: SILENT_LOGGER });
   }
 
-  async function verdicts<Name extends string>(names: readonly Name[], ask: (name: Name) => boolean | Promise<boolean>): Promise<Record<string, boolean>> {
+  async function verdicts<Name extends string>(
+    names: readonly Name[],
+    ask: (name: Name) => boolean | Promise<boolean>,
+  ): Promise<Record<string, boolean>> {
     return Object.fromEntries(await Promise.all(names.map(async (name) => [name, await ask(name)] as const)));
   }
 
   const serves = async (listener: Listeners[string], { cert, key }: FileTexts): Promise<boolean> =>
     (await certificateShownTo({ cert, key, ciphers: ANY_KEY }, listener)) !== undefined;
 
-  async function errorsOfCheck({ cert, key, ca, crl }: ClientPaths, role: "client" | "server"): Promise<string[]> {
+  async function errorsOfCheck(
+    { cert, key, ca, crl }: ClientPaths,
+    role: "client" | "server",
+  ): Promise<string[]> {
     const files = { cert, key, trustedCa: ca, crl, flags: PEER_FLAGS };
     const names = role === "client" ? { hosts: [], allowedNames: { hostnames: [HOST] } } : { hosts: [HOST] };
     const findings = await checkCertificate({ files, peerRoles: [role], ...names }, Date.now());
-    return findings.filter(({ state }) => state === "error").map(({ subject, text }) => `${subject}: ${text}`);
+    return findings
+      .filter(({ state }) => state === "error")
+      .map(({ subject, text }) => `${subject}: ${text}`);
   }
 
   beforeAll(async () => {
@@ -73,22 +90,40 @@ whereEtcdIsInstalled("certificates", () => {
     const flags = (side: "" | "peer-"): string[] => [
       ...[`--${side}cert-file=${files.cert}`, `--${side}key-file=${files.key}`],
       ...[`--${side}trusted-ca-file=${files.ca}`, `--${side}client-cert-auth`],
-      ...[`--${side || "client-"}crl-file=${files.crl}`, `--${side || "client-"}cert-allowed-hostname=${HOST}`],
+      ...[
+        `--${side || "client-"}crl-file=${files.crl}`,
+        `--${side || "client-"}cert-allowed-hostname=${HOST}`,
+      ],
     ];
     const [judge = 0, judgePeer = 0, metrics = 0] = await freePorts(3);
     const [url, peerUrl] = [`https://127.0.0.1:${judge}`, `http://127.0.0.1:${judgePeer}`];
     etcd = spawn(
       etcdProgram()!,
       [
-        ...["--data-dir", join(folder.path, "etcd"), "--listen-client-urls", url, "--advertise-client-urls", url],
+        ...[
+          "--data-dir",
+          join(folder.path, "etcd"),
+          "--listen-client-urls",
+          url,
+          "--advertise-client-urls",
+          url,
+        ],
         ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
         ...["--initial-cluster", `default=${peerUrl}`, ...flags("")],
       ],
       { stdio: "ignore" },
     );
-    cluster = await MemberCluster.plan({ members: 1, isEncrypted: true, flags: [...flags(""), ...flags("peer-")] });
+    cluster = await MemberCluster.plan({
+      members: 1,
+      isEncrypted: true,
+      flags: [...flags(""), ...flags("peer-")],
+    });
     const { address, natsUrl, peerUrl: ownPeerUrl } = cluster.planOf("m1");
-    cluster.start("m1", `--listen-metrics-urls=https://127.0.0.1:${metrics}`, `--listen-nats-url=${natsUrl.replace("nats:", "tls:")}`);
+    cluster.start(
+      "m1",
+      `--listen-metrics-urls=https://127.0.0.1:${metrics}`,
+      `--listen-nats-url=${natsUrl.replace("nats:", "tls:")}`,
+    );
     pages = await servePages(files);
     const portOf = (text: string): number => Number(text.split(":").at(-1));
     ours = {
@@ -118,7 +153,9 @@ whereEtcdIsInstalled("certificates", () => {
     it("is judged as a client by all listeners as by etcd", async () => {
       const places = [...Object.keys(listeners), "check"];
       const found = await verdicts(places, async (place) =>
-        place === "check" ? (await errorsOfCheck(written("own", texts), "client")).length === 0 : serves(listeners[place]!, texts),
+        place === "check"
+          ? (await errorsOfCheck(written("own", texts), "client")).length === 0
+          : serves(listeners[place]!, texts),
       );
       expect(found).toEqual(await expected("client", places));
     });
@@ -129,7 +166,9 @@ whereEtcdIsInstalled("certificates", () => {
       const clients = rule === "revocation" ? CLIENTS.slice(0, 1) : CLIENTS;
       const places = [...clients, ...(rule === undefined ? (["etcd"] as const) : []), "check" as const];
       const found = await verdicts(places, async (place) =>
-        place === "check" ? (await errorsOfCheck(written("own", texts), "server")).length === 0 : speaksTo(place, files, texts),
+        place === "check"
+          ? (await errorsOfCheck(written("own", texts), "server")).length === 0
+          : speaksTo(place, files, texts),
       );
       expect(found).toEqual(await expected("server", places));
     });
@@ -142,7 +181,8 @@ whereEtcdIsInstalled("certificates", () => {
     expect(await speaksTo("etcd", files, regular)).toBe(refused === undefined && !isOnlyOurs);
     if (refused === undefined) {
       expect(errors).toEqual([]);
-      for (const client of CLIENTS) expect([client, await speaksTo(client, files, regular)]).toEqual([client, true]);
+      for (const client of CLIENTS)
+        expect([client, await speaksTo(client, files, regular)]).toEqual([client, true]);
       await using listener = await servePages(files);
       expect(await serves({ port: listener.ports[0]!, protocol: "http" }, regular)).toBe(true);
       expect(whyBrokerCannotRead({ ...files, trustedCa: files.ca }) !== undefined).toBe(isOnlyOurs);
@@ -150,31 +190,43 @@ whereEtcdIsInstalled("certificates", () => {
     }
     const [kind, reason] = refused;
     const message = new RegExp(`Cannot use --\\S*${kind}\\S* ${files[kind]}: .*${reason}`);
-    expect(errors).toEqual([expect.stringMatching(new RegExp(`^--peer-\\S*${kind}-file: ${message.source}`))]);
+    expect(errors).toEqual([
+      expect.stringMatching(new RegExp(`^--peer-\\S*${kind}-file: ${message.source}`)),
+    ]);
     for (const client of CLIENTS) await expect(speaksTo(client, files, regular)).rejects.toThrow(message);
     await expect(servePages(files)).rejects.toThrow(message);
   });
 
   it("logs the address of a refused client, and the reason", async () => {
-    const refusals = (): string[] => cluster.logOf("m1").split("\n").filter((line) => line.includes("rejected connection"));
+    const refusals = (): string[] =>
+      cluster
+        .logOf("m1")
+        .split("\n")
+        .filter((line) => line.includes("rejected connection"));
     const before = refusals().length;
     const expired = textsOf(SETUPS["an expired certificate"]!);
     await eventually("the refusal in the log", WAIT, async () => {
       await serves(ours["client port"]!, expired);
-      return refusals().slice(before).some((line) => /127\.0\.0\.1.*has expired/.test(line));
+      return refusals()
+        .slice(before)
+        .some((line) => /127\.0\.0\.1.*has expired/.test(line));
     });
     expect(refusals().filter((line) => !/remoteAddress.{1,4}127\.0\.0\.1/.test(line))).toEqual([]);
   });
 
   it("ends the open connections of a revoked certificate and of a revoked CA, and no others", async () => {
     const chains = [newChain(), newChain(), newChain()] as const;
-    // The others close a connection that doesn't log in, whatever its certificate.
-    const waiting = Object.values(ours).filter(({ protocol }) => protocol === "http");
+    // tests/e2e/revoked-member.spec.ts has the peer port.
+    const waiting = Object.values(ours).filter(({ protocol }) => protocol !== "nats-route");
     const [revoked = [], ofRevokedCa = [], valid = []] = await Promise.all(
-      chains.map((shown) => Promise.all(waiting.map((listener) => openConnection(textsOf({ shown, trusted: [ROOT] }), listener)))),
+      chains.map((shown) =>
+        Promise.all(waiting.map((listener) => openConnection(textsOf({ shown, trusted: [ROOT] }), listener))),
+      ),
     );
     writeFileSync(join(folder.path, "crl"), revocations(chains[0][0], chains[1][1]));
-    await eventually("the connections to end", WAIT, () => [...revoked, ...ofRevokedCa].every(({ destroyed }) => destroyed));
+    await eventually("the connections to end", WAIT, () =>
+      [...revoked, ...ofRevokedCa].every(({ destroyed }) => destroyed),
+    );
     expect(valid.map(({ destroyed }) => destroyed)).toEqual(waiting.map(() => false));
     for (const socket of valid) socket.destroy();
   });
@@ -183,7 +235,8 @@ whereEtcdIsInstalled("certificates", () => {
 /** Lets every name lead to this machine, for Node's sockets and for the `nats` package. */
 function resolveToLoopback(): void {
   const { lookup } = dns;
-  const answering = (addresses: string[]) => (_name: string, done: (error: null, found: string[]) => void) => done(null, addresses);
+  const answering = (addresses: string[]) => (_name: string, done: (error: null, found: string[]) => void) =>
+    done(null, addresses);
   jest.spyOn(dns, "lookup").mockImplementation((_name, ...rest) => lookup("127.0.0.1", ...rest));
   jest.spyOn(dns, "resolve4").mockImplementation(answering(["127.0.0.1"]) as typeof dns.resolve4);
   jest.spyOn(dns, "resolve6").mockImplementation(answering([]) as typeof dns.resolve6);

@@ -40,13 +40,21 @@ export async function certificateShownTo(
   });
 }
 
-/** Returns a connection to an HTTP listener that has got an answer. It stays open for the next request. */
-export async function openConnection({ cert, key }: ConnectionOptions, { port }: { readonly port: number }): Promise<TLSSocket> {
-  const socket = connect({ host: "127.0.0.1", port, cert, key, rejectUnauthorized: false });
+/** Returns a connection that has got an answer, and that the listener keeps open. */
+export async function openConnection(
+  { cert, key }: ConnectionOptions,
+  { port, protocol }: { readonly port: number; readonly protocol: Protocol },
+): Promise<TLSSocket> {
+  const socket = connect({ socket: await connected(port, protocol), cert, key, rejectUnauthorized: false });
   // The second request is incomplete, so the listener doesn't count the connection as idle.
-  socket.write("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\nGET /livez HTTP/1.1\r\n");
+  const requests = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\nGET /livez HTTP/1.1\r\n";
+  socket.write(protocol === "http" ? requests : HELLO[protocol]);
   await once(socket, "data");
-  return socket.on("error", () => undefined).resume();
+  return socket
+    .on("error", () => undefined)
+    .on("data", (chunk: Buffer) => {
+      if (chunk.includes("PING\r\n")) socket.write("PONG\r\n");
+    });
 }
 
 /** Begins a handshake and never goes on. @returns After how many milliseconds the server has closed the connection. */

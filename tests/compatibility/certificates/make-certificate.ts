@@ -26,7 +26,8 @@ const USAGES = { server: "2b06010505070301", client: "2b06010505070302", any: "5
 function der(tag: number, ...parts: readonly Buffer[]): Buffer {
   const body = Buffer.concat(parts);
   const { length } = body;
-  const size = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
+  const size =
+    length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
   return Buffer.concat([Buffer.from([tag, ...size]), body]);
 }
 
@@ -47,7 +48,11 @@ function extension(id: string, value: Buffer, isCritical = false): Buffer {
 
 export const EXTENSIONS = {
   ca: (pathLength?: number) =>
-    extension("551d13", sequence(TRUE, ...(pathLength === undefined ? [] : [Buffer.from([2, 1, pathLength])])), true),
+    extension(
+      "551d13",
+      sequence(TRUE, ...(pathLength === undefined ? [] : [Buffer.from([2, 1, pathLength])])),
+      true,
+    ),
   /** The name, and the address 127.0.0.1. */
   host: (name: string) => extension("551d11", sequence(dnsName(name), der(0x87, hex("7f000001")))),
   usages: (...usages: readonly (keyof typeof USAGES)[]) =>
@@ -60,7 +65,11 @@ export const EXTENSIONS = {
 };
 
 function signed(content: Buffer, key: KeyObject, hash: keyof typeof SIGNATURES): Buffer {
-  return sequence(content, sequence(objectId(SIGNATURES[hash])), der(0x03, hex("00"), sign(hash, content, key)));
+  return sequence(
+    content,
+    sequence(objectId(SIGNATURES[hash])),
+    der(0x03, hex("00"), sign(hash, content, key)),
+  );
 }
 
 /** @param issuer It needs an EC key. Default: the certificate signs itself. */
@@ -75,7 +84,9 @@ export function makeCertificate(wish: Wish, issuer?: Made): Made {
     ...[sequence(time(days[0]), time(days[1])), name, publicKey.export({ type: "spki", format: "der" })],
     ...(extensions.length > 0 ? [der(0xa3, sequence(...extensions))] : []),
   );
-  const lines = signed(content, issuer?.key ?? key, hash).toString("base64").replace(/.{1,64}/g, "$&\n");
+  const lines = signed(content, issuer?.key ?? key, hash)
+    .toString("base64")
+    .replace(/.{1,64}/g, "$&\n");
   return { pem: `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`, key, name, serial };
 }
 

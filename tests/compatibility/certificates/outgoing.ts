@@ -24,17 +24,34 @@ type Client = (port: number, files: ClientPaths, ended: AbortSignal) => Promise<
 /** The client library, commands, services and the takeover all reach brokers with `brokerAccess`. */
 export const OUTGOING = {
   "relay to a member": (port, { cert, key, ca, crl }) => {
-    const tls = peerDialerOf({ listenPeerUrls: [], peerCertFile: cert, peerKeyFile: key, peerTrustedCaFile: ca, peerCrlFile: crl });
+    const tls = peerDialerOf({
+      listenPeerUrls: [],
+      peerCertFile: cert,
+      peerKeyFile: key,
+      peerTrustedCaFile: ca,
+      peerCrlFile: crl,
+    });
     const socket = dialPeer(`https://${HOST}:${port}`, tls, () => socket.write("hello"));
     return once(socket.resume(), "close");
   },
   "--endpoints": (port, { cert, key, ca }) => {
-    const settings = endpointSettings({ endpoints: `${HOST}:${port}`, cert, key, cacert: ca, dialTimeout: "20s" });
+    const settings = endpointSettings({
+      endpoints: `${HOST}:${port}`,
+      cert,
+      key,
+      cacert: ca,
+      dialTimeout: "20s",
+    });
     return GrpcConnection.open(settings.addresses[0]!, settings);
   },
   "broker connection": (port, { cert, key, ca }) => {
     const natsUrl = [`tls://${HOST}:${port}`];
-    const { servers, tls } = brokerAccess({ natsUrl, brokerCertFile: cert, brokerKeyFile: key, brokerTrustedCaFile: ca });
+    const { servers, tls } = brokerAccess({
+      natsUrl,
+      brokerCertFile: cert,
+      brokerKeyFile: key,
+      brokerTrustedCaFile: ca,
+    });
     return connect({ servers: [...servers], tls: tls!, reconnect: false });
   },
 } satisfies Record<string, Client>;
@@ -43,7 +60,13 @@ export const OUTGOING = {
 const etcdctl: Client = (port, { cert, key, ca }, ended) => {
   const flags = ["--endpoints", `https://127.0.0.1:${port}`, "--cacert", ca, "--cert", cert, "--key", key];
   const env = { ...process.env, ETCDCTL_API: "3" };
-  return once(spawn("etcdctl", [...flags, "get", "a"], { env, stdio: "ignore", signal: ended }).on("error", () => undefined), "close");
+  return once(
+    spawn("etcdctl", [...flags, "get", "a"], { env, stdio: "ignore", signal: ended }).on(
+      "error",
+      () => undefined,
+    ),
+    "close",
+  );
 };
 
 /** Returns whether the client sends anything to a server that shows this certificate. */
@@ -56,10 +79,14 @@ export async function speaksTo(
   const ended = new AbortController();
   let hasSpoken = false;
   await using server = createServer((plain) => {
-    if (name === "broker connection") plain.write('INFO {"version":"2.9.10","tls_required":true,"max_payload":1048576}\r\n');
+    if (name === "broker connection")
+      plain.write('INFO {"version":"2.9.10","tls_required":true,"max_payload":1048576}\r\n');
     const socket = new TLSSocket(plain, { isServer: true, secureContext, ALPNProtocols: ["h2"] });
     plain.on("error", () => undefined);
-    socket.on("error", () => undefined).once("end", () => ended.abort()).once("close", () => ended.abort());
+    socket
+      .on("error", () => undefined)
+      .once("end", () => ended.abort())
+      .once("close", () => ended.abort());
     socket.once("data", () => {
       hasSpoken = true;
       socket.destroy();

@@ -15,9 +15,11 @@ export interface Setup {
   readonly except?: readonly string[];
 }
 
-const { ca, host, usages, onlyNames, onlyEncipherment, onlySignatures, netscapeServer, unknownCritical } = EXTENSIONS;
+const { ca, host, usages, onlyNames, onlyEncipherment, onlySignatures, netscapeServer, unknownCritical } =
+  EXTENSIONS;
 
-const authority = (issuer?: Made, wish: Wish = {}): Made => makeCertificate({ extensions: [ca()], ...wish }, issuer);
+const authority = (issuer?: Made, wish: Wish = {}): Made =>
+  makeCertificate({ extensions: [ca()], ...wish }, issuer);
 const leaf = (issuer: Made | undefined, { extensions = [], ...wish }: Wish = {}): Made =>
   makeCertificate({ extensions: [host(HOST), ...extensions], ...wish }, issuer);
 
@@ -61,7 +63,12 @@ function trusting(trusted: Made, acceptedAs: Setup["acceptedAs"], wish?: Wish): 
 }
 
 function named(name: string, acceptedAs: Setup["acceptedAs"]): Setup {
-  return { shown: [makeCertificate({ extensions: [host(name)] }, ROOT)], trusted: [ROOT], acceptedAs, rule: "name" };
+  return {
+    shown: [makeCertificate({ extensions: [host(name)] }, ROOT)],
+    trusted: [ROOT],
+    acceptedAs,
+    rule: "name",
+  };
 }
 
 function tooLong(wish?: Wish): Setup {
@@ -91,7 +98,11 @@ function faults(wish: Wish): Record<string, Setup> {
     },
     "a missing intermediate CA": { shown: [leaf(middle, wish)], trusted: [ROOT], acceptedAs: "neither" },
     "an issuer that is no CA": through(leaf(ROOT), "neither", wish),
-    "an issuer that may not sign certificates": through(authority(ROOT, { extensions: [ca(), onlySignatures] }), "neither", wish),
+    "an issuer that may not sign certificates": through(
+      authority(ROOT, { extensions: [ca(), onlySignatures] }),
+      "neither",
+      wish,
+    ),
     "a chain that is longer than allowed": tooLong(wish),
     "a name that the CA may not sign": through(constrained("example"), "neither", wish),
     "an expired certificate": ofRoot({ ...wish, ...expired }, "neither"),
@@ -108,21 +119,39 @@ export const SETUPS: Readonly<Record<string, Setup>> = {
   "an intermediate CA that is sent": through(middle, "both"),
   "a chain in the wrong order": { shown: [leaf(middle), ROOT, middle], trusted: [ROOT], acceptedAs: "both" },
   "a trusted intermediate CA": trusting(issuing, "both"),
-  "a trusted intermediate CA and the whole chain": { shown: [leaf(issuing), issuing, parent], trusted: [issuing], acceptedAs: "both" },
-  "a CA below a trusted intermediate CA": { shown: [leaf(below), below], trusted: [issuing], acceptedAs: "both" },
+  "a trusted intermediate CA and the whole chain": {
+    shown: [leaf(issuing), issuing, parent],
+    trusted: [issuing],
+    acceptedAs: "both",
+  },
+  "a CA below a trusted intermediate CA": {
+    shown: [leaf(below), below],
+    trusted: [issuing],
+    acceptedAs: "both",
+  },
   "a certificate that is trusted itself": { shown: [pinned], trusted: [pinned], acceptedAs: "both" },
   "a trusted self-signed certificate": { shown: [selfSigned], trusted: [selfSigned], acceptedAs: "both" },
-  "the second of two CAs with one name": { shown: [leaf(twins[1])], trusted: twins, acceptedAs: "both", except: ["broker connection"] },
+  "the second of two CAs with one name": {
+    shown: [leaf(twins[1])],
+    trusted: twins,
+    acceptedAs: "both",
+    except: ["broker connection"],
+  },
   "a name that the CA may sign": through(constrained("etcd"), "both"),
   ...faults({}),
-  ...Object.fromEntries(Object.entries(faults(ODD)).map(([name, setup]) => [`${name}, with any usage`, setup])),
+  ...Object.fromEntries(
+    Object.entries(faults(ODD)).map(([name, setup]) => [`${name}, with any usage`, setup]),
+  ),
 
   "the usage of a client": ofRoot({ extensions: [usages("client")] }, "client"),
   "the usage of a server": ofRoot({ extensions: [usages("server")] }, "server"),
   "any usage": { ...through(middle, "both", ODD), except: ["broker connection"] },
   "a key only for encipherment": ofRoot({ ...RSA, extensions: [onlyEncipherment] }, "both"),
   "the Netscape type of a server": ofRoot({ extensions: [netscapeServer] }, "both"),
-  "a trusted intermediate CA only for servers": trusting(authority(parent, { extensions: [ca(), usages("server")] }), "server"),
+  "a trusted intermediate CA only for servers": trusting(
+    authority(parent, { extensions: [ca(), usages("server")] }),
+    "server",
+  ),
 
   "a short wildcard": named("*.etcd", "both"),
   "a name in capitals": named("M1.ETCD", "both"),
@@ -144,9 +173,18 @@ export const SETUPS: Readonly<Record<string, Setup>> = {
   "P-521": ofRoot({ keys: generateKeyPairSync("ec", { namedCurve: "P-521" }) }, "both"),
   Ed25519: ofRoot({ keys: generateKeyPairSync("ed25519") }, "both"),
 
-  "a revoked certificate": { shown: [revokedLeaf], trusted: [ROOT], acceptedAs: "neither", rule: "revocation" },
+  "a revoked certificate": {
+    shown: [revokedLeaf],
+    trusted: [ROOT],
+    acceptedAs: "neither",
+    rule: "revocation",
+  },
   "a revoked intermediate CA": { ...through(revokedMiddle, "neither"), rule: "revocation" },
-  "a revoked trusted intermediate CA that is not sent": { ...trusting(revokedTrusted, "neither"), rule: "revocation", except: ["etcd"] },
+  "a revoked trusted intermediate CA that is not sent": {
+    ...trusting(revokedTrusted, "neither"),
+    rule: "revocation",
+    except: ["etcd"],
+  },
   "a trusted CA with the number of a revoked certificate": trusting(sameNumber, "both"),
 };
 
@@ -167,14 +205,26 @@ export interface FileForm {
 
 export function textsOf({ shown, trusted }: Pick<Setup, "shown" | "trusted">): FileTexts {
   const pem = (all: readonly Made[]): string => all.map((each) => each.pem).join("");
-  return { cert: pem(shown), key: String(shown[0]!.key.export({ type: "pkcs8", format: "pem" })), ca: pem(trusted) };
+  return {
+    cert: pem(shown),
+    key: String(shown[0]!.key.export({ type: "pkcs8", format: "pem" })),
+    ca: pem(trusted),
+  };
 }
 
 const own = leaf(middle);
 const plain = textsOf({ shown: [own, middle], trusted: [ROOT] });
-const form = (changes: Partial<FileTexts>, more: Omit<FileForm, "texts"> = {}): FileForm => ({ texts: { ...plain, ...changes }, ...more });
-const inAll = (change: (text: string) => string): FileTexts => ({ cert: change(plain.cert), key: change(plain.key), ca: change(plain.ca) });
-const encrypted = (type: "pkcs8" | "sec1"): string => String(own.key.export({ type, format: "pem", cipher: "aes-128-cbc", passphrase: "secret" }));
+const form = (changes: Partial<FileTexts>, more: Omit<FileForm, "texts"> = {}): FileForm => ({
+  texts: { ...plain, ...changes },
+  ...more,
+});
+const inAll = (change: (text: string) => string): FileTexts => ({
+  cert: change(plain.cert),
+  key: change(plain.key),
+  ca: change(plain.ca),
+});
+const encrypted = (type: "pkcs8" | "sec1"): string =>
+  String(own.key.export({ type, format: "pem", cipher: "aes-128-cbc", passphrase: "secret" }));
 const CURVE = "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n";
 
 export const FILE_FORMS: Readonly<Record<string, FileForm>> = {
@@ -183,11 +233,23 @@ export const FILE_FORMS: Readonly<Record<string, FileForm>> = {
   "no line end after the last block": form(inAll((text) => text.trimEnd())),
   "key and certificate in one file": form({ cert: plain.key + plain.cert, key: plain.cert + plain.key }),
   "a key after its curve": form({ key: CURVE + String(own.key.export({ type: "sec1", format: "pem" })) }),
-  "a byte order mark": form(inAll((text) => `\ufeff${text}`), { isOnlyOurs: true }),
+  "a byte order mark": form(
+    inAll((text) => `\ufeff${text}`),
+    { isOnlyOurs: true },
+  ),
   "a byte order mark only in the CA": form({ ca: `\ufeff${plain.ca}` }, { isOnlyOurs: true }),
   "an encrypted key": form({ key: encrypted("pkcs8") }, { refused: ["key", "the key is encrypted"] }),
-  "an encrypted key in the old form": form({ key: encrypted("sec1") }, { refused: ["key", "the key is encrypted"] }),
-  "a key of another type": form({ key: textsOf(ofRoot(RSA, "both")).key }, { refused: ["cert", "does not belong"] }),
-  "a CA before the certificate": form({ cert: middle.pem + own.pem }, { refused: ["cert", "does not belong"] }),
+  "an encrypted key in the old form": form(
+    { key: encrypted("sec1") },
+    { refused: ["key", "the key is encrypted"] },
+  ),
+  "a key of another type": form(
+    { key: textsOf(ofRoot(RSA, "both")).key },
+    { refused: ["cert", "does not belong"] },
+  ),
+  "a CA before the certificate": form(
+    { cert: middle.pem + own.pem },
+    { refused: ["cert", "does not belong"] },
+  ),
   "an empty CA file": form({ ca: "" }, { refused: ["ca", "no certificate"] }),
 };

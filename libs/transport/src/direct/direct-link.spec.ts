@@ -108,6 +108,42 @@ describe("DirectLink", () => {
     },
   );
 
+  it("ends its connections when they are renewed, and opens a new one only through the broker", () => {
+    const time = new VirtualTime();
+    const dependencies = { clock: time, scheduler: time, prng: seededPrng(1) };
+    const network = new MemoryNetwork({}, dependencies);
+    const channels = new MemoryChannels({ ...dependencies, faults: new FaultPlan(), lent: new LentBuffer() });
+    let secrets = 0;
+    const directOf = (name: string): DirectConnections =>
+      new DirectConnections(
+        { hasOneReceiver: (subject) => subject === "own", acceptsReply: () => true },
+        {
+          clock: time,
+          channels: channels.of(name),
+          drawSecret: () => `secret-of-this-test-${(secrets += 1)}`,
+        },
+      );
+    const direct = directOf("receiver");
+    const heard: string[] = [];
+    network.connect("receiver", direct).subscribe("own", ({ payload }) => void heard.push(textOf(payload)));
+    const sender = network.connect("sender", directOf("sender"));
+    const send = (text: string): void => {
+      sender.publish("own", utf8(text));
+      time.advance(1500);
+    };
+    send("first");
+    network.faults.setEverywhere({ lossChance: 1 });
+    send("direct");
+    direct.renew();
+    send("lost");
+    send("lost");
+    network.heal();
+    time.advance(5000);
+    send("again");
+    expect(heard).toEqual(["first", "direct", "again"]);
+    expect(sender.isDirect("own")).toBe(true);
+  });
+
   it("leaves subjects that may have several receivers to the broker", () => {
     const place = new Place(false);
     place.ask("1");

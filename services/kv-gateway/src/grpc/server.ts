@@ -1,5 +1,6 @@
 import { TLSSocket } from "node:tls";
 import { constants, type IncomingHttpHeaders } from "node:http2";
+import { commonNameOf } from "@quorate/process";
 import type { Duplex } from "node:stream";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../operations/client-origin";
@@ -181,8 +182,8 @@ export class GrpcServer implements AsyncDisposable {
 /** Returns the common name in a client's certificate, if a CA that the gateway trusts has signed it. */
 function certifiedNameOf(socket: Duplex): string | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;
-  const name = socket.getPeerCertificate().subject?.CN;
-  return typeof name === "string" && name !== "" ? name : undefined;
+  const certificate = socket.getPeerX509Certificate();
+  return (certificate && commonNameOf(certificate)) || undefined;
 }
 
 function isGrpc(headers: IncomingHttpHeaders): boolean {
