@@ -3,8 +3,6 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
-/** Debian keeps servers in folders that are not in an ordinary user's PATH. */
-const MORE_FOLDERS = ["/bin", "/usr/sbin", "/usr/local/sbin"];
 
 /** The real path of a program of this machine. For Node: the one installed with the dependencies. */
 export function findLocalProgram(name) {
@@ -12,7 +10,7 @@ export function findLocalProgram(name) {
     throw new Error("An image runs Linux programs, which are not here: give --base and --broker.");
   const own = join(root, "node_modules/.bin", name);
   if (name === "node") return realpathSync(existsSync(own) ? own : process.execPath);
-  const folders = [...(process.env.PATH ?? "").split(":"), ...MORE_FOLDERS];
+  const folders = [...(process.env.PATH ?? "").split(":"), "/bin"];
   const found = folders.map((folder) => join(folder, name)).find(isExecutable);
   if (found === undefined) throw new Error(`${name} is not installed here.`);
   return realpathSync(found);

@@ -78,6 +78,8 @@ export interface GatewayFacts {
 /** How the process of a gateway is protected. */
 export interface GatewaySecurity {
   readonly openAddresses: readonly OpenAddressFacts[];
+  /** Settings that make an address weaker than the others, also with users. */
+  readonly weaknesses: readonly { readonly url: string; readonly text: string; readonly remedy: string }[];
   readonly hasAuditLog: boolean;
   readonly nodeVersion: string;
   /** Of the broker that it is connected to. */

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import type { GatewaySecurity } from "@quorate/inspection";
 import { parseHexId, pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import {
   connectService,
@@ -49,6 +50,7 @@ export interface GatewayEnvironment {
   readonly otherAddresses?: readonly string[];
   /** Addresses on which this process lets in members without a certificate. */
   readonly openPeerAddresses?: readonly string[];
+  readonly weaknesses?: GatewaySecurity["weaknesses"];
   /** Further certificates of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;
   /** Called when the broker forbids something that the gateway needs. The process must end. May be called several times. */

@@ -26,6 +26,7 @@ export interface InspectionDependencies {
   readonly otherCertificates?: CertificateFiles;
   readonly otherAddresses?: readonly string[];
   readonly openPeerAddresses?: readonly string[];
+  readonly weaknesses?: GatewaySecurity["weaknesses"];
 }
 
 /** Starts what a gateway does by itself for the page and the metrics. */
@@ -37,6 +38,7 @@ export function startInspection(
   const openAddresses = openAddressesOf(options, dependencies);
   const security = (): GatewaySecurity => ({
     openAddresses,
+    weaknesses: dependencies.weaknesses ?? [],
     hasAuditLog: options.auditLog !== undefined,
     nodeVersion: process.versions.node,
     brokerVersion: transport.brokerVersion?.(),

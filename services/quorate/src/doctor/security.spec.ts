@@ -4,6 +4,7 @@ import { securityFindings, type SecurityFacts } from "./security";
 
 const CLOSED: GatewaySecurity = {
   openAddresses: [],
+  weaknesses: [],
   hasAuditLog: true,
   nodeVersion: SHIPPED_VERSIONS.node,
   brokerVersion: SHIPPED_VERSIONS["nats-server"],
@@ -40,6 +41,11 @@ describe("the part of quorate doctor on security", () => {
     ],
     ["metrics for everybody", open("http://0.0.0.0:2381", "metrics"), ["can read metrics"]],
     ["local metrics", open("http://127.0.0.1:2381", "metrics"), []],
+    [
+      "a broker that is weaker than the client port",
+      both({ weaknesses: [{ url: "nats://127.0.0.1:4222", text: "no secret", remedy: "" }] }),
+      ["4222 of m1 is open: no secret", "4222 of m2 is open: no secret"],
+    ],
     ["no audit log", both({ hasAuditLog: false }), ["no audit log on m1, m2"]],
     ["plain backups", { lastBackup: { ...backup, encrypted: false } }, ["backups are not encrypted"]],
     [

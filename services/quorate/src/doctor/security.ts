@@ -22,6 +22,9 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     ...known.flatMap(({ name, openAddresses }) =>
       openAddresses.map((address) => addressAdvice(name, address, hasUsers === true)),
     ),
+    ...known.flatMap(({ name, weaknesses }) =>
+      weaknesses.map(({ url, text, remedy }) => ({ text: `${url} of ${name} is open: ${text}`, remedy })),
+    ),
     usersAdvice(hasUsers),
     auditAdvice(known.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name)),
     lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,

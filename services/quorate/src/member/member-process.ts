@@ -152,6 +152,7 @@ export class MemberProcess {
         "--peer-trusted-ca-file": this.options.peerTrustedCaFile,
       },
       openPeerAddresses: natsUrl === undefined ? peerUrlsWithoutCertificates(this.options) : [],
+      weaknesses: natsUrl === undefined ? natsWeaknesses(this.options) : [],
       memberChecks: [...node.readiness.member, voteCheck(() => node.status())],
     });
     stack.defer(() => gateway.stop());
