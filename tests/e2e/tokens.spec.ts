@@ -103,6 +103,12 @@ describe("passwords and tokens", () => {
         copy.start(name);
       }
       addresses = [copy.planOf("m1").address, copy.planOf("m2").address];
+      for (const at of addresses)
+        await eventually(
+          "the copy to be ready",
+          WITHIN,
+          async () => (await new HttpCaller(at).get("/readyz")).status === 200,
+        );
     }, 120_000);
 
     afterAll(async () => {
@@ -121,16 +127,16 @@ describe("passwords and tokens", () => {
 
     it("a token in steady use at one member holds at the other after its first TTL, also for a watch", async () => {
       const [unused, token] = [await rootAt(addresses[0]), await rootAt(addresses[0])];
-      const endsAt = Date.now() + COPY_TTL_MS + 500;
-      await eventually("the first TTL to pass", { ...WITHIN, everyMs: 200 }, async () => {
-        await statusOf(addresses[0], token);
-        return Date.now() > endsAt;
-      });
       const servers = copy.planOf("m2").natsUrl;
       await using client = await QuorateClient.connect({
         servers,
         cluster: copy.name,
         credentials: { token },
+      });
+      const endsAt = Date.now() + COPY_TTL_MS + 500;
+      await eventually("the first TTL to pass", { ...WITHIN, everyMs: 200 }, async () => {
+        await statusOf(addresses[0], token);
+        return Date.now() > endsAt;
       });
       await client.watch("k").started;
       expect([await statusOf(addresses[1], token), await statusOf(addresses[1], unused)]).toEqual([200, 401]);
