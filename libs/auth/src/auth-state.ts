@@ -29,6 +29,11 @@ export const NO_AUTH: AuthState = {
   roles: new Map(),
 };
 
+/** Returns a number that grows with every change of the state. The revision doesn't when authentication is turned on. */
+export function authVersionOf({ revision, isEnabled }: AuthState): number {
+  return 2 * revision + Number(isEnabled);
+}
+
 /** Makes a state of users and roles from elsewhere, in any order. */
 export function authOf(
   { isEnabled, revision, tokenKey }: Pick<AuthState, "isEnabled" | "revision" | "tokenKey">,

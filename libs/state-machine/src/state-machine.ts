@@ -1,4 +1,4 @@
-import type { AuthState } from "@quorate/auth";
+import { authVersionOf, type AuthState } from "@quorate/auth";
 import { assertNever, invariant, maxOf } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import {
@@ -186,8 +186,13 @@ export class StateMachine {
 
   /** The condition after the last filled batch. */
   get condition(): StoreCondition {
-    const { isEnabled } = this.#auth.state;
-    return { storedBytes: this.#storedBytes, alarms: this.#alarms.active, isAuthEnabled: isEnabled };
+    const { state } = this.#auth;
+    return {
+      storedBytes: this.#storedBytes,
+      alarms: this.#alarms.active,
+      isAuthEnabled: state.isEnabled,
+      authVersion: authVersionOf(state),
+    };
   }
 
   /**

@@ -220,6 +220,8 @@ export interface StoreCondition {
   readonly alarms: readonly Alarm[];
   /** Users must log in. Equal on every member at the same index. */
   readonly isAuthEnabled: boolean;
+  /** See `authVersionOf`. */
+  readonly authVersion: number;
 }
 
 /** A read that doesn't go through the log. */

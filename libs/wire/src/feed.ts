@@ -16,8 +16,14 @@ export interface FedEvent {
   readonly prevKv: KeyValue | undefined;
 }
 
+/** Tells under which users and roles the events of a message were written at the latest. */
+export interface AuthStamp {
+  /** See `authVersionOf`. Missing: an earlier build has sent the message. */
+  readonly authVersion?: number;
+}
+
 /** The part of the history that a batch stands for. */
-export interface FeedSpan {
+export interface FeedSpan extends AuthStamp {
   readonly prevRevision: Revision;
   readonly revision: Revision;
   /** -1 before the first compaction. */
@@ -39,7 +45,7 @@ export interface FeedBatchMessage extends FeedBatchHead {
 }
 
 /** The current position of a node's feed. */
-export interface FeedPosition {
+export interface FeedPosition extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
   readonly term: Term;
@@ -67,6 +73,8 @@ export interface HistoryRequest {
   readonly withPrevious: boolean;
   /** Set if the answer must have the users and roles. */
   readonly withUsers?: true;
+  /** Set if the answer should include everything that the cluster has acknowledged. */
+  readonly linearizable?: true;
 }
 
 export type HistoryResponse =
@@ -88,17 +96,21 @@ export type HistoryResponse =
       readonly events: readonly WatchEvent[];
       /** The users and roles, if they were requested and the node knows of them. */
       readonly users?: Uint8Array;
+      readonly authVersion?: number;
+      /** Set if no majority has confirmed a linearizable read. */
+      readonly isUnconfirmed?: true;
     };
 
 /** Writes the fields directly, because a node does this for every change. */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]): Uint8Array {
-  const { prevRevision, revision, compactRevision, term, bare } = head;
+  const { prevRevision, revision, compactRevision, term, bare, authVersion } = head;
   const writer = Writer.create().uint32(tag(1, VARINT)).uint64(prevRevision);
   writer.uint32(tag(2, VARINT)).uint64(revision);
   writer.uint32(tag(3, VARINT)).int64(compactRevision);
   writer.uint32(tag(4, VARINT)).uint64(term);
   for (const event of events) writeFeedEvent(writer, 5, event);
   if (bare) writer.uint32(tag(6, VARINT)).bool(true);
+  if (authVersion !== undefined) writer.uint32(tag(7, VARINT)).uint64(authVersion);
   return writer.finish(true);
 }
 
@@ -117,6 +129,7 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
     term: counterOf(message.term, "term") as Term,
     events: message.events.map(watchEvent),
     bare: message.bare,
+    ...authStampOf(message),
   };
 }
 
@@ -156,11 +169,12 @@ export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     isAuthEnabled: message.authEnabled,
     atOwnSubject: message.ownSubject,
+    ...authStampOf(message),
   };
 }
 
 export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
-  const { from, bytesMax, parts, withPrevious, withUsers = false } = request;
+  const { from, bytesMax, parts, withPrevious, withUsers = false, linearizable = false } = request;
   return wire.HistoryRequest.encode({
     from: from.main,
     fromSub: from.sub,
@@ -168,19 +182,21 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
     parts,
     withoutPrev: !withPrevious,
     withUsers,
+    linearizable,
   }).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
-  const { fromSub, bytesMax, parts, withoutPrev, withUsers } = message;
+  const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable } = message;
   return {
     from: { main: revisionOf(message.from), sub: fromSub },
     bytesMax,
     parts,
     withPrevious: !withoutPrev,
     ...(withUsers ? { withUsers } : {}),
+    ...(linearizable ? { linearizable } : {}),
   };
 }
 
@@ -188,7 +204,12 @@ export function encodeHistoryCompacted(revision: Revision, compactRevision: Revi
   return wire.HistoryResponse.encode({ compacted: true, revision, compactRevision }).finish();
 }
 
-export interface HistoryHead {
+/** Marks an encoded HistoryResponse as not linearizable. */
+export function unconfirmedHistory(response: Uint8Array): Uint8Array {
+  return Buffer.concat([response, wire.HistoryResponse.encode({ unconfirmed: true }).finish()]);
+}
+
+export interface HistoryHead extends AuthStamp {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly fromSub: number;
@@ -198,7 +219,7 @@ export interface HistoryHead {
 
 /** Writes the fields directly, like {@link encodeFeedBatch}. */
 export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent[]): Uint8Array {
-  const { revision, compactRevision, fromSub, next, users } = head;
+  const { revision, compactRevision, fromSub, next, users, authVersion } = head;
   const writer = Writer.create().uint32(tag(2, VARINT)).uint64(next.main);
   writer.uint32(tag(3, VARINT)).uint64(revision);
   writer.uint32(tag(4, VARINT)).int64(compactRevision);
@@ -206,6 +227,7 @@ export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent
   if (next.sub > 0) writer.uint32(tag(6, VARINT)).uint32(next.sub);
   if (fromSub > 0) writer.uint32(tag(7, VARINT)).uint32(fromSub);
   if (users !== undefined) writer.uint32(tag(8, BYTES)).bytes(users);
+  if (authVersion !== undefined) writer.uint32(tag(9, VARINT)).uint64(authVersion);
   return writer.finish(true);
 }
 
@@ -225,7 +247,14 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
     next,
     events: message.events.map(watchEvent),
     ...(users.length > 0 ? { users } : {}),
+    ...authStampOf(message),
+    ...(message.unconfirmed ? { isUnconfirmed: true } : {}),
   };
+}
+
+export function authStampOf(message: { readonly authVersion: WireInt64 }): AuthStamp {
+  const authVersion = counterOf(message.authVersion, "auth_version");
+  return authVersion === 0 ? {} : { authVersion };
 }
 
 /** `head_bytes` follows the event, because it is known only after the event was written. */

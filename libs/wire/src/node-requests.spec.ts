@@ -58,14 +58,18 @@ describe("lease queries", () => {
             kind: "time-to-live",
             bytes: etcdserverpb.LeaseTimeToLiveRequest.encode({ ID, keys: true }).finish(),
           },
-          { kind: "time-to-live", bytes: etcdserverpb.LeaseTimeToLiveRequest.encode({ ID: 5 }).finish() },
+          {
+            kind: "time-to-live",
+            bytes: etcdserverpb.LeaseTimeToLiveRequest.encode({ ID: 5 }).finish(),
+            caller: { user: "ann", revision: undefined, since: undefined },
+          },
         ],
       }),
     );
     expect(decoded.answerAs).toBe(leader);
     expect(decoded.queries).toEqual([
-      { kind: "keep-alive", id: -1n },
-      { kind: "time-to-live", id: -1n, keys: true },
+      { kind: "keep-alive", id: -1n, isUnchecked: true },
+      { kind: "time-to-live", id: -1n, keys: true, isUnchecked: true },
       { kind: "time-to-live", id: 5n, keys: false },
     ]);
   });

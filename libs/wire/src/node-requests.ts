@@ -1,3 +1,4 @@
+import type { Caller } from "@quorate/auth";
 import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { MemberId, Term } from "@quorate/raft";
@@ -58,12 +59,18 @@ export interface LeaseRequest<Query = RawLeaseQuery> {
 export interface RawLeaseQuery {
   readonly kind: LeaseQuery["kind"];
   readonly bytes: Uint8Array;
+  /** Set while authentication is on. */
+  readonly caller?: Caller | undefined;
 }
 
 /** A decoded lease query. */
-export type LeaseQuery =
+export type LeaseQuery = (
   | { readonly kind: "keep-alive"; readonly id: LeaseId }
-  | { readonly kind: "time-to-live"; readonly id: LeaseId; readonly keys: boolean };
+  | { readonly kind: "time-to-live"; readonly id: LeaseId; readonly keys: boolean }
+) & {
+  /** Set if the gateway has checked no user. */
+  readonly isUnchecked?: true;
+};
 
 /** The answer to one command or read: an encoded etcdserverpb response, or the reason why there is none. */
 export type Result =
@@ -204,8 +211,14 @@ export function decodeReadResponse(bytes: Uint8Array): NodeAnswer {
 }
 
 export function encodeLeaseRequest({ queries, answerAs, takesParts = false }: LeaseRequest): Uint8Array {
-  const wireQuery = ({ kind, bytes }: RawLeaseQuery): quorate.internal.v1.RawLeaseQuery.$Properties =>
-    kind === "keep-alive" ? { keepAlive: bytes } : { timeToLive: bytes };
+  const wireQuery = ({
+    kind,
+    bytes,
+    caller,
+  }: RawLeaseQuery): quorate.internal.v1.RawLeaseQuery.$Properties => {
+    const unchecked = caller === undefined;
+    return kind === "keep-alive" ? { keepAlive: bytes, unchecked } : { timeToLive: bytes, unchecked };
+  };
   return wire.LeaseRequest.encode({
     queries: queries.map(wireQuery),
     answerAs: wireId(answerAs ?? 0n),
@@ -217,8 +230,11 @@ export function encodeLeaseRequest({ queries, answerAs, takesParts = false }: Le
 export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> {
   const message = decodeMessage("LeaseRequest", wire.LeaseRequest, bytes);
   const queries = message.queries.map((query): LeaseQuery => {
-    if (query.keepAlive) return { kind: "keep-alive", id: decodeLeaseKeepAliveRequest(query.keepAlive) };
-    if (query.timeToLive) return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive) };
+    const check = query.unchecked === true ? ({ isUnchecked: true } as const) : undefined;
+    if (query.keepAlive)
+      return { kind: "keep-alive", id: decodeLeaseKeepAliveRequest(query.keepAlive), ...check };
+    if (query.timeToLive)
+      return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...check };
     throw new DecodeError("RawLeaseQuery", "its kind is not known");
   });
   return { queries, answerAs: answerAsOf(message.answerAs), takesParts: message.takesParts };

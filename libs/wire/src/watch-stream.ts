@@ -9,6 +9,7 @@ import type {
   WatchItem,
 } from "@quorate/watch";
 import { DecodeError } from "./errors";
+import { authStampOf, type AuthStamp } from "./feed";
 import { counterOf, saturatingNumber, unsignedId, wireId, type WireInt64 } from "./int64";
 import { decodeMessage, quorate } from "./protocol";
 
@@ -35,7 +36,7 @@ export interface WatchControl {
 }
 
 /** The store and term that events come from, for response headers. */
-export interface WatchOrigin {
+export interface WatchOrigin extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly term: number;
@@ -127,6 +128,7 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
     clusterId: wireId(origin.clusterId),
     memberId: wireId(origin.memberId),
     term: origin.term,
+    authVersion: origin.authVersion ?? 0,
   }).finish();
 }
 
@@ -143,6 +145,7 @@ export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
       clusterId: unsignedId(message.clusterId),
       memberId: unsignedId(message.memberId),
       term: counterOf(message.term, "term"),
+      ...authStampOf(message),
     },
     delivery: {
       stream,

@@ -154,7 +154,7 @@ export class Gateway {
     );
     const view = (this.users = new AuthView(
       { refreshMs: AUTH_REFRESH_MS, requestTimeoutMs },
-      { clock, linearizable, serializable },
+      { clock, tracker, ...routing.users },
     ));
     const tokens = (this.#tokens = newTokenProvider(options, {
       now: dependencies.wallClock,
@@ -164,7 +164,7 @@ export class Gateway {
       thread: join(__dirname, "threads", "password-thread.js"),
       cost: options.bcryptCost,
     }));
-    this.login = new Login({ view, tokens });
+    this.login = new Login({ view, tokens, tracker });
     const { limitReached = () => undefined } = dependencies;
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, { clock, limitReached });

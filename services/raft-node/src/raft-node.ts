@@ -135,7 +135,7 @@ export class RaftNode {
     const electionTimeoutMs = options.tickMs * options.raft.electionTimeoutTicks;
     this.#lessor = createLessor(
       { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
-      common,
+      { ...common, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
     this.#quota = new QuotaActor({ ...options.quota, memberId }, common);
     this.#consensus = this.#createConsensus();

@@ -156,9 +156,10 @@ export class Fanout {
         transport: feedTransport,
         subjects,
         clock,
-        leader: () => this.#follower.leader ?? this.#follower.followed,
+        leader: () => this.#follower.leader,
+        followed: () => this.#follower.followed,
         fanout: this.#mailbox,
-        wanted: () => this.#actor.waitingForLeader,
+        wanted: () => this.#actor.question,
       },
     );
     this.#json = new JsonRequests({

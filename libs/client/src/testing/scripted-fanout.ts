@@ -16,9 +16,8 @@ import {
   encodeWatchOpened,
   mvccpb,
   type Subjects,
+  type WatchOrigin,
 } from "@quorate/wire";
-
-const origin = { clusterId: 1n, memberId: 2n, term: 3 };
 
 /** A minimal fan-out for tests: a hub that the test feeds. */
 export class ScriptedFanout {
@@ -29,6 +28,8 @@ export class ScriptedFanout {
   deliversLate = false;
   /** Returns etcd's text if the sender of a request with this token is refused. */
   refusalOf: (token: string | undefined) => string | undefined = () => undefined;
+  /** The version of the users and roles in deliveries. 0: none, as in earlier builds. */
+  authVersion = 0;
   /** The number of control messages from subscribers. */
   controls = 0;
   /** The first revisions that the watchers of each opened stream requested. 0 means only new events. */
@@ -78,9 +79,13 @@ export class ScriptedFanout {
       const deliver = this.#deliver.get(delivery.stream)!;
       this.dependencies.transport.publish(
         deliver,
-        encodeWatchDelivery({ kind: "delivery", source: this.#source, origin, delivery }),
+        encodeWatchDelivery({ kind: "delivery", source: this.#source, origin: this.#origin, delivery }),
       );
     }
+  }
+
+  get #origin(): WatchOrigin {
+    return { clusterId: 1n, memberId: 2n, term: 3, authVersion: this.authVersion };
   }
 
   #isRefused({ reply, headers }: InboundMessage): boolean {
@@ -120,7 +125,7 @@ export class ScriptedFanout {
       encodeWatchDelivery(
         delivery === undefined
           ? { kind: "unknown", source, stream }
-          : { kind: "delivery", source, origin, delivery },
+          : { kind: "delivery", source, origin: this.#origin, delivery },
       ),
     );
   }

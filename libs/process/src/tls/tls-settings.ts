@@ -52,7 +52,7 @@ export const TLS_SETTINGS = {
   clientCertAuth: {
     schema: onOrOff(),
     description:
-      "Require client certificates; --trusted-ca-file alone already does. Without that file, the CAs count that the system trusts",
+      "Require client certificates, and take their common names as users. Without --trusted-ca-file, the CAs count that the system trusts",
     default: false,
   },
   clientCrlFile: {

@@ -218,8 +218,12 @@ describe("the audit of requests", () => {
     const stream = bench.audit.stream("etcdserverpb.Watch/Watch", ({ observer }) => ({
       receive: (request) => {
         const { createRequest } = etcdserverpb.WatchRequest.decode(request);
-        const key = createRequest?.key ?? new Uint8Array(0);
-        if (key[0] === 0x62) observer!.watchRefused({ key, rangeEnd: undefined }, "permission-denied");
+        const key = createRequest?.key;
+        if (key == null) return;
+        observer!.watchChecked(
+          { key, rangeEnd: undefined },
+          key[0] === 0x62 ? "permission-denied" : undefined,
+        );
       },
       endOfRequests: () => undefined,
       drained: () => undefined,

@@ -60,7 +60,6 @@ export class RequestAudit {
   stream(name: string, method: StreamMethod): StreamMethod {
     const operation = operationOf(name);
     if (operation === undefined) return method;
-    const isWatch = operation.name === "Watch";
     const streamed = operation.streams === "requests" ? { ...operation, inParts: true as const } : operation;
     return (context, sink) => {
       const call = new AuditedCall(streamed, context, this.dependencies);
@@ -78,11 +77,8 @@ export class RequestAudit {
       const stream = method({ ...context, observer: call }, audited);
       return {
         receive: (request) => {
-          if (isWatch) call.watched(request, () => stream.receive(request));
-          else {
-            first ??= request;
-            stream.receive(request);
-          }
+          first ??= request;
+          stream.receive(request);
         },
         endOfRequests: () => stream.endOfRequests(),
         drained: () => stream.drained(),
@@ -127,8 +123,6 @@ function abandonable(pending: Abandonable, left: () => void): Abandonable {
 class AuditedCall implements CallObserver {
   #user: string | undefined;
   #trace: string | undefined;
-  /** The user has no permission for a watcher that is being created. */
-  #refusal: FailureCode | undefined;
   #hasParts = false;
   #isOver = false;
 
@@ -156,9 +150,10 @@ class AuditedCall implements CallObserver {
     this.#trace = traceIdsOf(context)?.traceId;
   }
 
-  watchRefused(range: KeyRange, code: FailureCode): void {
-    this.#refusal = code;
-    this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", { outcome: "denied", error: code });
+  watchChecked(range: KeyRange, refusal: FailureCode | undefined): void {
+    this.#hasParts = true;
+    const result: Result = refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
+    this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
   }
 
   answered(request: Uint8Array, outcome: CallOutcome): void {
@@ -181,23 +176,6 @@ class AuditedCall implements CallObserver {
     if (this.#isOver || this.operation.inParts === true) return;
     this.#isOver = true;
     this.#finish(request, { outcome: "unknown", error: "caller-left" });
-  }
-
-  /** Records the creation of a watcher, unless {@link watchRefused} does it. */
-  watched(request: Uint8Array, create: () => void): void {
-    this.#refusal = undefined;
-    this.#hasParts = true;
-    create();
-    if (this.#refusal === undefined && !this.#isOver) {
-      this.#record(
-        () => {
-          const described = this.operation.describe!(request, undefined);
-          return described.keys === undefined ? undefined : described;
-        },
-        "read",
-        { outcome: "ok" },
-      );
-    }
   }
 
   /** @param isComplete False: only the header of the answer has come. */

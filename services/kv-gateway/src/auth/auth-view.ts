@@ -1,7 +1,8 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer } from "@quorate/base";
-import { AccessControl, decodeAuth } from "@quorate/auth";
+import { AccessControl, authVersionOf, decodeAuth, encodeAuth, NO_AUTH } from "@quorate/auth";
 import { decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
 import { definite, type RequestFailure } from "../operations/request-failure";
+import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type ReadCall } from "../routing/routed-call";
 
 export interface AuthViewOptions {
@@ -14,6 +15,7 @@ export interface AuthViewDependencies {
   readonly clock: Clock;
   readonly linearizable: ActorRef<ReadCall>;
   readonly serializable: ActorRef<ReadCall>;
+  readonly tracker: Pick<LeaderTracker, "leader">;
 }
 
 /** The users and roles at one moment. */
@@ -24,15 +26,30 @@ export interface AuthSnapshot {
 
 export type AuthReply = (result: AuthSnapshot | RequestFailure) => void;
 
-/**
- * The users and roles as this gateway knows them. Members check each read and write again, with the state to which it belongs. So an old
- * view here can refuse nothing wrongly for long, and can allow nothing that changes data.
- */
+export type AccessReply = (result: Pick<AuthSnapshot, "access"> | RequestFailure) => void;
+
+/** Somebody who waits for newer users and roles. */
+interface Waiter {
+  /** The version that is enough. `undefined`: only a linearizable read is. */
+  readonly version: number | undefined;
+  readonly done: () => void;
+}
+
+/** How long a request that must work without a majority waits for one. The page shows a lost member within two seconds. */
+const RECENT_MS = 250;
+/** How long a watch in a cluster without users waits for a majority. */
+const WITHOUT_USERS_MS = 1000;
+const RETRY_MS = 100;
+
+/** The users and roles as this gateway knows them. Callers choose how fresh they must be. None of the ways takes "unknown" for "off". */
 export class AuthView {
   #row: Uint8Array = EMPTY_BYTES;
   #access: AccessControl | undefined;
   readonly #listeners = new Set<() => void>();
+  readonly #waiters = new Set<Waiter>();
+  #isAsking = false;
   #timer: Timer | undefined;
+  #retry: Timer | undefined;
   #isClosed = false;
   /** 0 until a member has answered. */
   clusterId = 0n;
@@ -58,54 +75,149 @@ export class AuthView {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Answers with the last known users and roles, or those of any member. Enough for requests that members check again. */
+  known(reply: AccessReply): void {
+    if (this.#access !== undefined) return reply({ access: this.#access });
+    this.#read("serializable", this.options.requestTimeoutMs, reply);
+  }
+
+  /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
+  recent(reply: AccessReply): void {
+    if (this.dependencies.tracker.leader === undefined) return this.known(reply);
+    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(reply) : reply(result)));
+  }
+
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
   current(reply: AuthReply): void {
-    this.#read(this.dependencies.linearizable, reply);
+    this.#read("linearizable", this.options.requestTimeoutMs, reply);
+  }
+
+  /** True if {@link access} has this version or a later one. */
+  knows(version: number | undefined): boolean {
+    return (
+      version !== undefined && this.#access !== undefined && authVersionOf(this.#access.state) >= version
+    );
+  }
+
+  /**
+   * Calls `done` when {@link access} is as fresh as after {@link current}, however long that takes. All who wait share one read. As in
+   * etcd, a cluster without users needs no majority for it.
+   *
+   * @param version A version that is fresh enough, too.
+   * @returns A function that ends the wait.
+   */
+  whenCurrent(version: number | undefined, done: () => void): () => void {
+    const waiter = { version, done };
+    const isLeaderless = this.dependencies.tracker.leader === undefined;
+    if (this.knows(version) || (isLeaderless && this.#needsNoMajority(waiter))) done();
+    else {
+      this.#waiters.add(waiter);
+      this.#ask();
+    }
+    return () => this.#waiters.delete(waiter);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+    this.#retry?.cancel();
+  }
+
+  get #hasNoUsers(): boolean {
+    return this.#access?.state.users.size === 0 && !this.#access.state.isEnabled;
+  }
+
+  #needsNoMajority({ version }: Waiter): boolean {
+    return version === undefined && this.#hasNoUsers;
+  }
+
+  #ask(): void {
+    if (this.#isAsking || this.#isClosed || this.#waiters.size === 0) return;
+    this.#isAsking = true;
+    const asked = [...this.#waiters];
+    const askAgain = (): void => {
+      this.#isAsking = false;
+      this.#ask();
+    };
+    this.#read(
+      "linearizable",
+      this.#hasNoUsers ? WITHOUT_USERS_MS : this.options.requestTimeoutMs,
+      (result) => {
+        if (this.#isClosed) return;
+        const hasFailed = "code" in result;
+        this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
+        if (hasFailed) this.#retry = this.dependencies.clock.setTimer(RETRY_MS, askAgain);
+        else askAgain();
+      },
+    );
+  }
+
+  #release(waiters: readonly Waiter[]): void {
+    for (const waiter of waiters) if (this.#waiters.delete(waiter)) waiter.done();
   }
 
   #refreshLater(delayMs: number): void {
     if (this.#isClosed) return;
+    const { refreshMs, requestTimeoutMs } = this.options;
     this.#timer = this.dependencies.clock.setTimer(delayMs, () =>
-      this.#read(this.dependencies.serializable, () => this.#refreshLater(this.options.refreshMs)),
+      this.#read("serializable", requestTimeoutMs, () => this.#refreshLater(refreshMs)),
     );
   }
 
-  #read(reader: ActorRef<ReadCall>, reply: AuthReply): void {
+  #read(reader: "linearizable" | "serializable", timeoutMs: number, reply: AuthReply): void {
     const startedAt = this.dependencies.clock.now();
+    const before = this.#access;
     const call: ReadCall = new RoutedCall({
       kind: "auth",
       bytes: EMPTY_BYTES,
       startedAt,
-      deadline: startedAt + this.options.requestTimeoutMs,
+      deadline: startedAt + timeoutMs,
       reply: (outcome) => {
-        if (outcome.kind === "failed") return reply(outcome.failure);
-        let snapshot: AuthSnapshot;
+        if (outcome.kind === "failed") return reply(this.#failed(outcome.failure));
+        let told: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
         try {
-          const { header, state } = decodeMessage("AuthState", quorate.internal.v1.AuthState, outcome.bytes);
+          const { header, state: row } = decodeMessage(
+            "AuthState",
+            quorate.internal.v1.AuthState,
+            outcome.bytes,
+          );
           this.clusterId = unsignedId(header?.clusterId ?? 0);
-          snapshot = { access: this.#note(state), header: header ?? {} };
+          const known = equalBytes(row, this.#row) ? this.#access : undefined;
+          told = { access: known ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {
           return reply(
             definite("internal", `cannot read the users of the cluster: ${(error as Error).message}`),
           );
         }
-        reply(snapshot);
+        // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
+        const isOlder = this.knows(authVersionOf(told.access.state) + 1);
+        if (!isOlder || (reader === "linearizable" && before === this.#access))
+          this.#note(told.access, told.row);
+        else if (reader === "serializable") this.recent(() => undefined);
+        reply({ access: this.#access!, header: told.header });
       },
     });
-    reader.tell(call);
+    this.dependencies[reader].tell(call);
   }
 
-  #note(row: Uint8Array): AccessControl {
-    if (this.#access !== undefined && equalBytes(row, this.#row)) return this.#access;
+  /** A member of a build without users can't read the question. No user can be added while there is such a member. */
+  #failed(failure: RequestFailure): AuthSnapshot | RequestFailure {
+    if (failure.isUnknownToMember !== true) return failure;
+    if (this.#access === undefined) this.#note(new AccessControl(NO_AUTH), encodeAuth(NO_AUTH));
+    return this.#hasNoUsers ? { access: this.#access!, header: {} } : failure;
+  }
+
+  #note(access: AccessControl, row: Uint8Array): void {
+    if (access === this.#access) return;
     this.#row = new Uint8Array(row);
-    this.#access = new AccessControl(decodeAuth(row));
-    // Also after the first answer: a watch may have begun before it.
+    this.#access = access;
+    // Forbidden watches end before their events are released.
     for (const listener of [...this.#listeners]) listener();
-    return this.#access;
+    const isLeaderless = this.dependencies.tracker.leader === undefined;
+    this.#release(
+      [...this.#waiters].filter(
+        (waiter) => this.knows(waiter.version) || (isLeaderless && this.#needsNoMajority(waiter)),
+      ),
+    );
   }
 }

@@ -3,7 +3,7 @@ import type { Abandonable, ApiMethod, CallContext, Reply } from "../operations/a
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { CallOutcome } from "../routing/routed-call";
 import type { LoggedIn, Login } from "./login";
-import { failureFor, refusalOf, type Permission } from "./permissions";
+import { failureFor, freshnessOf, refusalOf, type Permission } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
 const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
@@ -15,7 +15,7 @@ const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
 export function guardedMethod(permission: Permission, method: ApiMethod, login: Login): ApiMethod {
   if (permission === "anyone") return method;
   return (request, context, reply) => {
-    if (!login.isNeeded(context) && permission !== "root") return method(request, context, reply);
+    if (!login.isNeeded(permission, context)) return method(request, context, reply);
     const call = new GuardedCall(permission, method, { login, request, context, reply });
     call.start();
     return call;
@@ -43,10 +43,10 @@ class GuardedCall implements Abandonable {
   ) {}
 
   start(): void {
-    // Some operations for root are carried out by single members, which don't ask the others.
-    if (this.permission === "root") return this.#again();
     const { login, context } = this.fields;
-    login.of(context, (result) => this.#run(result));
+    const freshness = freshnessOf(this.permission);
+    this.#isCurrent = freshness === "current";
+    login.of(context, freshness, (result) => this.#run(result));
   }
 
   abandon(): void {
@@ -57,7 +57,7 @@ class GuardedCall implements Abandonable {
   #again(): void {
     this.#isCurrent = true;
     const { login, context } = this.fields;
-    login.current(context, (result) => this.#run(result));
+    login.of(context, "current", (result) => this.#run(result));
   }
 
   #run(result: LoggedIn | RequestFailure): void {

@@ -2,21 +2,17 @@ import type { CallContext } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../operations/stream-method";
 import type { LoggedIn, Login } from "./login";
-import { failureFor, refusalOf, type Permission } from "./permissions";
+import { failureFor, freshnessOf, refusalOf, type Permission } from "./permissions";
 
 const NO_REQUEST = new Uint8Array(0);
-/** Why a token is refused. Other failures mean that no member has answered. */
-const IS_FOR_WATCHES: ReadonlySet<RequestFailure["code"]> = new Set([
-  "invalid-auth-token",
-  "auth-revision-old",
-]);
 
 /** Lets only those callers open a stream who have `permission`, and tells the members who they are. */
 export function guardedStream(permission: Permission, method: StreamMethod, login: Login): StreamMethod {
   if (permission === "anyone") return method;
   return (given, sink) => {
     const context = { ...given, watchable: login.watchable(given) };
-    if (!login.isNeeded(context) && permission !== "root") return method(context, sink);
+    // As in etcd, every caller may open a stream of watches. Each watch gets its own refusal.
+    if (permission === "watch" || !login.isNeeded(permission, context)) return method(context, sink);
     const stream = new GuardedStream(permission, method, { login, context, sink });
     stream.start();
     return stream;
@@ -43,8 +39,9 @@ class GuardedStream implements StreamCall {
 
   start(): void {
     const { login, context } = this.fields;
-    if (this.permission === "root") return login.current(context, (result) => this.#open(result, true));
-    login.of(context, (result) => this.#open(result, false));
+    // A stream can't be repeated like a call when a member has newer users than this gateway.
+    const isCurrent = freshnessOf(this.permission) === "current";
+    login.of(context, isCurrent ? "current" : "recent", (result) => this.#open(result, isCurrent));
   }
 
   receive(request: Uint8Array): void {
@@ -73,15 +70,12 @@ class GuardedStream implements StreamCall {
   #open(result: LoggedIn | RequestFailure, isCurrent: boolean): void {
     if (this.#isOver) return;
     const { login, context } = this.fields;
-    // As in etcd, each watch then gets the reason in its answer.
-    if ("code" in result && this.permission === "watch" && IS_FOR_WATCHES.has(result.code))
-      return this.#begin(context);
     if ("code" in result) return this.#refuse(result);
     context.observer?.identified(result.caller?.user ?? "");
     const refusal = refusalOf(this.permission, NO_REQUEST, result);
     if (refusal !== undefined) {
       if (isCurrent) return this.#refuse(definite(refusal.code));
-      return login.current(context, (current) => this.#open(current, true));
+      return login.of(context, "current", (current) => this.#open(current, true));
     }
     const { caller } = result;
     this.#begin(caller === undefined ? context : { ...context, caller });

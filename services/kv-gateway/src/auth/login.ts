@@ -1,18 +1,20 @@
-import type { AccessControl, Caller } from "@quorate/auth";
+import { WatchRights, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
 import { callerOfToken, type TokenProvider } from "@quorate/process";
 import type { CallContext, WatchableRanges } from "../operations/api-method";
-import { definite, type FailureCode, type RequestFailure } from "../operations/request-failure";
+import { definite, type RequestFailure } from "../operations/request-failure";
+import type { LeaderTracker } from "../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
+import { freshnessOf, type Freshness, type Permission } from "./permissions";
 
 export interface LoginDependencies {
   readonly view: AuthView;
   readonly tokens: TokenProvider;
+  readonly tracker: Pick<LeaderTracker, "leader">;
 }
 
-/** What a caller may do, as far as this gateway knows. */
+/** A caller, and the users and roles by which it was found. */
 export interface LoggedIn {
-  /** `undefined`: no member has answered yet. */
-  readonly access: AccessControl | undefined;
+  readonly access: AccessControl;
   /** `undefined` while authentication is off. */
   readonly caller: Caller | undefined;
 }
@@ -21,59 +23,58 @@ export interface LoggedIn {
 export class Login {
   constructor(private readonly dependencies: LoginDependencies) {}
 
-  /** False while authentication is off and the caller has no token, as far as this gateway knows. Members check each read and write. */
-  isNeeded({ token }: CallContext): boolean {
+  /** False if the caller claims to be nobody, and members will refuse the request if authentication is on. */
+  isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
+    if (token !== undefined || certifiedName !== undefined || freshnessOf(permission) !== "known")
+      return true;
     const { access } = this.dependencies.view;
-    return token !== undefined || access === undefined || access.state.isEnabled;
+    // A leader of an earlier build checks no query about a lease.
+    return access === undefined ? permission === "lease-keys" : access.state.isEnabled;
   }
 
-  /** Answers at once if the last known users and roles are enough, which they are except after a change. */
-  of(context: CallContext, reply: (result: LoggedIn | RequestFailure) => void): void {
-    const { view } = this.dependencies;
-    const known = this.#loggedIn(view.access, context);
-    // Only the newest users and roles can prove that a token is false.
-    if (typeof known === "string") this.current(context, reply);
-    else reply(known);
-  }
-
-  /** Answers by the users and roles that the cluster has acknowledged. */
-  current(context: CallContext, reply: (result: LoggedIn | RequestFailure) => void): void {
-    this.dependencies.view.current((result) => {
+  /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */
+  of(context: CallContext, freshness: Freshness, reply: (result: LoggedIn | RequestFailure) => void): void {
+    const { view, tracker } = this.dependencies;
+    const waits = freshness === "current" || view.access === undefined;
+    if (waits && context.requireLeader && tracker.leader === undefined) return reply(definite("no-leader"));
+    view[freshness]((result) => {
       if ("code" in result) return reply(result);
-      const known = this.#loggedIn(result.access, context);
-      reply(typeof known === "string" ? definite(known) : known);
+      const { access } = result;
+      const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
+      if (typeof caller !== "string") reply({ access, caller });
+      // Only the newest users and roles can prove that a token is false.
+      else if (freshness !== "current") this.of(context, "current", reply);
+      else reply(definite(caller));
     });
   }
 
   /** The ranges that the caller may watch, now and after each change of users and roles. */
   watchable(context: CallContext): WatchableRanges {
     const { view } = this.dependencies;
-    // A token may end while its watch goes on, as in etcd.
-    let { caller } = context;
+    const { observer } = context;
+    const rights = new WatchRights((access) => {
+      const caller = this.#callerOf(access, context);
+      if (typeof caller !== "string") observer?.identified(caller.user);
+      return caller;
+    });
     return {
-      refusalOf: (range) => {
-        const { access } = view;
-        if (access === undefined || !access.state.isEnabled) return undefined;
-        if (caller === undefined) {
-          const known = this.#loggedIn(access, context);
-          if (typeof known === "string") return known;
-          caller = known.caller;
-        }
-        const code = access.refusalOfRead(caller, range)?.code;
-        if (code !== undefined) context.observer?.watchRefused(range, code);
+      knows: (version) => view.knows(version),
+      whenCurrent: (version, done) => view.whenCurrent(version, done),
+      refusalOfNew: (range) => {
+        const code = view.access === undefined ? "no-leader" : rights.refusalOfNew(view.access, [range]);
+        observer?.watchChecked(range, code);
+        return code;
+      },
+      refusalOfOpen: (range) => {
+        const code = view.access === undefined ? "no-leader" : rights.refusalOfOpen(view.access, [range]);
+        if (code !== undefined) observer?.watchChecked(range, code);
         return code;
       },
       onChange: (listener) => view.onChange(listener),
     };
   }
 
-  #loggedIn(
-    access: AccessControl | undefined,
-    { token, certifiedName }: CallContext,
-  ): LoggedIn | FailureCode {
-    if (access === undefined || !access.state.isEnabled) return { access, caller: undefined };
-    const { tokens } = this.dependencies;
-    const caller = callerOfToken({ access, tokens }, token, certifiedName);
-    return typeof caller === "string" ? caller : { access, caller };
+  #callerOf(access: AccessControl, { token, certifiedName }: CallContext): Caller | AccessErrorCode {
+    return callerOfToken({ access, tokens: this.dependencies.tokens }, token, certifiedName);
   }
 }

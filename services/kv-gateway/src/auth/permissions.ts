@@ -8,6 +8,7 @@ import type { LoggedIn } from "./login";
  *
  * - `anyone`: callers without a token too
  * - `user`: every user
+ * - `user-at-member`: the same for a write, which members check
  * - `keys`: a user who may read or write the keys that the request names. Members check this
  * - `recipe`: the same for locks and elections, whose errors have no gRPC code of their own
  * - `watch`: every caller may open the stream, and each watch in it is checked by itself
@@ -19,6 +20,7 @@ import type { LoggedIn } from "./login";
 export type Permission =
   | "anyone"
   | "user"
+  | "user-at-member"
   | "keys"
   | "recipe"
   | "watch"
@@ -27,6 +29,30 @@ export type Permission =
   | "own-role"
   | "root-to-change"
   | "root";
+
+/** How fresh the users and roles are by which a gateway checks a caller. These are methods of `AuthView`. */
+export type Freshness = "known" | "recent" | "current";
+
+const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
+  anyone: "known",
+  // Members check these again, with the state to which the request belongs.
+  "user-at-member": "known",
+  keys: "known",
+  recipe: "known",
+  "lease-keys": "known",
+  // Operators need these most when there is no majority.
+  user: "recent",
+  // Only the gateway checks these.
+  watch: "current",
+  "own-user": "current",
+  "own-role": "current",
+  "root-to-change": "current",
+  root: "current",
+};
+
+export function freshnessOf(permission: Permission): Freshness {
+  return FRESHNESS[permission];
+}
 
 /** Returns the failure as etcd sends it for an operation with this permission. */
 export function failureFor(permission: Permission, failure: RequestFailure): RequestFailure {
@@ -39,7 +65,6 @@ export function refusalOf(
   request: Uint8Array,
   { access, caller }: LoggedIn,
 ): AuthError | undefined {
-  if (access === undefined) return undefined;
   switch (permission) {
     case "anyone":
     case "watch":
@@ -48,6 +73,7 @@ export function refusalOf(
     case "recipe":
     case "lease-keys":
     case "user":
+    case "user-at-member":
       return access.refusalOfUser(caller);
     case "root":
       return access.refusalOfRoot(caller);

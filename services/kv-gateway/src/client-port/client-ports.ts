@@ -176,6 +176,7 @@ export class ClientPorts {
       messageBytesMax: options.messageBytesMax,
       keepalive,
       streamsMax: options.maxConcurrentStreams,
+      clientCertAuth: options.clientCertAuth,
     };
   }
 }

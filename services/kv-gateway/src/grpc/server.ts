@@ -25,6 +25,8 @@ export interface GrpcServerOptions {
   readonly keepalive?: KeepaliveOptions;
   /** The most calls at once on one connection. 0: no limit. Default {@link STREAMS_MAX}. */
   readonly streamsMax?: number;
+  /** True: the common name in a client's certificate is its user. Default: false. */
+  readonly clientCertAuth?: boolean;
 }
 
 /**
@@ -105,7 +107,8 @@ export class GrpcServer implements AsyncDisposable {
       headersMs: HEADERS_MS,
     };
     const session = new Http2Connection(options, { socket, clock, chunks: this.#chunks });
-    this.#begin(session, isEncrypted, certifiedNameOf(socket), addressOf(socket as Duplex & RemoteEnd));
+    const certifiedName = this.options.clientCertAuth === true ? certifiedNameOf(socket) : undefined;
+    this.#begin(session, isEncrypted, certifiedName, addressOf(socket as Duplex & RemoteEnd));
   }
 
   /** Takes no more calls, waits up to `graceMs` for running ones, then closes all connections. Idempotent. */

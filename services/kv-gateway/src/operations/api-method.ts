@@ -26,7 +26,7 @@ export interface CallContext {
   readonly traced?: false;
   /** The caller's authentication token. */
   readonly token?: string;
-  /** The common name in the caller's certificate: the user who calls without a token. Only over gRPC, as in etcd. */
+  /** The common name in the caller's certificate: the user who calls without a token. Only over gRPC with `--client-cert-auth`, as in etcd. */
   readonly certifiedName?: string;
   /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
   readonly caller?: Caller;
@@ -43,14 +43,20 @@ export interface CallObserver {
   identified(user: string): void;
   /** @param context The trace context of the request's first span. */
   traced(context: string): void;
-  /** The caller may not watch the range, or no longer. */
-  watchRefused(range: KeyRange, code: FailureCode): void;
+  /** @param refusal Why the caller may not watch the range, or no longer. `undefined`: a new watch is allowed. */
+  watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
 }
 
 /** The ranges that a caller may watch. They change with users and roles. */
 export interface WatchableRanges {
-  /** Returns why the caller may not watch the range, by the last known users and roles. */
-  refusalOf(range: KeyRange): FailureCode | undefined;
+  /** True if the gateway knows this version of the users and roles. */
+  knows(version: number | undefined): boolean;
+  /** Waits until the gateway knows this version, or the current one. @returns A function that ends the wait. */
+  whenCurrent(version: number | undefined, done: () => void): () => void;
+  /** Returns why the caller may not begin to watch the range. Must follow {@link whenCurrent}. */
+  refusalOfNew(range: KeyRange): FailureCode | undefined;
+  /** Returns why the caller may no longer watch the range. */
+  refusalOfOpen(range: KeyRange): FailureCode | undefined;
   /** @returns A function that ends the calls of `listener`. */
   onChange(listener: () => void): () => void;
 }

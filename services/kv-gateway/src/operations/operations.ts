@@ -70,7 +70,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "etcdserverpb.Watch/Watch": { permission: "watch", stream: ({ watch }) => watchMethod(watch) },
 
   "etcdserverpb.Lease/LeaseGrant": {
-    permission: "user",
+    permission: "user-at-member",
     call: ({ lease }) => lease.grant,
     subject: "lease.grant",
   },

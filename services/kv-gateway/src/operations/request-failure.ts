@@ -8,6 +8,8 @@ export interface RequestFailure {
   readonly code: FailureCode;
   /** True for a write that may still take effect. The gateway never repeats such a write. */
   readonly unknownOutcome: boolean;
+  /** Set if a member could not decode the read, as happens with an earlier build. */
+  readonly isUnknownToMember?: true;
   /** A text for people. Clients see it only if the code has no text of its own. */
   readonly detail?: string;
   /**

@@ -73,11 +73,12 @@ export class LeaderObservation implements StreamCall {
   async #observe(name: Uint8Array, watch: LeaderWatch): Promise<void> {
     const { store, sink } = this.dependencies;
     const contenders = contenderKeys(name);
-    const caller = { context: this.context, signal: this.#over.signal };
+    let caller = { context: this.context, signal: this.#over.signal };
     const source: LeaderEventSource<ObservedEvent> = {
       first: async () => {
         const read = (): ReturnType<RecipeStore["range"]> => store.range(contenders, FIRST_CONTENDER, caller);
         const { header, revision, keyValues } = await store.patiently(read, caller.signal);
+        caller = { ...caller, context: afterLogin(this.context) };
         const [keyValue] = keyValues;
         return { revision, leader: keyValue === undefined ? undefined : { type: "put", keyValue, header } };
       },
@@ -100,4 +101,10 @@ export class LeaderObservation implements StreamCall {
     this.cancel();
     this.dependencies.sink.end(failure);
   }
+}
+
+/** A change of other users ends a JSON Web Token, but not the observer that began with it. */
+function afterLogin(context: CallContext): CallContext {
+  const { caller } = context;
+  return caller === undefined ? context : { ...context, caller: { ...caller, revision: undefined } };
 }

@@ -8,8 +8,9 @@ import {
   type ResponseHeader,
 } from "@quorate/client";
 import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId } from "@quorate/wire";
-import type { CallContext } from "../operations/api-method";
-import type { RequestFailure } from "../operations/request-failure";
+import { failureFor } from "../auth/permissions";
+import type { CallContext, WatchableRanges } from "../operations/api-method";
+import { definite, type FailureCode, type RequestFailure } from "../operations/request-failure";
 import type { WatchApi } from "../services/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
 import { createRequest } from "./create-request";
@@ -28,6 +29,7 @@ export class LeaderWatch {
   readonly #events = new Deque<ObservedEvent>();
   #watchId = 0n;
   #compactRevision: number | undefined;
+  #refusal: FailureCode | undefined;
   #wake: () => void = () => undefined;
   #isEnded = false;
 
@@ -35,8 +37,11 @@ export class LeaderWatch {
   constructor(
     watch: WatchApi,
     { requireLeader, watchable }: Pick<CallContext, "requireLeader" | "watchable">,
-    failed: (failure: RequestFailure) => void,
+    private readonly failed: (failure: RequestFailure) => void,
   ) {
+    // To its client, all watchers of an observer are one watch, which outlives the token.
+    const refusalOf: WatchableRanges["refusalOfOpen"] = (range) =>
+      (this.#refusal ??= watchable?.refusalOfOpen(range));
     this.#stream = watch.open(
       {
         write: (response) => this.#receive(response),
@@ -46,7 +51,7 @@ export class LeaderWatch {
       requireLeader,
       undefined,
       undefined,
-      watchable,
+      watchable && { ...watchable, refusalOfNew: refusalOf, refusalOfOpen: refusalOf },
     );
   }
 
@@ -85,6 +90,10 @@ export class LeaderWatch {
   /** @returns false if the stream has to wait until the events were read. */
   #receive(bytes: Uint8Array): boolean {
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
+    if (this.#refusal !== undefined) {
+      this.failed(failureFor("recipe", definite(this.#refusal)));
+      return false;
+    }
     if (signedId(response.watchId) !== this.#watchId) return true; // of a cancelled watcher
     if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
     for (const { type, kv } of response.events) {

@@ -234,7 +234,8 @@ export class Reader<C extends RoutedCall = ReadCall> implements ActorRef<C> {
       return this.#finish(batch);
     }
     if (answer?.refusal.reason === "malformed") {
-      for (const call of batch.calls) call.fail(definite("internal", "a member could not read the request"));
+      const failure = definite("internal", "a member could not read the request");
+      for (const call of batch.calls) call.fail({ ...failure, isUnknownToMember: true });
       return this.#finish(batch);
     }
     if (result.kind === "no-answer" && result.why === "timeout") {

@@ -61,6 +61,8 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: { readonly linearizable: Reader; readonly serializable: Reader };
+  /** So have the users and roles: a member of a build without them refuses the whole batch. */
+  readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
 
   constructor(
@@ -83,6 +85,10 @@ export class Routing {
     this.serializable = this.#newReader(true, readPreference);
     // A large answer costs more on its way from another member than the question for the read index.
     const isHome = homeMember !== undefined && readPreference === "auto";
+    this.users = {
+      linearizable: this.#newReader(false, readPreference),
+      serializable: this.#newReader(true, readPreference),
+    };
     this.long = {
       linearizable: this.#newReader(false, isHome ? "home" : readPreference),
       serializable: this.#newReader(true, readPreference),
@@ -119,8 +125,8 @@ export class Routing {
   }
 
   get #readers(): readonly Pick<Reader, "idle" | "close">[] {
-    const { linearizable, serializable, long, leaseReader } = this;
-    return [linearizable, serializable, long.linearizable, long.serializable, leaseReader];
+    const { linearizable, serializable, long, users, leaseReader } = this;
+    return [linearizable, serializable, ...Object.values(long), ...Object.values(users), leaseReader];
   }
 
   get #queue(): { callsMax: number; bytesMax: number; batchCallsMax: number; batchBytesMax: number } {

@@ -19,7 +19,7 @@ export interface InspectionApiDependencies {
   readonly directory: MemberDirectory;
   readonly maintenance: Pick<MaintenanceApi, "ask">;
   readonly users: Pick<AuthView, "access">;
-  readonly login: Pick<Login, "current">;
+  readonly login: Pick<Login, "of">;
   readonly clock: Clock;
   readonly wallClock: () => number;
 }
@@ -40,7 +40,7 @@ export class InspectionApi {
 
   constructor(private readonly dependencies: InspectionApiDependencies) {}
 
-  /** Checks the caller by the last known users and roles, because it is needed most when there is no majority. */
+  /** Works without a majority, when it is needed most. The last known users and roles count then. */
   readonly overview: ApiMethod = (request, { caller }, reply) => {
     if (!isReadable(OverviewRequest, request, reply)) return undefined;
     const { access } = this.dependencies.users;
@@ -59,9 +59,9 @@ export class InspectionApi {
     const request = decodeUsageRequest(bytes);
     const { prefix } = request;
     const range = { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO };
-    this.dependencies.login.current(context, (loggedIn) => {
+    this.dependencies.login.of(context, "current", (loggedIn) => {
       if ("code" in loggedIn) return reply(outcomeOf(loggedIn));
-      const refusal = loggedIn.access?.refusalOfRead(loggedIn.caller, range);
+      const refusal = loggedIn.access.refusalOfRead(loggedIn.caller, range);
       if (refusal !== undefined) return reply(outcomeOf(definite(refusal.code)));
       this.measure(request, context.timeoutMs, (result) => reply(outcomeOf(result)));
     });

@@ -77,7 +77,8 @@ export class LeaseApi {
     this.dependencies.calls.checked(context, reply, () => {
       const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
       const query = (): RoutedCall => this.#query("time-to-live", bytes, context, reply);
-      return keys ? this.#withAccess({ id, access: "read" }, context, reply, query) : query();
+      // Every user may ask without the keys. No key is attached to NO_LEASE, so only the user is checked.
+      return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, reply, query);
     });
 
   /** Returns the leases that one member knows, like a serializable read. */
@@ -89,7 +90,7 @@ export class LeaseApi {
       return call;
     });
 
-  /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor doesn't know them. */
+  /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
   #withAccess(wanted: LeaseAccess, context: CallContext, reply: Reply, next: () => RoutedCall): RoutedCall {
     if (context.caller === undefined) return next();
     const { calls, linearizableReader } = this.dependencies;

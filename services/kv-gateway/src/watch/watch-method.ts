@@ -14,10 +14,14 @@ const ENDED: StreamCall = {
 /** `Watch.Watch`: a stream with any number of watchers. */
 export function watchMethod(api: WatchApi): StreamMethod {
   return (context, sink) => {
+    let [isFull, isBusy] = [false, false];
+    const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
     // A client that doesn't read can't send requests either, or their responses would pile up here.
     const pauseIfFull = (hasRoom: boolean): boolean => {
-      if (!hasRoom) sink.pause();
-      return hasRoom;
+      if (hasRoom) return true;
+      isFull = true;
+      steer();
+      return false;
     };
     const { requireLeader, traceparent, answerBytesMax, watchable } = context;
     const stream = api.open(
@@ -25,6 +29,10 @@ export function watchMethod(api: WatchApi): StreamMethod {
         write: (response) => pauseIfFull(sink.send(response)),
         writeShared: (responses) => pauseIfFull(sink.sendShared(responses)),
         fail: (failure) => sink.end(failure),
+        busy: (is) => {
+          isBusy = is;
+          steer();
+        },
       },
       requireLeader,
       traceparent,
@@ -46,7 +54,8 @@ export function watchMethod(api: WatchApi): StreamMethod {
       // A client that sends no more requests still gets events.
       endOfRequests: () => undefined,
       drained: () => {
-        sink.resume();
+        isFull = false;
+        steer();
         stream.drained();
       },
       cancel: () => stream.end(),

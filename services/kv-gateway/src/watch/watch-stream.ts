@@ -13,11 +13,12 @@ import {
 import { goErrorText, statusOf } from "../grpc/status";
 import type { WatchableRanges } from "../operations/api-method";
 import type { LeaderTracker } from "../routing/leader-tracker";
-import { definite, type RequestFailure } from "../operations/request-failure";
+import { definite, type FailureCode, type RequestFailure } from "../operations/request-failure";
 import type { AnswerBudget } from "../services/answer-budget";
 import { SharedResponses } from "../services/shared-responses";
 import { fragmentsOf } from "./fragments";
 import { LargeRevision } from "./large-revision";
+import { WaitingLine, type Wait } from "./waiting-line";
 
 /** Receives the responses of a stream. */
 export interface WatchSink {
@@ -27,6 +28,8 @@ export interface WatchSink {
   writeShared(responses: SharedResponses): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
+  /** Called with true when many requests wait for their check, so that no more should be read. */
+  busy?(isBusy: boolean): void;
 }
 
 export interface WatchStreamOptions {
@@ -55,6 +58,7 @@ export interface WatchStreamDependencies {
   /** Set if tracing is on. Returns `undefined` for a trace that isn't sampled. */
   readonly startSpan?: (name: string) => Span | undefined;
   readonly ended: () => void;
+  /** `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
 }
 
@@ -71,6 +75,8 @@ interface ClientWatcher {
   createdAt: Revision | undefined;
   /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
   isCanceled: boolean;
+  /** Set if the gateway has cancelled it. */
+  cancelReason?: string;
   /** True if it got events since the last tick of the progress timer. */
   isActive: boolean;
   /** The trace span of the creation, until that is confirmed. */
@@ -106,6 +112,7 @@ const NO_WATCH_ID = -1n;
 /** Leaves the id out of the part of a response that several watchers share. */
 const SHARED_ID = 0n;
 const LEADER_CHECKS = 3;
+const WAITING_REQUESTS_MAX = 1000;
 /**
  * The time after which a large revision no longer counts against the budget if its client doesn't read. Other streams wait for
  * it.
@@ -124,12 +131,17 @@ const REFUSED_ID = "mvcc: duplicate watch ID provided on the WatchStream";
  *
  * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they were written, and the
  * fan-out stops when its window is full. So a client that never reads takes two windows of memory at most.
+ *
+ * A new watcher waits for the current users and roles. Events wait for those under which they were written.
  */
 export class WatchStream {
   readonly #connection: WatchConnection;
   readonly #byId = new Map<bigint, ClientWatcher>();
   readonly #byNumber = new Map<WatcherNumber, ClientWatcher>();
   readonly #creates = new Deque<PendingCreate>();
+  readonly #requests = new WaitingLine();
+  readonly #deliveries = new WaitingLine();
+  #isBusy = false;
   readonly #outgoing = new Deque<Outgoing>();
   /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
   readonly #unwritten = new Deque<number>();
@@ -149,7 +161,7 @@ export class WatchStream {
     private readonly dependencies: WatchStreamDependencies,
   ) {
     this.#connection = dependencies.connect((items, delivery, origin) =>
-      this.#deliver(items, delivery, origin),
+      this.#admit(items, delivery, origin),
     );
     if (options.leaderCheckMs !== undefined) this.#checkLeader(options.leaderCheckMs);
     this.#forgetPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
@@ -167,6 +179,28 @@ export class WatchStream {
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
+    const wait = request.kind === "create" ? this.#untilCurrent(undefined) : undefined;
+    this.#requests.add(() => this.#handle(request), wait);
+    if (this.#requests.size >= WAITING_REQUESTS_MAX) this.#setBusy(true);
+  }
+
+  #untilCurrent(authVersion: number | undefined): Wait | undefined {
+    const { watchable } = this.dependencies;
+    return watchable && ((done) => watchable.whenCurrent(authVersion, done));
+  }
+
+  #setBusy(isBusy: boolean): void {
+    if (isBusy === this.#isBusy) return;
+    this.#isBusy = isBusy;
+    this.dependencies.sink.busy?.(isBusy);
+  }
+
+  #handle(request: WatchRequest): void {
+    this.#carryOut(request);
+    if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
+  }
+
+  #carryOut(request: WatchRequest): void {
     switch (request.kind) {
       case "create":
         return this.#create(request);
@@ -195,6 +229,8 @@ export class WatchStream {
     this.#progressTimer?.cancel();
     this.#leaderTimer?.cancel();
     this.#forgetPermissions?.();
+    this.#requests.clear();
+    this.#deliveries.clear();
     this.#connection.close();
     for (const each of this.#outgoing.drain()) {
       if ("part" in each) each.large.release();
@@ -245,26 +281,22 @@ export class WatchStream {
   }
 
   #refusal({ startRevision, range, watchId }: CreateRequest): string | undefined {
+    const forbidden = this.dependencies.watchable?.refusalOfNew(range);
     if (startRevision < 0) return REFUSED_REVISION;
-    const forbidden = this.#forbidden(range);
-    if (forbidden !== undefined) return forbidden;
+    if (forbidden !== undefined) return reasonOf(forbidden);
     if (isEmptyRange(range)) return REFUSED_RANGE;
     if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
     return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
   }
 
-  /** Returns the error text if the client may not watch the range. Go clients log in again when they find etcd's whole text. */
-  #forbidden(range: KeyRange): string | undefined {
-    const code = this.dependencies.watchable?.refusalOf(range);
-    return code === undefined ? undefined : goErrorText(statusOf(definite(code)));
-  }
-
   #cancelForbidden(): void {
     for (const watcher of [...this.#byId.values()]) {
-      const reason = this.#forbidden(watcher.request.range);
-      if (reason === undefined || watcher.isCanceled) continue;
-      if (watcher.createdAt === undefined) watcher.isCanceled = true;
-      else this.#finishCancel(watcher, reason);
+      if (watcher.isCanceled) continue;
+      const forbidden = this.dependencies.watchable?.refusalOfOpen(watcher.request.range);
+      if (forbidden === undefined) continue;
+      watcher.isCanceled = true;
+      watcher.cancelReason = reasonOf(forbidden);
+      if (watcher.createdAt !== undefined) this.#finishCancel(watcher);
     }
     this.#flush();
   }
@@ -287,7 +319,8 @@ export class WatchStream {
     this.#flush();
   }
 
-  #finishCancel(watcher: ClientWatcher, cancelReason?: string): void {
+  #finishCancel(watcher: ClientWatcher): void {
+    const { cancelReason } = watcher;
     this.#byId.delete(watcher.watchId);
     if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#forget(watcher);
@@ -304,6 +337,18 @@ export class WatchStream {
     if (large === undefined || large.isComplete) return;
     large.release();
     if (this.#waiting === large) this.#waiting = undefined;
+  }
+
+  /** A fan-out of an earlier build tells no version. Its events wait for a linearizable read. */
+  #admit(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
+    // A position is of no use while deliveries wait. The next one follows within a second.
+    if (items.length === 0 && this.#deliveries.size > 0) return;
+    const { authVersion } = origin;
+    const mayPass =
+      this.dependencies.watchable?.knows(authVersion) === true ||
+      (authVersion === undefined && !items.some(({ kind }) => kind === "events"));
+    const wait = mayPass ? undefined : this.#untilCurrent(authVersion);
+    this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }
 
   #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
@@ -509,6 +554,11 @@ export class WatchStream {
       else if ("response" in next) this.#isBlocked = !sink.write(next.response);
     }
   }
+}
+
+/** Go clients log in again when they find etcd's whole text. */
+function reasonOf(refusal: FailureCode): string {
+  return goErrorText(statusOf(definite(refusal)));
 }
 
 function release({ sent, timer }: { readonly sent: LargeRevision; readonly timer: Timer }): void {

@@ -22,6 +22,8 @@ export function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, folder
   const [command, files] =
     kind === "members" ? [`quorate member --name ${name}`, MEMBER_FILES] : ["etcdctl", CLIENT_FILES];
   const options = files.map(([flag, file]) => `${flag} ${quoted(join(resolve(folder), file))}`);
+  // Without it, the name in a certificate is no user.
+  if (kind === "members") options.push("--client-cert-auth");
   return `${[command, ...options].join(" \\\n  ")}\n`;
 }
 

@@ -46,7 +46,7 @@ function answerTo(id: number): ApplierReport {
 function appliedReport(isSyncing: boolean): ApplierReport {
   const revision = 1 as Revision;
   const position = { index: 1, term: TERM, revision, compactRevision: -1 as Revision, effectHash: 0 };
-  const condition = { storedBytes: 0, alarms: [], isAuthEnabled: false };
+  const condition = { storedBytes: 0, alarms: [], isAuthEnabled: false, authVersion: 2 };
   return { kind: "applied", position, condition, databaseBytes: 0, leases: [], effectHashes: [], isSyncing };
 }
 

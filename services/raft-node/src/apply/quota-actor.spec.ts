@@ -34,7 +34,7 @@ class Bench {
       { memberId: SELF, quotaBytes, alarmClearing },
       {
         raft: { tell: (message) => void (message.kind === "propose" && this.proposals.push(message)) },
-        condition: { storedBytes: 0, alarms: [], isAuthEnabled: false, ...condition },
+        condition: { storedBytes: 0, alarms: [], isAuthEnabled: false, authVersion: 2, ...condition },
       },
     );
   }
@@ -54,7 +54,10 @@ class Bench {
   }
 
   store(storedBytes: number, alarms: readonly Alarm[] = []): this {
-    this.quota.receive({ kind: "condition", condition: { storedBytes, alarms, isAuthEnabled: false } });
+    this.quota.receive({
+      kind: "condition",
+      condition: { storedBytes, alarms, isAuthEnabled: false, authVersion: 2 },
+    });
     return this;
   }
 

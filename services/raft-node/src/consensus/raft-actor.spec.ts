@@ -54,7 +54,7 @@ class Bench {
     );
     const { hardState } = storage.start;
     this.#logWriter.receive({ kind: "begin", incarnation: 1, hardState, promised: undefined });
-    const condition = { storedBytes, alarms: [], isAuthEnabled: false };
+    const condition = { storedBytes, alarms: [], isAuthEnabled: false, authVersion: 2 };
     const position = { index: 0, term: 0, revision: 1, compactRevision: -1, effectHash: 0 };
     this.#actor = new RaftActor(
       {

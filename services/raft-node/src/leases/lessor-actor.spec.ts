@@ -21,6 +21,15 @@ describe("LessorActor", () => {
     expect(ttlOf(seen)).toBe(10);
   });
 
+  it("refuses a query whose user nobody has checked, if authentication is on at its read index", () => {
+    const bench = new Bench().lead();
+    const seen = bench.ask({ ...keepAlive, isUnchecked: true }, keepAlive);
+    bench.confirm(11);
+    bench.isAuthEnabled = true;
+    bench.apply();
+    expect(seen.answer).toMatchObject({ results: [{ failure: { code: "user-name-empty" } }, { ok: true }] });
+  });
+
   it("refuses queries without a quorum, and all queries while another member leads", () => {
     const bench = new Bench().lead();
     const seen = bench.ask(keepAlive);

@@ -47,6 +47,8 @@ export interface LessorActorDependencies {
   readonly tracer: Tracer;
   /** The position of the applied state when it was opened. */
   readonly position: AppliedPosition;
+  /** Whether authentication is on in the applied state. */
+  readonly isAuthEnabled: () => boolean;
 }
 
 /** Batches of queries that may wait at once. Further ones are refused as overloaded. */
@@ -186,6 +188,8 @@ export class LessorActor implements Actor<LessorMessage> {
   }
 
   #answer(waiter: LeaseWaiter, query: LeaseQuery): void {
+    if (query.isUnchecked && this.dependencies.isAuthEnabled())
+      return this.#settle(waiter, { ok: false, failure: { code: "user-name-empty", detail: "" } });
     switch (query.kind) {
       case "keep-alive":
         return this.#keepAlive(waiter, query.id);

@@ -27,6 +27,7 @@ export const TTL_MS = 10_000;
 /** The lessor of a member. The spec plays Raft and the applier. */
 export class LessorBench {
   readonly time = new VirtualTime();
+  isAuthEnabled = false;
   readonly confirms: Confirm[] = [];
   readonly proposals: Propose[] = [];
   readonly applierMessages: ApplierMessage[] = [];
@@ -47,6 +48,7 @@ export class LessorBench {
         clock: this.time,
         tracer: NO_TRACER,
         position: this.position,
+        isAuthEnabled: () => this.isAuthEnabled,
       },
     );
   }

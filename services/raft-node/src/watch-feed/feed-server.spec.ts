@@ -5,7 +5,12 @@ import type { MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   decodeFeedBatch,
+  decodeHistoryResponse,
   encodeFeedBatch,
+  encodeHistoryEvents,
+  encodeHistoryRequest,
+  encodeReadResponse,
+  type NodeAnswer,
   encodeFeedRequest,
   parseClusterName,
   Subjects,
@@ -13,6 +18,7 @@ import {
 } from "@quorate/wire";
 import type { ApplierMessage } from "../apply/applier-messages";
 import type { NodeView } from "../consensus/raft-actor";
+import type { RaftMessage } from "../consensus/raft-messages";
 import { FeedServer } from "./feed-server";
 
 const memberId = 1n as MemberId;
@@ -27,6 +33,7 @@ function start() {
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
   const modes: unknown[] = [];
+  const reads: Extract<RaftMessage, { kind: "read" }>[] = [];
   const server = new FeedServer(
     { clusterId: 1n, memberId },
     {
@@ -35,6 +42,7 @@ function start() {
       clock: time,
       tracer: NO_TRACER,
       applier: { tell: (message: ApplierMessage) => void modes.push(message) },
+      raft: { tell: (message) => void (message.kind === "read" && reads.push(message)) },
       view: () => view,
     },
   );
@@ -66,10 +74,43 @@ function start() {
     server.report({ kind: "feed", span, batch });
     time.advance(1);
   };
-  return { time, server, modes, fanout, apply };
+  return { time, network, subjects, server, modes, reads, fanout, apply };
 }
 
 describe("FeedServer", () => {
+  it.each<readonly [NodeAnswer, true | undefined]>([
+    [{ kind: "results", results: [] }, undefined],
+    [{ kind: "refused", refusal: { reason: "not-confirmed", term: 1 as Term, leader: undefined } }, true],
+  ])(
+    "reads history after a linearizable read, and tells if no majority confirmed that: %#",
+    (read, isUnconfirmed) => {
+      const { time, network, subjects, server, modes, reads } = start();
+      const from = { main: 2 as Revision, sub: 0 };
+      const request = encodeHistoryRequest({
+        from,
+        bytesMax: 1,
+        parts: true,
+        withPrevious: false,
+        linearizable: true,
+      });
+      const answers: unknown[] = [];
+      network
+        .connect("fanout")
+        .request(subjects.node(memberId, "history"), request, { timeoutMs: 100 }, (result) => {
+          const response = result.kind === "answer" ? decodeHistoryResponse(result.payload) : undefined;
+          answers.push(response?.kind === "events" ? response.isUnconfirmed : "no events");
+        });
+      time.advance(1);
+      expect([modes, reads]).toMatchObject([[], [{ serializable: false }]]);
+      reads[0]!.requester.answer(encodeReadResponse(read));
+      expect(modes).toMatchObject([{ kind: "history", id: 1 }]);
+      const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from }, []);
+      server.report({ kind: "history-result", id: 1, response });
+      time.advance(1);
+      expect(answers).toEqual([isUnconfirmed]);
+    },
+  );
+
   it("sends events only to fan-outs with watchers, and tells the others the position a little later", () => {
     const { time, modes, fanout, apply } = start();
     const [watched, idle] = [fanout("watched"), fanout("idle")];

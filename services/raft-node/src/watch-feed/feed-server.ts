@@ -8,15 +8,19 @@ import {
   decodePublisherElectionRequest,
   decodeFeedRequest,
   decodeHistoryRequest,
+  decodeReadResponse,
   encodeBareBatch,
   encodePublisherElectionAnswer,
   encodeFeedPosition,
+  encodeReadRequest,
+  unconfirmedHistory,
   type FeedRequest,
   type FeedSpan,
   type PublisherElectionAnswer,
   type Subjects,
 } from "@quorate/wire";
 import type { NodeView } from "../consensus/raft-actor";
+import type { RaftMessage } from "../consensus/raft-messages";
 import { PublisherElection } from "./publisher-election";
 import { FeedReaders } from "./feed-readers";
 import { HeldFeed } from "./held-feed";
@@ -53,6 +57,7 @@ export interface FeedServerDependencies {
   readonly clock: Clock;
   readonly tracer: Tracer;
   readonly applier: ActorRef<ApplierMessage>;
+  readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
 }
 
@@ -60,6 +65,7 @@ interface PendingHistory {
   readonly reply: string;
   readonly askedAt: number;
   readonly span: Span | undefined;
+  isUnconfirmed: boolean;
 }
 
 /**
@@ -122,7 +128,8 @@ export class FeedServer {
     if (asked === undefined) return;
     this.#histories.delete(report.id);
     asked.span?.end();
-    this.dependencies.transport.publish(asked.reply, report.response, { lasting: true });
+    const response = asked.isUnconfirmed ? unconfirmedHistory(report.response) : report.response;
+    this.dependencies.transport.publish(asked.reply, response, { lasting: true });
   }
 
   #feed({ span, batch }: Extract<FeedReport, { kind: "feed" }>): void {
@@ -167,6 +174,7 @@ export class FeedServer {
       encodeFeedPosition({
         ...{ clusterId, memberId, term, leader, revision, compactRevision },
         isAuthEnabled: condition.isAuthEnabled,
+        authVersion: condition.authVersion,
         atOwnSubject,
       }),
     );
@@ -215,16 +223,31 @@ export class FeedServer {
     }
     if (reply === undefined || this.#histories.size >= HISTORY_READS_MAX) return;
     const request = new Uint8Array(payload);
+    let linearizable: true | undefined;
     try {
-      decodeHistoryRequest(request);
+      ({ linearizable } = decodeHistoryRequest(request));
     } catch (error) {
       if (error instanceof DecodeError) return;
       throw error;
     }
     const id = this.#nextHistory;
     this.#nextHistory += 1;
-    this.#histories.set(id, { reply, askedAt: now, span: this.#historySpan(headers) });
-    this.dependencies.applier.tell({ kind: "history", id, request });
+    const asked = { reply, askedAt: now, span: this.#historySpan(headers), isUnconfirmed: false };
+    this.#histories.set(id, asked);
+    const { applier, raft } = this.dependencies;
+    if (linearizable === undefined) return applier.tell({ kind: "history", id, request });
+    const answer = (response: Uint8Array): void => {
+      asked.isUnconfirmed = decodeReadResponse(response).kind === "refused";
+      applier.tell({ kind: "history", id, request });
+    };
+    // A request without reads is answered when this member has applied the read index.
+    const noReads = encodeReadRequest({ reads: [], serializable: false });
+    raft.tell({
+      kind: "read",
+      serializable: false,
+      request: noReads,
+      requester: { answer, span: undefined },
+    });
   }
 
   #historySpan(headers: Headers | undefined): Span | undefined {

@@ -1,3 +1,4 @@
+import { authVersionOf, NO_AUTH } from "@quorate/auth";
 import { type ActorRef, Deque } from "@quorate/base";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
@@ -22,6 +23,8 @@ export class FeedSource {
   mode: FeedMode = "off";
   readonly #histories = new Deque<HistoryMessage>();
   readonly #users = new EncodedUsers();
+  /** That of the last batch. */
+  #authVersion = authVersionOf(NO_AUTH);
 
   constructor(
     private readonly dependencies: {
@@ -37,9 +40,13 @@ export class FeedSource {
    */
   batch(before: AppliedPosition, applied: AppliedEvents, term: Term): readonly FeedReport[] {
     if (this.mode === "off") return [];
-    const { revision, compactRevision } = this.dependencies.state.stateMachine.position;
-    if (revision === before.revision && compactRevision === before.compactRevision) return [];
-    const span = { prevRevision: before.revision, revision, compactRevision, term };
+    const { position, auth } = this.dependencies.state.stateMachine;
+    const { revision, compactRevision } = position;
+    const authVersion = authVersionOf(auth);
+    const isSame = revision === before.revision && compactRevision === before.compactRevision;
+    if (isSame && authVersion === this.#authVersion) return [];
+    this.#authVersion = authVersion;
+    const span = { prevRevision: before.revision, revision, compactRevision, term, authVersion };
     const batch = this.mode === "full" ? (this.#whole(span, applied) ?? encodeBareBatch(span)) : undefined;
     return [{ kind: "feed", span, batch }];
   }
@@ -72,7 +79,10 @@ export class FeedSource {
     try {
       const request = decodeHistoryRequest(next.request);
       const users = request.withUsers ? this.#users.of(stateMachine.auth) : undefined;
-      const response = encodeHistory(store, request, stateMachine.position, users);
+      const response = encodeHistory(store, request, stateMachine.position, {
+        users,
+        authVersion: authVersionOf(stateMachine.auth),
+      });
       reports.tell({ kind: "history-result", id: next.id, response });
     } catch (error) {
       answerFailed(reports, "a part of history", error); // the fan-out gets no answer, and asks again

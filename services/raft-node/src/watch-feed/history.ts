@@ -4,6 +4,7 @@ import {
   encodeHistoryCompacted,
   encodeHistoryEvents,
   type FedEvent,
+  type HistoryHead,
   type HistoryRequest,
 } from "@quorate/wire";
 
@@ -29,13 +30,13 @@ const REVISION_BYTES_MAX = 32 * 1024 * 1024;
  * Returns the events from a given place on, as an encoded HistoryResponse. It holds whole revisions, or a part of a
  * revision that is larger than the limit.
  *
- * @param users The users and roles, for a fan-out that checks who may watch.
+ * @param auth The version of the users and roles, and these themselves if the fan-out has asked for them.
  */
 export function encodeHistory(
   view: StateView,
   request: HistoryRequest,
   position: AppliedPosition,
-  users?: Uint8Array,
+  auth?: Pick<HistoryHead, "users" | "authVersion">,
 ): Uint8Array {
   const { revision, compactRevision } = position;
   const { from, parts, withPrevious } = request;
@@ -61,7 +62,7 @@ export function encodeHistory(
       return encodeHistoryCompacted(revision, (main + 1) as Revision);
     events.push(event);
   }
-  const head = { revision, compactRevision, fromSub: from.sub, next, users };
+  const head = { revision, compactRevision, fromSub: from.sub, next, ...auth };
   const fed = withPrevious ? withPreviousOf(view, events, compactRevision) : events.map(withoutPrevious);
   return encodeHistoryEvents(head, fed);
 }

@@ -1,15 +1,28 @@
-import { AccessControl, decodeAuth, type AccessErrorCode, type Caller } from "@quorate/auth";
-import { EMPTY_BYTES, equalBytes, type Clock } from "@quorate/base";
+import {
+  AccessControl,
+  authVersionOf,
+  decodeAuth,
+  NO_AUTH,
+  WatchRights,
+  type AccessErrorCode,
+} from "@quorate/auth";
+import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { callerOfToken, type TokenProvider } from "@quorate/process";
-import { ACCESS_STATUS } from "@quorate/wire";
+import { ACCESS_STATUS, type AuthStamp, type FeedPosition } from "@quorate/wire";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {
   /** The token of its last message. */
   readonly token: string | undefined;
-  /** Set once the token was checked. A token may end while its watch goes on, as in etcd. */
-  caller?: Caller;
+}
+
+/** A node's answer to the question for the users and roles. */
+export interface ToldUsers {
+  /** `undefined`: the node runs an earlier build. */
+  readonly users: Uint8Array | undefined;
+  /** True if the node had applied everything that the cluster had acknowledged. */
+  readonly isCurrent: boolean;
 }
 
 /** gRPC's code for an error after which a client should ask again. */
@@ -22,69 +35,90 @@ export interface Refusal {
   readonly text: string;
 }
 
-/** Applications may not watch by older users and roles than this. */
-const HOLD_MS = 5000;
-
 const UNKNOWN_USERS: Refusal = {
   code: UNAVAILABLE,
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 
-/** Knows what applications may watch, by the users and roles that the leader has last told. */
+/** The users and roles as a fan-out knows them. It begins with those of a new cluster, and nodes tell when they have newer ones. */
 export class WatchPermissions {
-  #row: Uint8Array = EMPTY_BYTES;
-  #access: AccessControl | undefined;
+  readonly #rights = new WeakMap<Application, WatchRights>();
+  #row: Uint8Array | undefined;
+  #access = new AccessControl(NO_AUTH);
   #isEnabledAtNode = false;
-  #learnedAt = 0;
+  /** The version in the last message of the followed node. `undefined`: it runs an earlier build. */
+  #versionAtNode: number | undefined;
+  #isDoubted = false;
 
-  constructor(private readonly dependencies: { readonly clock: Clock; readonly tokens: TokenProvider }) {}
+  constructor(private readonly dependencies: { readonly tokens: TokenProvider }) {}
 
   /** Whether applications need a token. The followed node may lag behind the leader, so both count. */
   get areNeeded(): boolean {
-    return this.#isEnabledAtNode || this.#access?.state.isEnabled === true;
+    return this.#isEnabledAtNode || this.#access.state.isEnabled;
   }
 
-  /** True if the leader hasn't told the users for so long that they may have changed. */
+  /** True if the followed node has newer users and roles. Its events must wait for them. */
   get areOutdated(): boolean {
-    return this.areNeeded && this.dependencies.clock.now() - this.#learnedAt > HOLD_MS;
+    return (this.#versionAtNode ?? 0) > authVersionOf(this.#access.state);
+  }
+
+  /** True if a linearizable read should tell whether the known users and roles are still right. */
+  get areDoubted(): boolean {
+    return this.#isDoubted;
+  }
+
+  get hasUsers(): boolean {
+    return this.areNeeded || this.#access.state.users.size > 0;
+  }
+
+  /** Tells gateways which users and roles they must know before they pass on events. */
+  get stamp(): AuthStamp {
+    return this.#versionAtNode === undefined ? {} : { authVersion: authVersionOf(this.#access.state) };
+  }
+
+  /** Called with each message of the followed node that may have events. */
+  note({ authVersion }: AuthStamp): void {
+    this.#versionAtNode = authVersion;
   }
 
   /** Called with each position of the followed node. */
-  follow(isAuthEnabled: boolean): void {
-    if (!this.areNeeded) this.#learnedAt = this.dependencies.clock.now();
+  follow({ isAuthEnabled, authVersion }: FeedPosition): void {
     this.#isEnabledAtNode = isAuthEnabled;
+    this.#versionAtNode = authVersion;
+    // A node with an older version lags, or was restored from a backup.
+    this.#isDoubted =
+      authVersion === undefined ? this.areNeeded : authVersion < authVersionOf(this.#access.state);
   }
 
-  /**
-   * Called with each answer of the leader.
-   *
-   * @param row `undefined`: the leader runs an earlier build, which doesn't tell the users.
-   * @returns Whether users or roles have changed.
-   */
-  learn(row: Uint8Array = EMPTY_BYTES): boolean {
-    this.#learnedAt = this.dependencies.clock.now();
-    if (equalBytes(row, this.#row)) return false;
-    this.#row = row;
-    this.#access = row.length === 0 ? undefined : new AccessControl(decodeAuth(row));
+  /** @returns Whether users or roles have changed. */
+  learn({ users, isCurrent }: ToldUsers): boolean {
+    this.#isDoubted = false;
+    if (users === undefined || (this.#row !== undefined && equalBytes(users, this.#row))) return false;
+    const state = decodeAuth(users);
+    if (!isCurrent && authVersionOf(state) < authVersionOf(this.#access.state)) return false;
+    this.#row = users;
+    this.#access = new AccessControl(state);
     return true;
   }
 
-  /** Returns why the application may not watch all of these ranges. */
-  refusalOf(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
-    if (!this.areNeeded) return undefined;
-    const access = this.#access;
-    if (access === undefined) return UNKNOWN_USERS;
-    if (!access.state.isEnabled) return undefined;
+  /** Returns why the application may not begin to watch all of these ranges. */
+  refusalOfNew(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
+    if (this.#isEnabledAtNode && this.#row === undefined) return UNKNOWN_USERS;
+    return refusalFor(this.#rightsOf(application).refusalOfNew(this.#access, ranges));
+  }
+
+  /** Returns why the application may no longer watch all of these ranges. */
+  refusalOfOpen(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
+    return refusalFor(this.#rightsOf(application).refusalOfOpen(this.#access, ranges));
+  }
+
+  #rightsOf(application: Application): WatchRights {
     const { tokens } = this.dependencies;
-    const caller = application.caller ?? callerOfToken({ access, tokens }, application.token);
-    if (typeof caller === "string") return refusalFor(caller);
-    application.caller = caller;
-    if (ranges.length === 0) return refusalFor(access.refusalOfUser(caller)?.code);
-    for (const range of ranges) {
-      const refusal = access.refusalOfRead(caller, range);
-      if (refusal !== undefined) return refusalFor(refusal.code);
-    }
-    return undefined;
+    const { token } = application;
+    const rights =
+      this.#rights.get(application) ?? new WatchRights((access) => callerOfToken({ access, tokens }, token));
+    this.#rights.set(application, rights);
+    return rights;
   }
 }
 

@@ -1,12 +1,20 @@
-import { changeAuth, encodeAuth, NO_AUTH, type AuthCommand, type AuthState } from "@quorate/auth";
+import {
+  authVersionOf,
+  changeAuth,
+  encodeAuth,
+  NO_AUTH,
+  type AuthCommand,
+  type AuthState,
+} from "@quorate/auth";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { createLogger, newTokenProvider, NO_TRACER } from "@quorate/process";
+import type { Term } from "@quorate/raft";
 import type { SourceId, StreamId, WatchCommand, WatcherNumber } from "@quorate/watch";
-import { decodeWatchDelivery, parseClusterName, Subjects, type FeedPosition } from "@quorate/wire";
+import { decodeWatchDelivery, mvccpb, parseClusterName, Subjects, type FeedPosition } from "@quorate/wire";
 import { readJsonRequest } from "../json/json-request";
 import type { Application } from "../access/watch-permissions";
-import { FanoutActor } from "./fanout-actor";
+import { FanoutActor, type FanoutMessage } from "./fanout-actor";
 
 /** Far from the ids of the streams below. */
 const SOURCE = (2n ** 40n) as SourceId;
@@ -46,11 +54,32 @@ function changed(state: AuthState, ...commands: readonly AuthCommand[]): AuthSta
   }, state);
 }
 
+/** The revision `main`, which has a put of the key "a". */
+function historyOf(main: number) {
+  const bytes = mvccpb.Event.encode({ kv: { key: utf8("a"), modRevision: main } }).finish();
+  const event = { kind: "put", main: main as Revision, key: "a", bytes, headBytes: bytes.length } as const;
+  return {
+    from: { main: event.main, sub: 0 },
+    next: { main: (main + 1) as Revision, sub: 0 },
+    events: [event],
+  };
+}
+
+function feedOf(main: number, authVersion: number, bare = false): FanoutMessage {
+  const span = { prevRevision: (main - 1) as Revision, revision: main as Revision, compactRevision };
+  return {
+    kind: "feed",
+    batch: { ...span, term: 1 as Term, authVersion, bare, events: historyOf(main).events },
+  };
+}
+
 /** An actor that follows a node. Each stream delivers to a subject of its own. */
 function start() {
   const published: string[] = [];
   const logged: string[] = [];
   const json: string[] = [];
+  /** The subjects that got events, with the version of the users in the delivery. */
+  const delivered: string[] = [];
   const clock = new VirtualTime();
   const tokens = newTokenProvider({ authToken: "simple", tokenTtlMs: 1000 }, { now: () => clock.now() });
   let broken: string | undefined;
@@ -76,6 +105,9 @@ function start() {
       publish: (subject, payload) => {
         if (subject === broken) throw new RangeError("the message cannot be made");
         const isUnknown = subject === "answer" && decodeWatchDelivery(payload).kind === "unknown";
+        const message = subject.startsWith("to") ? decodeWatchDelivery(payload) : undefined;
+        if (message?.kind === "delivery" && message.delivery.items.some(({ kind }) => kind === "events"))
+          delivered.push(`${subject} ${message.origin.authVersion}`);
         published.push(isUnknown ? "unknown" : subject);
       },
       flush: () => undefined,
@@ -111,9 +143,15 @@ function start() {
     actor.receive({ kind: "control", control, application, reply: "answer", trace: undefined });
   };
   /** The leader answers all questions so far. */
-  const lead = (state: AuthState | undefined, at = revision): void => {
-    const requested = actor.waitingForLeader ?? 0;
-    actor.receive({ kind: "revision", revision: at, users: state && encodeAuth(state), requested });
+  const lead = (state: AuthState | undefined, at = revision, isCurrent = true): void => {
+    const requested = actor.question?.requested ?? 0;
+    actor.receive({
+      kind: "revision",
+      revision: at,
+      users: state && encodeAuth(state),
+      requested,
+      isCurrent,
+    });
   };
   const login = (state: AuthState, name: string): Application => {
     const issued = tokens.issue(state, state.users.get(name)!);
@@ -125,7 +163,7 @@ function start() {
   };
   follow();
   const breakDelivery = (subject: string): void => void (broken = subject);
-  return { actor, clock, follow, lead, login, open, ask, told, json, logged, breakDelivery };
+  return { actor, clock, follow, lead, login, open, ask, told, json, delivered, logged, breakDelivery };
 }
 
 describe("FanoutActor", () => {
@@ -190,12 +228,18 @@ describe("FanoutActor", () => {
     const fromNow = { ...create, next: 0 as Revision, seen: 0 as Revision };
     open(1, fromNow, ANYBODY);
     open(2, fromNow); // a gateway knows what its clients have seen
-    expect(told()).toEqual(["opened1", "opened2", "to2"]);
-    const requested = actor.waitingForLeader!;
+    expect(told()).toEqual(["opened2", "to2"]);
+    const { requested } = actor.question!;
     open(3, fromNow, ANYBODY); // after the question to the leader
-    actor.receive({ kind: "revision", revision: 15 as Revision, users: undefined, requested });
-    expect(told()).toEqual(["opened3", "to1"]);
-    expect(actor.waitingForLeader).toBeGreaterThan(requested);
+    actor.receive({
+      kind: "revision",
+      revision: 15 as Revision,
+      users: undefined,
+      requested,
+      isCurrent: true,
+    });
+    expect(told()).toEqual(["opened1", "to1"]);
+    expect(actor.question?.requested).toBeGreaterThan(requested);
   });
 
   describe("while authentication is on", () => {
@@ -240,10 +284,10 @@ describe("FanoutActor", () => {
       lead(on);
       expect(told()).toEqual([
         "opened4",
+        "to4",
         "refused opened1: 3 etcdserver: user name is empty",
         "refused opened2: 16 etcdserver: invalid auth token",
         "refused opened3: 16 etcdserver: invalid auth token",
-        "to4",
       ]);
     });
 
@@ -254,7 +298,6 @@ describe("FanoutActor", () => {
       ],
       ["role", { action: "user-revoke-role", name: "ann", role: "reader" }],
       ["user", { action: "user-delete", name: "ann" }],
-      ["password", { action: "user-change-password", name: "ann", passwordHash: "x" }],
     ])("ends the streams of a user who has lost his %s, and no others", (_what, command) => {
       const { actor, follow, lead, login, open, ask, told } = start();
       follow({ isAuthEnabled: true });
@@ -264,13 +307,16 @@ describe("FanoutActor", () => {
       open(3);
       lead(on);
       told();
-      follow({ isAuthEnabled: true });
-      expect(actor.waitingForLeader).toBeDefined(); // it asks again with each position
+      follow({ isAuthEnabled: true, authVersion: authVersionOf(on) });
+      expect(actor.question).toBeUndefined();
+      follow({ isAuthEnabled: true, authVersion: authVersionOf(changed(on, command)) });
+      expect(actor.question).toBeDefined();
       lead(changed(on, command));
       ask(1, ann);
       ask(2, ANYBODY);
       ask(3);
-      expect(told()).toEqual(["unknown", "answer", "answer"]);
+      // The gateway gets a position, which tells it of the change.
+      expect(told()).toEqual(["to3", "unknown", "answer", "answer"]);
     });
 
     it("checks watches that a stream adds later", () => {
@@ -318,33 +364,98 @@ describe("FanoutActor", () => {
       const { follow, lead, open, ask, told } = start();
       open(1, create, ANYBODY);
       open(2);
-      told();
+      lead(NO_AUTH);
+      expect(told()).toContain("opened1");
       follow({ isAuthEnabled: true });
       lead(on);
       ask(1, ANYBODY);
       ask(2);
-      expect(told()).toEqual(["unknown", "answer"]);
+      expect(told()).toEqual(["to2", "unknown", "answer"]);
     });
 
-    it("ends the watches of applications when the leader is silent for long, because permissions may have gone", () => {
-      const { actor, clock, follow, lead, login, open, ask, told } = start();
-      follow({ isAuthEnabled: true });
-      open(1, create, login(on, "ann"));
+    it.each(["feed", "history"] as const)(
+      "passes on no event of the %s before it knows the users under which it was written",
+      (way) => {
+        const { actor, follow, lead, login, open, told, delivered } = start();
+        follow({ isAuthEnabled: true, authVersion: authVersionOf(on) });
+        lead(on);
+        const fromNext = { ...create, next: 11 as Revision };
+        open(1, fromNext, login(on, "ann"));
+        open(2, fromNext, login(on, "root"));
+        open(3, fromNext);
+        lead(on);
+        const revoked = changed(on, { action: "user-revoke-role", name: "ann", role: "reader" });
+        const authVersion = authVersionOf(revoked);
+        const read = { ...historyOf(11), withPrevious: false };
+        if (way === "history") actor.receive(feedOf(11, authVersionOf(on), true));
+        actor.receive(way === "feed" ? feedOf(11, authVersion) : { kind: "history", read, authVersion });
+        told();
+        expect([delivered, actor.nextHistoryQuery()]).toEqual([[], undefined]);
+        expect(actor.question).toEqual({ requested: 0, linearizable: false });
+        lead(revoked, revision, false);
+        expect(actor.nextHistoryQuery()?.from).toEqual(read.from);
+        actor.receive({ kind: "history", read, authVersion });
+        told();
+        expect(delivered.sort()).toEqual([`to2 ${authVersion}`, `to3 ${authVersion}`]);
+      },
+    );
+
+    it("publishes no event subject for a change right after authentication was turned on", () => {
+      const { actor, follow, lead, told } = start();
+      follow({ authVersion: authVersionOf(NO_AUTH) });
+      actor.receive({ kind: "publisher-election", held: true, published: revision });
+      actor.receive(feedOf(11, authVersionOf(NO_AUTH)));
+      expect(told()).toEqual([expect.stringContaining(".event.")]);
+      const authVersion = authVersionOf(on);
+      actor.receive(feedOf(12, authVersion));
+      expect(told()).toEqual([]);
+      lead(on, 12 as Revision, false);
+      actor.receive({ kind: "history", read: { ...historyOf(12), withPrevious: false }, authVersion });
+      expect(told()).toEqual([]);
+    });
+
+    it("begins no watch without a majority, unless the cluster has no users", () => {
+      const { lead, login, open, told } = start();
+      open(1, create, ANYBODY);
+      lead(NO_AUTH, revision, false);
+      expect(told()).toEqual(["opened1", "to1"]);
+      open(2, create, login(on, "ann"));
+      lead(on, revision, false);
+      expect(told()).toEqual([]);
       lead(on);
-      const isServed = (): boolean => {
-        actor.receive({ kind: "tick" });
+      expect(told()).toEqual(["opened2", "to2"]);
+    });
+
+    it("takes older users only from a linearizable read, as after a restore", () => {
+      const { actor, follow, lead, login, open, ask, told } = start();
+      const restored = changed(on, { action: "user-revoke-role", name: "ann", role: "reader" });
+      const later = changed(restored, { action: "user-grant-role", name: "ann", role: "reader" });
+      open(1, create, login(later, "ann"));
+      lead(later);
+      told();
+      follow({ isAuthEnabled: true, authVersion: authVersionOf(restored) });
+      expect(actor.question).toEqual({ requested: 0, linearizable: true });
+      for (const isCurrent of [false, true]) {
+        lead(restored, revision, isCurrent);
         ask(1, ANYBODY);
-        return told().includes("answer");
-      };
-      expect(isServed()).toBe(true);
-      clock.advance(900);
-      expect(isServed()).toBe(true);
-      for (let at = 0; at < 4; at += 1) {
-        clock.advance(900);
-        expect(isServed()).toBe(true);
+        expect(told()).toEqual([isCurrent ? "unknown" : "answer"]);
       }
-      clock.advance(900);
-      expect(isServed()).toBe(false);
+    });
+
+    it("keeps a watch whose token has expired, but adds no other one to its stream", () => {
+      const { clock, lead, login, open, ask, told } = start();
+      const ann = login(on, "ann");
+      open(1, create, ann);
+      lead(on);
+      told();
+      clock.advance(1001);
+      const more = changed(on, { action: "role-add", name: "other" });
+      lead(more);
+      ask(1, ann, { ...watch("b"), watcher: 2 as WatcherNumber } as WatchCommand);
+      expect(told()).toEqual(["answer"]);
+      lead(more);
+      ask(1, ann);
+      expect(told()).toEqual(["unknown"]);
     });
 
     it("serves no application while the leader runs an earlier build, which doesn't tell the users", () => {
@@ -365,6 +476,7 @@ describe("FanoutActor", () => {
       expect(told()).toEqual(["refused opened1: 3 etcdserver: user name is empty"]);
       lead(changed(on, { action: "disable" }));
       open(1, create, ANYBODY);
+      lead(changed(on, { action: "disable" }));
       expect(told()).toEqual(["opened1", "to1"]);
     });
 
@@ -393,10 +505,11 @@ describe("FanoutActor", () => {
   });
 
   it("lets no application use a stream of a gateway, of the fan-out, or of a watch in JSON", () => {
-    const { actor, open, ask, told } = start();
+    const { actor, lead, open, ask, told } = start();
     open(7);
     const request = readJsonRequest(utf8('{"key":"a","start_revision":10}'), "text/json");
     actor.receive({ kind: "json-open", request, inbox: "inbox", application: ANYBODY });
+    lead(NO_AUTH);
     told();
     const inJson = Number(SOURCE) + 1;
     for (const id of [0, inJson, 7]) ask(id, ANYBODY);

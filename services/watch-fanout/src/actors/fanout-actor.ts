@@ -1,6 +1,6 @@
 import { type Actor, assertNever } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { TraceContext, Tracer } from "@quorate/process";
+import type { TokenProvider, TraceContext, Tracer } from "@quorate/process";
 import {
   WatchHub,
   type HistoryQuery,
@@ -9,6 +9,7 @@ import {
   type WatchHubOptions,
 } from "@quorate/watch";
 import type { FeedPosition, Subjects, WatchOrigin } from "@quorate/wire";
+import { WatchPermissions } from "../access/watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import type { JsonWatchesMessage } from "../json/json-watches";
 import {
@@ -20,7 +21,7 @@ import {
 import { FanoutSpans } from "./fanout-spans";
 import type { FeedMessage } from "./feed-follower";
 import type { HistoryMessage } from "./history-reader";
-import type { RevisionMessage } from "./revision-reader";
+import type { RevisionMessage, RevisionQuestion } from "./revision-reader";
 import {
   SubscriberStreams,
   type ControlMessage,
@@ -48,8 +49,9 @@ export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOp
 
 export interface FanoutActorDependencies extends Omit<
   SubscriberStreamsDependencies,
-  "tell" | "hub" | "origin" | "guard"
+  "tell" | "hub" | "origin" | "guard" | "permissions"
 > {
+  readonly tokens: TokenProvider;
   readonly tracer: Tracer;
   readonly subjects: Subjects;
   /** Asks the broker to confirm all published messages. The answer comes as "flushed". */
@@ -64,9 +66,13 @@ export interface FanoutActorDependencies extends Omit<
  * The hub that matches events to the streams of all subscribers, and the feed that it gets. Each turn sends at most one message per
  * stream. While no node is followed there is no hub. Then new streams are refused, and existing ones are ended when
  * their subscriber asks, because another fan-out may have a node.
+ *
+ * The hub gets no event that was written under newer users and roles than the known ones. It reads such events as history, after the
+ * forbidden watches have ended.
  */
 export class FanoutActor implements Actor<FanoutMessage> {
   readonly #streams: SubscriberStreams;
+  readonly #permissions: WatchPermissions;
   readonly #eventPublisher: EventPublisher;
   readonly #spans: FanoutSpans;
   #hub: WatchHub | undefined;
@@ -81,8 +87,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     private readonly dependencies: FanoutActorDependencies,
   ) {
     this.#spans = new FanoutSpans(dependencies);
+    this.#permissions = new WatchPermissions(dependencies);
     this.#streams = new SubscriberStreams(options, {
       ...dependencies,
+      permissions: this.#permissions,
       hub: () => this.#hub,
       origin: () => this.#origin,
       guard: (id, work) => this.#guard(id, work),
@@ -92,17 +100,23 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   /** The history that watchers need, if any. */
   nextHistoryQuery(): HistoryQuery | undefined {
-    return this.#hub?.nextHistoryQuery();
+    return this.#permissions.areOutdated ? undefined : this.#hub?.nextHistoryQuery();
   }
 
-  /** The newest request that waits for the leader to tell the revision of the store, and the users. */
-  get waitingForLeader(): number | undefined {
-    return this.#hub === undefined ? undefined : this.#streams.waitingForLeader;
+  /** What the cluster must be asked now, if anything. */
+  get question(): RevisionQuestion | undefined {
+    if (this.#hub === undefined) return undefined;
+    const { areOutdated, areDoubted } = this.#permissions;
+    if (areOutdated) return { requested: 0, linearizable: false };
+    const requested = this.#streams.waitingForLeader;
+    return requested === undefined && !areDoubted
+      ? undefined
+      : { requested: requested ?? 0, linearizable: true };
   }
 
   /** Whether authentication is on. */
   get arePermissionsNeeded(): boolean {
-    return this.#streams.arePermissionsNeeded;
+    return this.#permissions.areNeeded;
   }
 
   get clusterId(): bigint {
@@ -151,7 +165,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
         const { batch, trace } = message;
         if (trace !== undefined) this.#spans.fed(trace);
         this.#origin = { ...this.#origin, term: Math.max(this.#origin.term, batch.term) };
-        if (!batch.bare) return this.#hub?.feed(batch);
+        this.#permissions.note(batch);
+        if (!batch.bare && !this.#permissions.areOutdated) return this.#hub?.feed(batch);
         this.#hub?.skipTo(batch.revision); // watchers read these events from history
         return this.#hub?.compacted(batch.compactRevision);
       }
@@ -162,7 +177,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "history":
         return this.#history(message);
       case "revision":
-        return this.#streams.leaderAnswered(message);
+        return this.#answered(message);
       case "open":
         this.#streams.open(message);
         return this.#spans.created(message.open.stream, message.trace);
@@ -198,7 +213,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { clusterId, memberId, term, revision, compactRevision } = position;
     const isSameNode = this.#origin.memberId === memberId;
     this.#origin = { clusterId, memberId, term };
-    this.#streams.follow(position.isAuthEnabled);
+    this.#permissions.follow(position);
     if (this.arePermissionsNeeded) this.#eventPublisher.silence(this.#hub, revision);
     if (this.#hub === undefined) {
       this.dependencies.logger.info("serving watches", { revision });
@@ -218,6 +233,16 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#hub.skipTo(missing);
     }
     this.#hub.compacted(Math.min(compactRevision, this.#hub.revision) as Revision);
+  }
+
+  #answered(message: RevisionMessage): void {
+    const { requested, revision, isCurrent } = message;
+    if (this.#permissions.learn(message)) {
+      this.#streams.usersChanged();
+      if (this.arePermissionsNeeded) this.#eventPublisher.silence(this.#hub, revision);
+    }
+    // As in etcd, a cluster without users serves watches without a majority.
+    if (isCurrent || !this.#permissions.hasUsers) this.#streams.leaderAnswered(requested, revision);
   }
 
   /** While authentication is on, nothing is published, because every subscriber on the broker would get it. */
@@ -241,9 +266,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#streams.hubLost();
   }
 
-  #history({ read }: HistoryMessage): void {
-    if ("compactRevision" in read) this.#hub?.historyCompacted(read.compactRevision);
-    else this.#hub?.history(read);
+  #history(message: HistoryMessage): void {
+    const { read } = message;
+    if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision);
+    this.#permissions.note(message);
+    if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }
 
   #deliver(delivery: WatchDelivery): void {

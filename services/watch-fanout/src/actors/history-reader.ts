@@ -7,6 +7,7 @@ import {
   decodeHistoryResponse,
   DecodeError,
   encodeHistoryRequest,
+  type AuthStamp,
   type HistoryResponse,
   type Subjects,
 } from "@quorate/wire";
@@ -21,7 +22,7 @@ export interface HistoryReaderOptions {
   readonly retryMs: number;
 }
 
-export interface HistoryMessage {
+export interface HistoryMessage extends AuthStamp {
   readonly kind: "history";
   /** The events, or the first revision that is not compacted. */
   readonly read: HistoryChunk | { readonly compactRevision: Revision };
@@ -71,7 +72,12 @@ export class HistoryReader {
         return this.#later();
       }
       const read = response.kind === "compacted" ? response : chunkOf(query, response);
-      this.dependencies.fanout.tell({ kind: "history", read });
+      const authVersion = response.kind === "events" ? response.authVersion : undefined;
+      this.dependencies.fanout.tell({
+        kind: "history",
+        read,
+        ...(authVersion !== undefined && { authVersion }),
+      });
       if ("next" in read && !isBehind(read.next, query.from)) this.#later(); // the node lags
     });
   }

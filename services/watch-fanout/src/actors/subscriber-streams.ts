@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import type { Logger, TokenProvider, TraceContext } from "@quorate/process";
+import type { Logger, TraceContext } from "@quorate/process";
 import type { Headers } from "@quorate/transport";
 import type { SourceId, StreamId, WatchCommand, WatchDelivery, WatchHub } from "@quorate/watch";
 import {
@@ -10,12 +10,16 @@ import {
   type WatchOpen,
   type WatchOrigin,
 } from "@quorate/wire";
-import { UNAVAILABLE, WatchPermissions, type Application, type Refusal } from "../access/watch-permissions";
+import {
+  UNAVAILABLE,
+  type Application,
+  type Refusal,
+  type WatchPermissions,
+} from "../access/watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import { JsonWatches, type JsonWatchesDependencies, type JsonWatchesMessage } from "../json/json-watches";
 import { EVENT_STREAM } from "./event-publisher";
-import type { RevisionMessage } from "./revision-reader";
-import { startingAfter, startsNow, WaitingRequests } from "./waiting-requests";
+import { startingAfter, WaitingRequests } from "./waiting-requests";
 
 export interface OpenMessage {
   readonly kind: "open";
@@ -49,7 +53,7 @@ export interface SubscriberStreamsOptions {
 export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly tokens: TokenProvider;
+  readonly permissions: WatchPermissions;
   readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void;
   /** Sends a message in one piece. @returns False if it is larger than the broker allows. */
   readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
@@ -75,7 +79,6 @@ interface CommandRequest {
   /** The number of the first command. */
   readonly first: number;
   readonly commands: readonly WatchCommand[];
-  readonly application: Application | undefined;
 }
 
 /** A request for the position of a stream. `stream` is `undefined` if the sender has no such stream. */
@@ -88,7 +91,6 @@ interface PositionRequest {
 const NO_NODE: Refusal = { code: UNAVAILABLE, text: "no node is followed yet: ask again in a moment" };
 const TAKEN_STREAM: Refusal = { code: UNAVAILABLE, text: "the id of the stream is taken: use another one" };
 const TOO_MANY_STREAMS: Refusal = { code: UNAVAILABLE, text: "too many watches: ask again in a moment" };
-const OUTDATED_PERMISSIONS = "authentication is on, and the leader does not answer: ask again";
 
 /** Limits for the window that a subscriber may ask for. */
 const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
@@ -97,12 +99,11 @@ const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
  * The streams of gateways and applications, and what applications may watch.
  *
  * Each kind of sender has subjects of its own, and the broker lets only gateways use theirs. Gateways have checked their clients.
- * Applications are checked here while authentication is on, by the users that the leader tells after the request.
+ * Applications are checked here, by the users that a linearizable read finds after the request.
  */
 export class SubscriberStreams {
   readonly #streams = new Map<StreamId, Stream>();
   readonly #json: JsonWatches;
-  readonly #permissions: WatchPermissions;
   readonly #waiting = new WaitingRequests();
   /** Requests of this turn. They are answered after the deliveries of their streams. */
   #positionRequests: PositionRequest[] = [];
@@ -112,16 +113,10 @@ export class SubscriberStreams {
     private readonly dependencies: SubscriberStreamsDependencies,
   ) {
     this.#json = new JsonWatches(options, dependencies);
-    this.#permissions = new WatchPermissions(dependencies);
   }
 
   get size(): number {
     return this.#streams.size + this.#json.size;
-  }
-
-  /** Whether authentication is on. */
-  get arePermissionsNeeded(): boolean {
-    return this.#permissions.areNeeded;
   }
 
   /** The newest request that waits for the leader to tell the revision of the store, and the users. */
@@ -129,25 +124,34 @@ export class SubscriberStreams {
     return this.#waiting.newest;
   }
 
-  /** Called with each position of the followed node. */
-  follow(isAuthEnabled: boolean): void {
-    this.#permissions.follow(isAuthEnabled);
-    // Asks the leader for the users, unless a request does it already.
-    if (this.#permissions.areNeeded && this.#waiting.size === 0) this.#waiting.add(() => undefined);
+  leaderAnswered(requested: number, revision: Revision): void {
+    this.#waiting.answered(requested, revision);
   }
 
-  leaderAnswered({ users, requested, revision }: RevisionMessage): void {
-    if (this.#permissions.learn(users)) this.#endForbidden();
-    this.#waiting.answered(requested, revision);
+  /** Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs. */
+  usersChanged(): void {
+    const { permissions } = this.dependencies;
+    const hub = this.dependencies.hub();
+    if (hub === undefined) return;
+    for (const [id, { application }] of this.#streams) {
+      const position = application === undefined ? hub.position(id) : undefined;
+      if (position !== undefined) this.dependencies.guard(id, () => this.deliver(hub, position));
+      if (application !== undefined && permissions.refusalOfOpen(application, hub.rangesOf(id)) !== undefined)
+        this.close(id);
+    }
+    for (const [id, application] of this.#json.applications()) {
+      const refusal = permissions.refusalOfOpen(application, hub.rangesOf(id));
+      if (refusal !== undefined) this.#json.cancel(hub, id, refusal);
+    }
   }
 
   open(message: OpenMessage): void {
     const { open, application, reply } = message;
     const refusal = this.#refusalOfStream(open.stream);
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
-    if (application === undefined || !this.#permissions.areNeeded) return this.#serve(message);
+    if (application === undefined) return this.#serve(message);
     this.#afterLeader(open.stream, (revision) => {
-      const forbidden = this.#permissions.refusalOf(application, rangesOf(open.commands));
+      const forbidden = this.dependencies.permissions.refusalOfNew(application, rangesOf(open.commands));
       if (forbidden === undefined) this.#serve(message, revision);
       else this.dependencies.refuse(reply, forbidden);
     });
@@ -157,9 +161,8 @@ export class SubscriberStreams {
     const { request, application } = message;
     if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
     if (this.#isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
-    if (!this.#permissions.areNeeded) return this.#serveJson(message);
     this.#afterLeader(undefined, (revision) => {
-      const forbidden = this.#permissions.refusalOf(application, [request.spec.range]);
+      const forbidden = this.dependencies.permissions.refusalOfNew(application, [request.spec.range]);
       if (forbidden === undefined) this.#serveJson(message, revision);
       else this.#json.refuse(message, forbidden);
     });
@@ -180,14 +183,14 @@ export class SubscriberStreams {
         this.dependencies.hub()?.acknowledge(id, ack);
         if (application?.token !== undefined && application.token !== stream.application?.token)
           this.#changeToken(id, stream, application);
-        this.#command({ id, first, commands, application: stream.application });
+        this.#command({ id, first, commands }, stream);
       }
     }
     if (reply !== undefined && !close) this.#positionRequests.push({ id, stream, reply });
   }
 
   deliver(hub: WatchHub, delivery: WatchDelivery): void {
-    const origin = this.dependencies.origin();
+    const origin = this.#origin;
     if (this.#json.has(delivery.stream)) return this.#json.deliver(hub, delivery, origin);
     const stream = this.#streams.get(delivery.stream);
     if (stream === undefined) return;
@@ -207,14 +210,10 @@ export class SubscriberStreams {
     for (const request of requests) this.#answer(request);
   }
 
-  /** Drops subscribers that were silent for too long, and applications whose permissions may have gone. */
+  /** Drops subscribers that were silent for too long. */
   tick(): void {
     const { clock, hub, origin } = this.dependencies;
     const now = clock.now();
-    if (this.#permissions.areOutdated) {
-      this.endJson(OUTDATED_PERMISSIONS);
-      for (const [id, { application }] of this.#streams) if (application !== undefined) this.close(id);
-    }
     const current = hub();
     if (current !== undefined) this.#json.tick(current, now, origin());
     const before = now - this.options.streamIdleMs;
@@ -249,16 +248,16 @@ export class SubscriberStreams {
     const { min, max } = STREAM_WINDOW_BYTES;
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts);
     this.#streams.set(id, { deliver, whole, application, heardAt: clock.now() });
-    this.#command({ id, first: 1, commands, application }, revision);
+    this.#carryOut({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
 
-  #serveJson(message: JsonOpenMessage, revision?: Revision): void {
+  #serveJson(message: JsonOpenMessage, revision: Revision): void {
     const { hub, clock } = this.dependencies;
     const current = hub();
     if (current === undefined) return this.#json.refuse(message, NO_NODE);
     const { stream: id, create } = this.#json.open(current, message, clock.now());
-    this.#command({ id, first: 1, commands: [create], application: message.application }, revision);
+    this.#carryOut({ id, first: 1, commands: [create] }, revision);
   }
 
   /** Returns why there can't be a new stream with this id. */
@@ -267,6 +266,10 @@ export class SubscriberStreams {
     if (hub === undefined) return NO_NODE;
     if (id === EVENT_STREAM || this.#json.reserves(id) || hub.has(id)) return TAKEN_STREAM;
     return this.#isFull ? TOO_MANY_STREAMS : undefined;
+  }
+
+  get #origin(): WatchOrigin {
+    return { ...this.dependencies.origin(), ...this.dependencies.permissions.stamp };
   }
 
   get #isFull(): boolean {
@@ -278,22 +281,24 @@ export class SubscriberStreams {
     this.#waiting.add((revision) => this.dependencies.guard(id, () => carryOut(revision)));
   }
 
-  /**
-   * Carries out commands. Those of applications wait for the leader if a watch begins now, because the application may have written
-   * through any gateway. While authentication is on, every new watch waits, because its user may have changed.
-   */
-  #command(request: CommandRequest, revision?: Revision): void {
-    const { id, first, commands, application } = request;
-    if (application === undefined) return this.dependencies.hub()?.command(id, first, commands);
-    const ranges = rangesOf(commands);
-    const needsLeader = commands.some(startsNow) || (ranges.length > 0 && this.#permissions.areNeeded);
-    if (needsLeader && revision === undefined)
-      return this.#afterLeader(id, (told) => this.#command(request, told));
-    // The subscriber opens the stream again, and is told why it may not.
-    if (ranges.length > 0 && this.#permissions.refusalOf(application, ranges) !== undefined)
-      return this.close(id);
-    const known = revision ?? (0 as Revision);
-    const started = commands.map((command) => startingAfter(command, known));
+  /** A new watch of an application waits for the leader: the application may have written anywhere, and its user may have changed. */
+  #command(request: CommandRequest, stream: Stream): void {
+    const { id, commands } = request;
+    const ranges = stream.application === undefined ? [] : rangesOf(commands);
+    if (ranges.length === 0) return this.#carryOut(request);
+    this.#afterLeader(id, (revision) => {
+      if (this.#streams.get(id) !== stream) return;
+      // The subscriber opens the stream again, and is told why it may not.
+      if (this.dependencies.permissions.refusalOfNew(stream.application!, ranges) !== undefined)
+        this.close(id);
+      else this.#carryOut(request, revision);
+    });
+  }
+
+  /** @param revision Watches of new events start after it. */
+  #carryOut({ id, first, commands }: CommandRequest, revision?: Revision): void {
+    const started =
+      revision === undefined ? commands : commands.map((command) => startingAfter(command, revision));
     this.dependencies.hub()?.command(id, first, started);
   }
 
@@ -306,40 +311,23 @@ export class SubscriberStreams {
 
   /** The old token counts until the new one is checked. */
   #changeToken(id: StreamId, stream: Stream, application: Application): void {
-    if (!this.#permissions.areNeeded) {
-      stream.application = application;
-      return;
-    }
     this.#afterLeader(id, () => {
       const hub = this.dependencies.hub();
       if (hub === undefined || this.#streams.get(id) !== stream) return;
-      if (this.#permissions.refusalOf(application, hub.rangesOf(id)) !== undefined) this.close(id);
+      if (this.dependencies.permissions.refusalOfNew(application, hub.rangesOf(id)) !== undefined)
+        this.close(id);
       else stream.application = application;
     });
   }
 
-  /** Ends the watches of applications that may no longer read their keys. */
-  #endForbidden(): void {
-    const hub = this.dependencies.hub();
-    if (hub === undefined) return;
-    const refusalOf = (id: StreamId, application: Application): Refusal | undefined =>
-      this.#permissions.refusalOf(application, hub.rangesOf(id));
-    for (const [id, { application }] of this.#streams)
-      if (application !== undefined && refusalOf(id, application) !== undefined) this.close(id);
-    for (const [id, application] of this.#json.applications()) {
-      const refusal = refusalOf(id, application);
-      if (refusal !== undefined) this.#json.cancel(hub, id, refusal);
-    }
-  }
-
   #answer({ id, stream, reply }: PositionRequest): void {
-    const { publish, hub, origin } = this.dependencies;
+    const { publish, hub } = this.dependencies;
     const { source } = this.options;
     const isServed = stream !== undefined && this.#streams.get(id) === stream;
     const delivery = isServed ? hub()?.position(id) : undefined;
     if (delivery === undefined)
       return publish(reply, encodeWatchDelivery({ kind: "unknown", source, stream: id }));
-    publish(reply, encodeWatchDelivery({ kind: "delivery", source, origin: origin(), delivery }));
+    publish(reply, encodeWatchDelivery({ kind: "delivery", source, origin: this.#origin, delivery }));
   }
 }
 

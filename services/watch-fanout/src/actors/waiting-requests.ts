@@ -38,11 +38,6 @@ export class WaitingRequests {
   }
 }
 
-/** Whether the command creates a watch of new events only. */
-export function startsNow(command: WatchCommand): boolean {
-  return command.kind === "create" && command.next === 0;
-}
-
 export function startingAfter(command: WatchCommand, revision: Revision): WatchCommand {
   if (command.kind !== "create" || command.next !== 0) return command;
   return { ...command, seen: Math.max(command.seen, revision) as Revision };

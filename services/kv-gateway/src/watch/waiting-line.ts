@@ -1,0 +1,35 @@
+import { Deque } from "@quorate/base";
+
+/** Begins a wait, which may end at once. @returns A function that cancels it. */
+export type Wait = (done: () => void) => () => void;
+
+interface Step {
+  readonly run: () => void;
+  isReady: boolean;
+  cancel?: () => void;
+}
+
+/** Runs steps in their order, although some of them must first wait for something. */
+export class WaitingLine {
+  readonly #steps = new Deque<Step>();
+
+  get size(): number {
+    return this.#steps.size;
+  }
+
+  add(run: () => void, wait?: Wait): void {
+    if (wait === undefined && this.#steps.size === 0) return run();
+    const step: Step = { run, isReady: wait === undefined };
+    this.#steps.push(step);
+    if (wait === undefined) return;
+    step.cancel = wait(() => {
+      step.isReady = true;
+      while (this.#steps.peek()?.isReady === true) this.#steps.shift()!.run();
+    });
+  }
+
+  /** Drops the steps that have not run. */
+  clear(): void {
+    for (const { cancel } of this.#steps.drain()) cancel?.();
+  }
+}
