@@ -157,13 +157,19 @@ describe("a member with users", () => {
   it("delivers nothing that is written right after a revocation, and keeps the watches of others", async () => {
     const { address } = members.planOf("m1");
     await manage("user/grant", { user: "ann", role: "reader" });
-    const [ann, ofRoot] = [new EtcdWatch(address, { token: await token("ann") }), new EtcdWatch(address, root)];
+    const [ann, ofRoot] = [
+      new EtcdWatch(address, { token: await token("ann") }),
+      new EtcdWatch(address, root),
+    ];
     const overBroker: string[] = [];
     nats.subscribe("_INBOX.ann", { callback: (_error, message) => void overBroker.push(message.string()) });
     const sent = headers();
     sent.set("Content-Type", "text/json");
     sent.set("Authorization", await token("ann"));
-    nats.publish(`quorate.${members.name}.watch.create`, '{"key":"a"}', { reply: "_INBOX.ann", headers: sent });
+    nats.publish(`quorate.${members.name}.watch.create`, '{"key":"a"}', {
+      reply: "_INBOX.ann",
+      headers: sent,
+    });
     try {
       for (const watch of [ann, ofRoot]) watch.create({ key: Buffer.from("a") });
       await Promise.all([ann.untilCreated(), ofRoot.untilCreated()]);
@@ -171,7 +177,11 @@ describe("a member with users", () => {
       await manage("user/revoke", { name: "ann", role: "reader" });
       await http.post("/v3/kv/put", { key: base64("a"), value: base64("secret") }, root);
       await eventually("root's event", WITHIN, () => ofRoot.events.length > 0);
-      await eventually("ann's watches to end", WITHIN, () => ann.responses.length > 1 && overBroker.join().includes("denied"));
+      await eventually(
+        "ann's watches to end",
+        WITHIN,
+        () => ann.responses.length > 1 && overBroker.join().includes("denied"),
+      );
       expect([ann.events, overBroker.join().includes("secret")]).toEqual([[], false]);
     } finally {
       ann.close();
