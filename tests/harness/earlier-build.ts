@@ -1,4 +1,4 @@
-import { mkdir, readdir, symlink } from "node:fs/promises";
+import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { succeed } from "./child-process";
@@ -42,6 +42,10 @@ export async function buildEarlier(commit: string, folder: string): Promise<stri
  */
 export async function earlierTests(commit: string, folder: string): Promise<void> {
   await checkOut(commit, folder, ["tests", "nx.json"]);
+  // Its harness asks members on their internal subjects, which a development cluster now keeps from applications.
+  const harness = join(folder, "tests/harness/quorate-cluster.ts");
+  const text = await readFile(harness, "utf8");
+  await writeFile(harness, text.replace('["--broker-port",', '["--open-broker", "--broker-port",'));
   for (const service of services) {
     const compiled = join("services", service, "dist");
     await symlink(join(repositoryRoot, compiled), join(folder, compiled));
