@@ -47,6 +47,25 @@ describe("MemoryNetwork", () => {
     expect(asked).toEqual(["mine.0", undefined]);
   });
 
+  it("lets nobody get to a subscription, an inbox or a held answer by the subjects for parts", () => {
+    const { time, network } = start({ fragmentBytes: 1000, messageBytesMax: 10_000 });
+    const [service, client, other] = [
+      network.connect("service"),
+      network.connect("client"),
+      network.connect("other"),
+    ];
+    const received: string[] = [];
+    service.subscribe("internal", () => received.push("by the subscription"));
+    const { subject } = service.openInbox(() => received.push("by the inbox"));
+    other.subscribe("mine.r.0", () => received.push("a part of the answer"));
+    service.publish(client.openInbox(() => undefined).subject.replace(".i.", ".r."), new Uint8Array(20_000));
+    for (const scope of [0, 1, 2])
+      other.publish(subject.replace(/\.\w\.\w+$/, `.s.${scope}`), utf8("0"), { reply: "mine.r.0" });
+    other.publish("internal", utf8("0"));
+    time.advance(1000);
+    expect(received).toEqual(["by the subscription"]);
+  });
+
   it("repeats every delivery for the same seed, and not for another", () => {
     const faults = {
       delayMs: { min: 1, max: 50 },

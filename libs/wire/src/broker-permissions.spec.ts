@@ -74,6 +74,15 @@ describe("brokerPermissions", () => {
     }
   });
 
+  it("lets only internal requests have their answer sent to the inbox of a service", () => {
+    const { acceptsReply } = brokerUserOptions(CLUSTER, userOf("gateway"));
+    for (const reply of ["quorate.c.inbox.U1.service-X.r.0", "q.c.inbox.U1.service-X.r.0"]) {
+      expect(acceptsReply(reply, "quorate.c.kv.range")).toBe(false);
+      expect(acceptsReply(reply, "q.c.watch.open")).toBe(true);
+    }
+    expect(acceptsReply("quorate.c.inbox.U1.X.r.0", "quorate.c.kv.range")).toBe(true);
+  });
+
   it("gives anonymous users the permissions of clients, with a shared inbox", () => {
     const anyone = brokerPermissions(CLUSTER, { roles: ["client"], user: undefined });
     const client = brokerPermissions(CLUSTER, userOf("client"));

@@ -1,6 +1,6 @@
 import { eventually } from "../../harness/eventually";
-import { leaderOf } from "../../harness/member-states";
-import { QuorateCluster } from "../../harness/quorate-cluster";
+import { KubeadmMembers } from "../../harness/kubeadm-members";
+import { gainsOfOutsider, listenersOf } from "../../harness/listeners";
 import { ControlPlane, missingPrograms } from "./control-plane";
 
 jest.setTimeout(300_000);
@@ -16,16 +16,17 @@ interface List {
   readonly items: readonly Named[];
 }
 
-// Unmodified Kubernetes: two API servers, each with its own gateway, and all controllers.
+// Unmodified Kubernetes: two API servers and all controllers, on three members with kubeadm's flags and an intermediate CA.
 (missing.length === 0 ? describe : describe.skip)("a control plane of Kubernetes", () => {
-  let cluster: QuorateCluster;
+  let cluster: KubeadmMembers;
   let plane: ControlPlane;
 
   beforeAll(async () => {
-    cluster = await QuorateCluster.start({ members: 3, gateways: 2 });
+    cluster = await KubeadmMembers.start();
+    const urls = cluster.members.map(({ clientUrl }) => clientUrl);
     plane = await ControlPlane.start({
-      endpoints: ["gateway1", "gateway2"].map((gateway) => [`http://${cluster.address(gateway)}`]),
-      flags: ["--etcd-compaction-interval", "5s", "--event-ttl", "10s"],
+      endpoints: [urls.slice(0, 2), urls.slice(1)],
+      flags: [...cluster.apiServerFlags, "--etcd-compaction-interval", "5s", "--event-ttl", "10s"],
     });
     await plane.kubectl(0, ["create", "namespace", "shop"]);
   });
@@ -67,6 +68,26 @@ interface List {
     expect(pods.items).toHaveLength(5);
   });
 
+  it("gives a Secret to no process without a certificate, at any address of the members", async () => {
+    const secret = { cluster: "etcd-cluster", key: "/registry/secrets/shop/db", value: "hunter2" };
+    await plane.kubectl(0, [
+      "create",
+      "secret",
+      "generic",
+      "db",
+      "-n",
+      "shop",
+      `--from-literal=p=${secret.value}`,
+    ]);
+    const listeners = cluster.members.flatMap(({ process }) => listenersOf(process.pid!));
+    expect(listeners.filter(({ kind }) => kind !== "tcp")).toEqual([]);
+    const gains = await gainsOfOutsider(
+      listeners.map(({ address }) => address),
+      secret,
+    );
+    expect(gains.flat()).toEqual(["metrics", "metrics", "metrics"]);
+  });
+
   it("reads a new object at another API server at once", async () => {
     for (let i = 0; i < 10; i += 1) {
       const writer = i % 2;
@@ -88,13 +109,14 @@ interface List {
 
   it("continues while the leader is killed, with complete watch caches", async () => {
     for (const replicas of [40, 10, 60]) {
-      const leader = await leaderOf(cluster, 20_000);
+      const leader = await cluster.leader();
       const scaled = scale(replicas);
-      await cluster.tell("kill", leader);
+      await leader.process.kill();
       // After an unknown outcome the API server returns an error. Setting a number of replicas can be repeated.
       await scaled.catch(() => eventually("an answer", { withinMs: 20_000 }, () => scale(replicas)));
       await untilReplicas(1, replicas);
-      await cluster.tell("start", leader);
+      leader.process.start();
+      await cluster.untilReady();
     }
     for (const path of ["/api/v1/namespaces/shop/pods", "/apis/apps/v1/namespaces/shop/replicasets"]) {
       await eventually(`${path} to be the same in store and caches`, { withinMs: 20_000 }, async () => {

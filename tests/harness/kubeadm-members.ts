@@ -1,0 +1,104 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parse } from "yaml";
+
+import { eventually } from "./eventually";
+import { HttpCaller } from "./http-caller";
+import { KeptProcess } from "./kept-process";
+import { freePorts } from "./ports";
+import { nodeExecutable, repositoryRoot, serviceMain } from "./repository";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { TestAuthority, writePair } from "./test-authority";
+
+export interface KubeadmMember {
+  readonly process: KeptProcess;
+  readonly clientUrl: string;
+  readonly probes: HttpCaller;
+}
+
+/** Returns the flags of the static pod in infra/kubeadm. */
+export function kubeadmFlags(): readonly string[] {
+  const pod = parse(readFileSync(join(repositoryRoot, "infra/kubeadm/etcd.yaml"), "utf8")) as {
+    spec: { containers: [{ command: string[] }] };
+  };
+  return pod.spec.containers[0].command.slice(2);
+}
+
+/** Writes `ca.crt` of an intermediate CA, and certificates of it for 127.0.0.1 and 127.0.0.2: `server`, `peer` and `client`. */
+export function writeCertificates(folder: string): void {
+  const authority = new TestAuthority("etcd-ca", new TestAuthority("root"));
+  writeFileSync(join(folder, "ca.crt"), authority.pair.cert);
+  for (const name of ["server", "peer", "client"]) {
+    const pair = authority.issue({ commonName: name, hosts: ["127.0.0.1", "127.0.0.2"] });
+    writePair({ cert: join(folder, `${name}.crt`), key: join(folder, `${name}.key`) }, pair);
+  }
+}
+
+/** Three members with kubeadm's command line. Only names, addresses and paths differ. */
+export class KubeadmMembers implements AsyncDisposable {
+  private constructor(
+    private readonly folder: TemporaryFolder,
+    readonly members: readonly KubeadmMember[],
+  ) {}
+
+  static async start(): Promise<KubeadmMembers> {
+    const folder = await temporaryFolder("kubeadm");
+    writeCertificates(folder.path);
+    const ports = await freePorts(9);
+    const places = [0, 1, 2].map((at) => ({ name: `cp${at + 1}`, ports: ports.slice(3 * at, 3 * at + 3) }));
+    const founders = places.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
+    const members = places.map(({ name, ports }) => {
+      const flags = kubeadmFlags().map((flag) =>
+        flag.startsWith("--initial-cluster=")
+          ? `--initial-cluster=${founders}`
+          : flag
+              .replace("=cp1", `=${name}`)
+              .replaceAll("10.0.0.11", "127.0.0.2")
+              .replace(/:(2379|2380|2381)\b/g, (_, port) => `:${ports[Number(port) - 2379]}`)
+              .replace("/var/lib/etcd", join(folder.path, name))
+              .replace("/etc/kubernetes/pki/etcd", folder.path),
+      );
+      const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
+      const process = new KeptProcess({ command, logPath: join(folder.path, `${name}.log`) });
+      process.start();
+      return {
+        process,
+        clientUrl: `https://127.0.0.1:${ports[0]}`,
+        probes: new HttpCaller(`127.0.0.1:${ports[2]}`),
+      };
+    });
+    const cluster = new KubeadmMembers(folder, members);
+    await cluster.untilReady().catch(async (error: unknown) => {
+      await cluster[Symbol.asyncDispose]();
+      throw error;
+    });
+    return cluster;
+  }
+
+  /** The flags that kubeadm gives an API server for the certificates. */
+  get apiServerFlags(): readonly string[] {
+    const files = { cafile: "ca.crt", certfile: "client.crt", keyfile: "client.key" };
+    return Object.entries(files).map(([flag, file]) => `--etcd-${flag}=${join(this.folder.path, file)}`);
+  }
+
+  async untilReady(): Promise<void> {
+    for (const { probes } of this.members)
+      await eventually(
+        "a member to be ready",
+        { withinMs: 60_000 },
+        async () => (await probes.get("/readyz")).status === 200,
+      );
+  }
+
+  leader(): Promise<KubeadmMember> {
+    return eventually("a leader", { withinMs: 20_000 }, async () => {
+      const pages = await Promise.all(this.members.map(({ probes }) => probes.get("/metrics")));
+      return this.members[pages.findIndex(({ text }) => /^etcd_server_is_leader 1$/m.test(text))];
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.members.map(({ process }) => process.kill()));
+    await this.folder[Symbol.asyncDispose]();
+  }
+}
