@@ -66,6 +66,11 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
       [...CLOSED, "client: ", "other of the broker: "],
     ],
     [
+      "a plain --listen-nats-url, which is INSECURE",
+      kubeadm("--listen-nats-url=nats://127.0.0.1:2382"),
+      [...CLOSED, "client: ", "applications: key by nats, broker", "other of the broker: "],
+    ],
+    [
       "the package's settings, which are as open as etcd's",
       defaults,
       [
@@ -76,60 +81,65 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
   ];
 
 (process.platform === "linux" ? describe : describe.skip)("the sockets of a member", () => {
-  it.each(SETUPS)("are all known, and give no more than their rows say, with %s", async (_, launch, rows) => {
-    await using folder = await temporaryFolder("listeners");
-    writeCertificates(folder.path);
-    const dataDir = join(folder.path, "data");
-    const ports = await freePorts(3);
-    const local: Localize = (text) =>
-      text
-        .replace(/:(2379|2380|2381)\b/g, (_all, port) => `:${ports[Number(port) - 2379]}`)
-        .replaceAll("10.0.0.11", "127.0.0.2")
-        .replace(/10\.0\.0\.1\b|0\.0\.0\.0|[\w.-]+\.svc/g, "127.0.0.1")
-        .replace(/\/var\/lib\/etcd|\/data\/quorate/, dataDir)
-        .replace(
-          /(?:\/etc\/kubernetes\/pki\/etcd|\/etc\/quorate\/tls|\/tls\/client|\/tls\/peer)\//g,
-          `${folder.path}/`,
-        )
-        .replace(/\/tls\.(crt|key)/g, "/server.$1")
-        .replace("peer-ca.crt", "ca.crt");
-    const { flags, environment = {} } = launch(local, folder.path);
-    const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
-    const member = new KeptProcess({ command, environment, logPath: join(folder.path, "log") });
-    await using _running = { [Symbol.asyncDispose]: () => member.kill() };
-    member.start();
-    const probes = new HttpCaller(`127.0.0.1:${ports[launch === defaults ? 0 : 2]}`);
-    await eventually(
-      "the member to be ready",
-      { withinMs: 60_000 },
-      async () => (await probes.get("/readyz")).status === 200,
-    );
+  it.each(SETUPS)(
+    "are all known, and give no more than their rows say, with %s",
+    async (title, launch, rows) => {
+      await using folder = await temporaryFolder("listeners");
+      writeCertificates(folder.path);
+      const dataDir = join(folder.path, "data");
+      const ports = await freePorts(4);
+      const local: Localize = (text) =>
+        text
+          .replace(/:(2379|2380|2381|2382)\b/g, (_all, port) => `:${ports[Number(port) - 2379]}`)
+          .replaceAll("10.0.0.11", "127.0.0.2")
+          .replace(/10\.0\.0\.1\b|0\.0\.0\.0|[\w.-]+\.svc/g, "127.0.0.1")
+          .replace(/\/var\/lib\/etcd|\/data\/quorate/, dataDir)
+          .replace(
+            /(?:\/etc\/kubernetes\/pki\/etcd|\/etc\/quorate\/tls|\/tls\/client|\/tls\/peer)\//g,
+            `${folder.path}/`,
+          )
+          .replace(/\/tls\.(crt|key)/g, "/server.$1")
+          .replace("peer-ca.crt", "ca.crt");
+      const { flags, environment = {} } = launch(local, folder.path);
+      const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
+      const member = new KeptProcess({ command, environment, logPath: join(folder.path, "log") });
+      await using _running = { [Symbol.asyncDispose]: () => member.kill() };
+      member.start();
+      const probes = new HttpCaller(`127.0.0.1:${ports[launch === defaults ? 0 : 2]}`);
+      await eventually(
+        "the member to be ready",
+        { withinMs: 60_000 },
+        async () => (await probes.get("/readyz")).status === 200,
+      );
 
-    const secret = { key: "/registry/secrets/default/db", value: "hunter2" };
-    const put = [serviceMain("quorate"), "put", secret.key, secret.value, "--data-dir", dataDir];
-    expect(await run(nodeExecutable, put, { timeoutMs: 30_000 })).toMatchObject({ stdout: "OK\n" });
-    const { cluster } = JSON.parse(readFileSync(join(dataDir, "member.json"), "utf8")) as { cluster: string };
-    const log = readFileSync(join(folder.path, "log"), "utf8");
-    const [, applications] = /"url":"nats:[^"]*:(\d+)"/.exec(log) ?? [];
-    const names = new Map(
-      [...ports, Number(applications)].map((port, at) => [
-        port,
-        ["client", "peer", "metrics", "applications"][at],
-      ]),
-    );
+      const secret = { key: "/registry/secrets/default/db", value: "hunter2" };
+      const put = [serviceMain("quorate"), "put", secret.key, secret.value, "--data-dir", dataDir];
+      expect(await run(nodeExecutable, put, { timeoutMs: 30_000 })).toMatchObject({ stdout: "OK\n" });
+      const { cluster } = JSON.parse(readFileSync(join(dataDir, "member.json"), "utf8")) as {
+        cluster: string;
+      };
+      const log = readFileSync(join(folder.path, "log"), "utf8");
+      const [, applications] = /"url":"nats:[^"]*:(\d+)"/.exec(log) ?? [];
+      const names = new Map(
+        [...ports.slice(0, 3), Number(applications)].map((port, at) => [
+          port,
+          ["client", "peer", "metrics", "applications"][at],
+        ]),
+      );
 
-    const listeners = listenersOf(member.pid!);
-    expect(listeners.filter(({ kind }) => kind !== "tcp")).toEqual([]);
-    const gains = await gainsOfOutsider(
-      listeners.map(({ address }) => address),
-      { cluster, ...secret },
-    );
-    const found = listeners.map(({ address, isOfChild }, at) => {
-      const name =
-        names.get(Number(address.split(":").at(-1))) ?? `other of the ${isOfChild ? "broker" : "member"}`;
-      return `${name}: ${gains[at]!.join(", ")}`;
-    });
-    expect(found.sort()).toEqual([...rows].sort());
-    expect(log).not.toContain("INSECURE");
-  });
+      const listeners = listenersOf(member.pid!);
+      expect(listeners.filter(({ kind }) => kind !== "tcp")).toEqual([]);
+      const gains = await gainsOfOutsider(
+        listeners.map(({ address }) => address),
+        { cluster, ...secret },
+      );
+      const found = listeners.map(({ address, isOfChild }, at) => {
+        const name =
+          names.get(Number(address.split(":").at(-1))) ?? `other of the ${isOfChild ? "broker" : "member"}`;
+        return `${name}: ${gains[at]!.join(", ")}`;
+      });
+      expect(found.sort()).toEqual([...rows].sort());
+      expect(log.includes("INSECURE")).toBe(title.includes("INSECURE"));
+    },
+  );
 });
