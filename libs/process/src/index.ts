@@ -123,7 +123,7 @@ export { readRevocations, RevocationListError, type Revocations } from "./tls/re
 export { selfSignedCertificate, type SelfSignedRequest } from "./tls/self-signed-certificate";
 export { selfSignedFiles } from "./tls/self-signed-files";
 export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/transport-nats";
-export { ServerRefusedError, TlsDialer, type TlsDialerOptions } from "./tls/tls-dialer";
+export { TlsDialer, type TlsDialerOptions } from "./tls/tls-dialer";
 export type { TlsGuardDependencies } from "./tls/tls-guard";
 export { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls/tls-files";
 export { trialHandshake } from "./tls/trial-handshake";

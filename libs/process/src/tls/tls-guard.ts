@@ -35,6 +35,11 @@ export interface TlsGuardDependencies {
   readonly revoked?: (() => void) | undefined;
 }
 
+export interface RemoteAddress {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+}
+
 /** The other side of a connection, after the handshake. */
 export interface TlsPeer {
   readonly role: TlsRole;
@@ -144,11 +149,10 @@ export class TlsGuard {
 
   /** Looks at the files while there is somebody to shut out. */
   #keepWatching(): void {
-    this.#timer ??= setTimeout(() => {
+    this.#timer ??= setInterval(() => {
+      if (this.#open.size + this.#accepted.size > 0) return this.#reload();
+      clearInterval(this.#timer);
       this.#timer = undefined;
-      if (this.#open.size + this.#accepted.size === 0) return;
-      this.#reload();
-      this.#keepWatching();
     }, CHECK_INTERVAL_MS / 4).unref();
   }
 
@@ -209,10 +213,7 @@ export function systemAuthorities(): string[] {
 }
 
 /** Returns the fields of a log line that name the other side. A closed socket has forgotten them. */
-export function addressOf({ remoteAddress, remotePort }: Pick<TLSSocket, "remoteAddress" | "remotePort">): {
-  readonly remoteAddress: string | undefined;
-  readonly remotePort: number | undefined;
-} {
+export function addressOf({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
   return { remoteAddress, remotePort };
 }
 

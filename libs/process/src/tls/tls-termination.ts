@@ -7,6 +7,7 @@ import {
   addressOf,
   systemAuthorities,
   TlsGuard,
+  type RemoteAddress,
   type TlsGuardDependencies,
   type TlsGuardOptions,
 } from "./tls-guard";
@@ -66,9 +67,9 @@ export class TlsTermination {
   }
 
   /** Starts a handshake. The connection belongs to this object afterwards. */
-  take(connection: Duplex): void {
+  take(connection: Duplex & RemoteAddress): void {
     const { clientCertificates, protocols = ["h2", "http/1.1"], handshakeMs = HANDSHAKE_MS } = this.options;
-    const address = addressOf(connection as Socket);
+    const address = addressOf(connection);
     const socket = new TLSSocket(connection, {
       isServer: true,
       secureContext: this.#guard.context(),
@@ -118,7 +119,7 @@ export class TlsTermination {
     return this.#guard.judge(socket, { role: "client", chainError: error ? String(error.code) : undefined });
   }
 
-  #logRefusal(address: ReturnType<typeof addressOf>, reason: string): void {
+  #logRefusal(address: RemoteAddress, reason: string): void {
     const now = this.dependencies.now();
     if (now - this.#loggedSince >= REFUSALS_MS) {
       this.#loggedSince = now;
