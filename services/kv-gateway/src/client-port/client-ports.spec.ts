@@ -1,6 +1,7 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { request, type IncomingMessage } from "node:http";
+import { connect } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
@@ -20,6 +21,7 @@ const says =
 describe("ClientPorts", () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-ports-"));
   const opened: ClientPorts[] = [];
+  let certifiedName: string | undefined;
 
   afterEach(async () => {
     for (const ports of opened.splice(0)) await ports.stop(0);
@@ -50,8 +52,10 @@ describe("ClientPorts", () => {
         api: { everything: says("api"), pages: says("pages"), stop: () => undefined },
         methods: {
           unary: {
-            "etcdserverpb.KV/Put": (_bytes, _context, reply) =>
-              void reply({ kind: "ok", bytes: new Uint8Array(0) }),
+            "etcdserverpb.KV/Put": (_bytes, context, reply) => {
+              ({ certifiedName } = context);
+              return void reply({ kind: "ok", bytes: new Uint8Array(0) });
+            },
           },
           streams: {},
         },
@@ -79,6 +83,30 @@ describe("ClientPorts", () => {
     const [{ "grpc-status": grpcStatus }] = (await trailers) as [Record<string, unknown>];
     return [...pages.map(({ status, text }) => `${status} ${text}`), Number(grpcStatus)];
   }
+
+  it.each([
+    [true, expect.any(String)],
+    [false, undefined],
+  ])(
+    "takes a certificate's name for a user only with --client-cert-auth: %s",
+    async (clientCertAuth, name: unknown) => {
+      const trustedCaFile = testCertificate("authority");
+      const { urls } = await listen({ listenClientUrl: [ANY_TLS_PORT], trustedCaFile, clientCertAuth });
+      const [ca, cert, key] = [trustedCaFile, testCertificate("client"), testKey("client")].map((file) =>
+        readFileSync(file),
+      );
+      const session = connect(urls.client[0]!, { ca, cert, key });
+      certifiedName = "not called";
+      const call = session.request({
+        ":method": "POST",
+        ":path": "/etcdserverpb.KV/Put",
+        "content-type": "application/grpc",
+      });
+      await once(call.end(new Uint8Array(5)).resume(), "trailers");
+      session.destroy();
+      expect(certifiedName).toEqual(name);
+    },
+  );
 
   it.each([ANY_PORT, ANY_TLS_PORT])(
     "serves everything at %s, until HTTP has an address of its own",
