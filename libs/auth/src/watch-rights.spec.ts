@@ -40,8 +40,8 @@ describe("WatchRights", () => {
   // Each row has the changes between two checks, and the logins whose open watch ends.
   it.each<readonly [string, readonly AuthCommand[], readonly string[]]>([
     ["another user is added", [add("bob")], []],
-    ["the password changes, and then something else", [PASSWORD, add("bob")], []],
-    ["something else changes, and then the password", [add("bob"), PASSWORD], []],
+    ["the password changes, and then something else", [PASSWORD, add("bob")], ["simple"]],
+    ["something else changes, and then the password", [add("bob"), PASSWORD], ["simple"]],
     ["authentication is turned off and on", [{ action: "disable" }, ENABLE], []],
     [
       "the role is revoked",

@@ -8,8 +8,8 @@ interface Watcher {
   readonly user: string;
   /** `since` of the user at the last check. `undefined`: a certificate names the user. */
   readonly since: number | undefined;
-  /** The auth revision of the last check. */
-  readonly checkedAt: number;
+  /** The auth revision of the last check. `undefined`: a simple token names `since`, so a new password ends its watches. */
+  readonly checkedAt: number | undefined;
 }
 
 /**
@@ -30,7 +30,11 @@ export class WatchRights {
     if (typeof caller === "string") return caller;
     const isCertified = caller.since === undefined && caller.revision === undefined;
     const since = isCertified ? undefined : state.users.get(caller.user)?.since;
-    this.#watcher = { user: caller.user, since, checkedAt: state.revision };
+    this.#watcher = {
+      user: caller.user,
+      since,
+      checkedAt: caller.since === undefined ? state.revision : undefined,
+    };
     return refusalOfRanges(access, caller, ranges);
   }
 
@@ -45,12 +49,12 @@ export class WatchRights {
 }
 
 /**
- * Follows a change of the password. A new user of the same name also has a new `since`, and must not inherit the watches. It takes a
+ * Follows a change of the password under a JSON Web Token. A new user of the same name also has a new `since`, and must not inherit the watches. It takes a
  * revision before that one to delete the old user, and one after it to grant a role.
  */
 function followed(watcher: Watcher, { users, revision }: AuthState): Watcher {
   const since = users.get(watcher.user)?.since;
-  if (watcher.since === undefined || since === undefined) return watcher;
+  if (watcher.since === undefined || watcher.checkedAt === undefined || since === undefined) return watcher;
   const isSameUser =
     since === watcher.since ||
     since === watcher.checkedAt + 1 ||

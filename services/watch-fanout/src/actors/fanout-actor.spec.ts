@@ -298,6 +298,7 @@ describe("FanoutActor", () => {
       ],
       ["role", { action: "user-revoke-role", name: "ann", role: "reader" }],
       ["user", { action: "user-delete", name: "ann" }],
+      ["password", { action: "user-change-password", name: "ann", passwordHash: "x" }],
     ])("ends the streams of a user who has lost his %s, and no others", (_what, command) => {
       const { actor, follow, lead, login, open, ask, told } = start();
       follow({ isAuthEnabled: true });
