@@ -2,6 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { certificatesIn, isForHost, readTlsFiles, TlsFilesError, trialHandshake } from "@quorate/process";
 import type { PlannedCertificate } from "./check-plan";
+import { filesFinding } from "./files-finding";
 import { failure, ok, warning, type Finding } from "./finding";
 
 const DAY_MS = 86_400_000;
@@ -42,11 +43,6 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
     if (!(error instanceof TlsFilesError)) throw error;
     return [filesFinding(error)];
   }
-}
-
-/** The start ends with the same message. */
-export function filesFinding({ flag = "certificates", message }: TlsFilesError): Finding {
-  return failure(flag, { text: message, remedy: "Give a valid file that this user can read." });
 }
 
 /** @returns `undefined` if the certificate is valid for longer. */

@@ -4,7 +4,7 @@ import { dialPeer } from "../peers/dial-peer";
 import { reasonInFiles } from "../peers/direct-routes";
 import { reasonForRelay, type PeerOptions } from "../peers/peer-options";
 import { peerDialerOf } from "../peers/peer-tls";
-import { filesFinding } from "./certificates";
+import { filesFinding } from "./files-finding";
 import { ok, warning, type Finding } from "./finding";
 
 export interface PlannedPeers {
