@@ -90,7 +90,7 @@ export function renderRole(
       const linesFor = (access: "read" | "write"): string[] =>
         permissions
           .filter((permission) => permission.access === access || permission.access === "readwrite")
-          .map(({ range }) => `\t${printable(rangeText(range) + prefixNote(range))}`);
+          .map(({ range }) => `\t${permissionLine(range)}`);
       const lines = [
         `Role ${printable(role)}`,
         "KV Read:",
@@ -128,6 +128,12 @@ export function rangeText({ start, end }: KeyRange): string {
   const key = Buffer.from(start).toString();
   if (end === undefined) return key;
   return isOpen(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
+}
+
+/** The range of all keys begins with a zero byte. Nobody chose it, so it stays as in etcdctl. */
+function permissionLine(range: KeyRange): string {
+  const text = rangeText(range) + prefixNote(range);
+  return text === "[\0, <open ended>" ? text : printable(text);
 }
 
 function prefixNote({ start, end }: KeyRange): string {
