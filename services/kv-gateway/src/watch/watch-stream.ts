@@ -1,6 +1,6 @@
 import { assertNever, Deque, type Clock, type Timer } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client";
-import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
+import { isEmptyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type Span } from "@quorate/process";
 import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
 import {

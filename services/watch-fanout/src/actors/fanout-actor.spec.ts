@@ -9,7 +9,6 @@ import {
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { createLogger, newTokenProvider, NO_TRACER } from "@quorate/process";
-import type { Term } from "@quorate/raft";
 import type { SourceId, StreamId, WatchCommand, WatcherNumber } from "@quorate/watch";
 import { decodeWatchDelivery, mvccpb, parseClusterName, Subjects, type FeedPosition } from "@quorate/wire";
 import { readJsonRequest } from "../json/json-request";
@@ -69,7 +68,7 @@ function feedOf(main: number, authVersion: number, bare = false): FanoutMessage 
   const span = { prevRevision: (main - 1) as Revision, revision: main as Revision, compactRevision };
   return {
     kind: "feed",
-    batch: { ...span, term: 1 as Term, authVersion, bare, events: historyOf(main).events },
+    batch: { ...span, term: 1 as FeedPosition["term"], authVersion, bare, events: historyOf(main).events },
   };
 }
 
