@@ -101,6 +101,7 @@ class TestCluster {
     const cluster = {
       members: () => Promise.resolve(this.members),
       clusterId: () => Promise.resolve(CLUSTER),
+      awaiting: () => Promise.resolve(undefined),
     };
     return { cluster, clock: this.#time, logger: SILENT_LOGGER };
   }

@@ -27,6 +27,13 @@ export interface ClusterView {
   clusterId(): Promise<bigint>;
 }
 
+export interface JoiningView {
+  /** Answers only if the cluster lacks a majority, and gets one with the voter that `isSelf` selects. */
+  awaiting(
+    isSelf: (member: Pick<Member, "peerUrls">) => boolean,
+  ): Promise<{ readonly clusterId: bigint; readonly members: readonly Member[] } | undefined>;
+}
+
 export interface AdmissionDependencies {
   readonly cluster: ClusterView;
   readonly clock: Clock;
@@ -105,12 +112,15 @@ export function admitFounder(
  */
 export async function admitJoining(
   { name, peerUrls }: AdmissionOptions,
-  { cluster, clock, logger }: AdmissionDependencies,
+  { cluster, clock, logger }: AdmissionDependencies & { readonly cluster: JoiningView },
 ): Promise<Admission> {
   const own = [...peerUrls].sort().join();
   let loggedAt = -Infinity;
   for (;;) {
-    const members = await cluster.members();
+    const confirmed = await cluster.members();
+    const awaiting =
+      confirmed === undefined ? await cluster.awaiting((member) => hasUrls(member, peerUrls)) : undefined;
+    const members = confirmed ?? awaiting?.members;
     if (members !== undefined) {
       const added = memberWith(peerUrls, members);
       mustBeUnstarted(
@@ -118,7 +128,11 @@ export async function admitJoining(
         added,
         `no member has the peer URL ${own}. Add it first: \`etcdctl member add ${name} --learner --peer-urls=${own}\``,
       );
-      return { memberId: added!.id, clusterId: await cluster.clusterId(), origin: "joined" };
+      return {
+        memberId: added!.id,
+        clusterId: awaiting?.clusterId ?? (await cluster.clusterId()),
+        origin: "joined",
+      };
     }
     if (clock.now() - loggedAt >= LOG_EVERY_MS) {
       loggedAt = clock.now();
@@ -131,8 +145,11 @@ export async function admitJoining(
 }
 
 function memberWith(peerUrls: readonly string[], members: readonly Member[]): Member | undefined {
-  const own = [...peerUrls].sort().join();
-  return members.find((member) => [...member.peerUrls].sort().join() === own);
+  return members.find((member) => hasUrls(member, peerUrls));
+}
+
+function hasUrls(member: Pick<Member, "peerUrls">, peerUrls: readonly string[]): boolean {
+  return member.peerUrls.toSorted().join() === peerUrls.toSorted().join();
 }
 
 /** A member that has client URLs has run before, because it publishes them at its first start. */

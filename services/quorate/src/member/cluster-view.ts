@@ -11,12 +11,13 @@ import {
   type ClusterName,
   type NodeStatus,
 } from "@quorate/wire";
-import type { ClusterView } from "./admission";
+import type { ClusterView, JoiningView } from "./admission";
+import { reportForAwaitedVoter } from "./awaited-voter";
 
 const TIMEOUT_MS = 1500;
 
 /** Asks the cluster over `transport`. `members` returns `undefined` at once while no gateway runs, instead of after a timeout. */
-export function clusterViewOf(cluster: ClusterName, transport: Transport): ClusterView {
+export function clusterViewOf(cluster: ClusterName, transport: Transport): ClusterView & JoiningView {
   const client = new QuorateClient({ cluster, timeoutMs: TIMEOUT_MS }, { transport });
   const subjects = new Subjects(cluster);
   const answerOf = (subject: string, request: Uint8Array): Promise<Uint8Array | undefined> =>
@@ -25,6 +26,13 @@ export function clusterViewOf(cluster: ClusterName, transport: Transport): Clust
         resolve(result.kind === "answer" ? Uint8Array.from(result.payload) : undefined),
       );
     });
+  const statusOf = async (member: NodeStatus["memberId"]): Promise<NodeStatus | undefined> => {
+    const status = await answerOf(
+      subjects.node(member, "status"),
+      encodeNodeStatusRequest({ metrics: false }),
+    );
+    return status && decodeNodeStatus(status);
+  };
   /** A member has no user. While authentication is on, it asks the leader in place of a gateway. */
   const leaderStatus = async (): Promise<NodeStatus | undefined> => {
     const notice = await answerOf(subjects.leader, EMPTY_BYTES);
@@ -34,11 +42,7 @@ export function clusterViewOf(cluster: ClusterName, transport: Transport): Clust
     const nothing = encodeReadRequest({ reads: [], serializable: false });
     const confirmation = await answerOf(subjects.node(leader, "read"), nothing);
     if (confirmation === undefined || decodeReadResponse(confirmation).kind !== "results") return undefined;
-    const status = await answerOf(
-      subjects.node(leader, "status"),
-      encodeNodeStatusRequest({ metrics: false }),
-    );
-    return status && decodeNodeStatus(status);
+    return statusOf(leader);
   };
   return {
     members: async () => {
@@ -49,6 +53,16 @@ export function clusterViewOf(cluster: ClusterName, transport: Transport): Clust
       } catch (error) {
         return error instanceof AccessError ? (await leaderStatus())?.members.map(memberOf) : undefined;
       }
+    },
+    awaiting: async (isSelf) => {
+      const notice = await answerOf(subjects.leader, EMPTY_BYTES);
+      const first = notice && (await statusOf(decodeLeaderNotice(notice).sender));
+      const statuses = await Promise.all((first?.members ?? []).map(({ id }) => statusOf(id)));
+      const report = reportForAwaitedVoter(
+        statuses.filter((status) => status !== undefined),
+        isSelf,
+      );
+      return report && { clusterId: report.clusterId, members: report.members.map(memberOf) };
     },
     clusterId: async () => {
       try {

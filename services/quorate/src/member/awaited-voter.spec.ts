@@ -1,0 +1,39 @@
+import { reportForAwaitedVoter, type MemberReport } from "./awaited-voter";
+
+/** `members` has a letter for each member: "s" is the one that asks, and a capital is a learner. */
+function report(from: string, members: string, appliedIndex = 5): MemberReport {
+  const idOf = (name: string) => BigInt(name.toLowerCase().charCodeAt(0));
+  const listed = Array.from(members, (name) => ({
+    id: idOf(name),
+    name: name.toLowerCase(),
+    learner: name < "a",
+  }));
+  return { clusterId: 1n, memberId: idOf(from), appliedIndex, members: listed } as unknown as MemberReport;
+}
+
+const chosen = (reports: MemberReport[]) => reportForAwaitedVoter(reports, ({ name }) => name === "s");
+
+describe("a new voter without a confirmed list of members", () => {
+  it.each([
+    ["as", "a", true],
+    ["abs", "a", true],
+    ["abs", "ab", false],
+    ["abcs", "ab", true],
+    ["abcs", "a", false],
+    ["abcds", "ab", true],
+    ["abcds", "abc", false],
+    ["aS", "a", false],
+    ["abS", "a", false],
+    ["abCs", "c", false],
+    ["ab", "a", false],
+    ["as", "s", false],
+    ["as", "", false],
+  ])("among %s, of which %s answer, starts: %s", (members, answering, starts) => {
+    expect(chosen(Array.from(answering, (from) => report(from, members))) !== undefined).toBe(starts);
+  });
+
+  it("goes by the member that has applied most", () => {
+    expect(chosen([report("a", "abc", 4), report("b", "abcs", 5)])?.appliedIndex).toBe(5);
+    expect(chosen([report("a", "abc", 6), report("b", "abcs", 5)])).toBeUndefined();
+  });
+});
