@@ -204,6 +204,12 @@ describe("a client with credentials", () => {
     expect(cluster.logins).toBe(2);
   });
 
+  it("rejects `started` of a watch whose fixed token is refused", async () => {
+    const watch = cluster.client({ token: "ended" }).watch("a");
+    expect(await cluster.outcomeOf(watch.started)).toMatchObject({ reason: "invalid-token" });
+    expect(await cluster.outcomeOf(watch.next())).toMatchObject({ reason: "invalid-token" });
+  });
+
   it("ends watches and informers that its user may not have", async () => {
     cluster.refusal = DENIED;
     const client = cluster.client(ann);

@@ -85,6 +85,7 @@ export class Watch
     private readonly dependencies: WatchDependencies,
   ) {
     this.started = this.#started.promise;
+    this.started.catch(() => undefined); // a caller may wait only for the events
     let request: WatchRequest;
     try {
       dependencies.mustBeOpen();
@@ -97,7 +98,6 @@ export class Watch
       // Like every failure it is thrown where the caller waits.
       this.#connection = NO_STREAM;
       this.#end = { error: error as Error };
-      this.started.catch(() => undefined);
       this.#started.reject(error);
       return;
     }
@@ -183,6 +183,7 @@ export class Watch
   #finish(error: Error | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
+    if (error !== undefined) this.#started.reject(error);
     this.#connection.close();
     this.dependencies.ended(this);
     this.options.signal?.removeEventListener("abort", this.#abort);
