@@ -7,12 +7,6 @@ const READING = 2;
 const STATE = 0;
 const GENERATION = 1;
 
-/**
- * `close` waits this many milliseconds for a read. If it takes longer, the reader's thread was killed, for example because the
- * process ends. Then it can't use the database any more.
- */
-const CLOSE_MS_MAX = 1000;
-
 /** An open database. */
 export interface SharedDatabase {
   /** Rises each time a database is opened. */
@@ -41,11 +35,21 @@ export class DatabaseShare {
     Atomics.store(this.#words, STATE, OPEN);
   }
 
-  /** Must be called before the database is closed, from any thread. Waits for the reader. Idempotent. */
-  close(): void {
+  /**
+   * Must be called before the database is closed, from any thread. Waits for the reader, however long its read takes. Idempotent.
+   *
+   * @param waitMsMax Only for the thread that calls `readerEnded`, because it can't do that while it waits.
+   */
+  close(waitMsMax = Number.POSITIVE_INFINITY): void {
     while (Atomics.compareExchange(this.#words, STATE, OPEN, CLOSED) === READING) {
-      if (Atomics.wait(this.#words, STATE, READING, CLOSE_MS_MAX) === "timed-out") return;
+      if (Atomics.wait(this.#words, STATE, READING, waitMsMax) === "timed-out") return;
     }
+  }
+
+  /** Must be called when the reader's thread has ended. It may have been killed within a read. */
+  readerEnded(): void {
+    Atomics.compareExchange(this.#words, STATE, READING, OPEN);
+    Atomics.notify(this.#words, STATE);
   }
 
   /** @returns `undefined` if no database is open. Otherwise `leave` must follow soon. */

@@ -50,6 +50,23 @@ describe("SharedStoreReader", () => {
     expect(read()).toBe("33");
   });
 
+  it("sets no time limit for a read, and stops waiting when the reader's thread has ended", () => {
+    const share = new DatabaseShare();
+    share.open(7n);
+    share.enter();
+    const limits: (number | undefined)[] = [];
+    const wait = jest.spyOn(Atomics, "wait").mockImplementation((_words, _at, _value, limit) => {
+      limits.push(limit);
+      share.readerEnded();
+      return "ok";
+    });
+    share.close();
+    wait.mockRestore();
+    expect(limits).toEqual([Number.POSITIVE_INFINITY]);
+    share.readerEnded();
+    expect(share.enter()).toBeUndefined();
+  });
+
   it("keeps the owner from closing the store during a read", async () => {
     const share = new DatabaseShare();
     share.open(7n);

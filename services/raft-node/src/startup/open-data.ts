@@ -116,6 +116,9 @@ function openLog(
   );
 }
 
+/** An exit waits this long for the reader. The limit is for a reader that was killed just before, and never ends its read. */
+const EXIT_READ_MS_MAX = 60_000;
+
 /** Opens the applied state. Missing entries come from the log, or from a snapshot if the log does not go back that far. */
 function openState(
   options: NodeOptions,
@@ -126,7 +129,7 @@ function openState(
   const share = new DatabaseShare();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use the
   // database after the applier thread has ended, because native code would crash.
-  const unshare = (): void => share.close();
+  const unshare = (): void => share.close(EXIT_READ_MS_MAX);
   process.on("exit", unshare);
   stack.defer(() => void process.off("exit", unshare));
   const applier = startApplier(

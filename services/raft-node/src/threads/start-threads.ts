@@ -171,6 +171,7 @@ export function startReader(
       pack: (message) => ({ value: message, transfer: [] }),
       report,
       failed: (error) => logger.warn("the reader thread has ended: reads wait for the applier", { error }),
+      ended: () => share.readerEnded(),
     },
   );
   reader.started().catch(() => undefined); // `failed` has logged it

@@ -34,6 +34,8 @@ export interface ThreadHandlers<Message, Report> {
   readonly report: (report: Report) => void;
   /** The thread died. Messages to it may be lost. */
   readonly failed: (error: Error) => void;
+  /** The thread runs no more, for whatever reason. */
+  readonly ended?: () => void;
 }
 
 /** An actor in a worker thread of its own, reached through a message port. */
@@ -73,7 +75,10 @@ export class ThreadRef<
       if (!this.#closing) handlers.failed(error);
       closed.resolve();
     });
-    this.#worker.on("exit", () => closed.resolve());
+    this.#worker.on("exit", () => {
+      handlers.ended?.();
+      closed.resolve();
+    });
   }
 
   /** @throws {ThreadStartError} the thread could not open its database. */
