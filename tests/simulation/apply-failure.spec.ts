@@ -75,12 +75,15 @@ async function restartAll(cluster: SmallCluster, planted: Planted): Promise<void
   await cluster.pass(8000);
 }
 
+/** @param unanswered Keys whose puts have an unknown outcome. */
 async function expectSound(
   cluster: SmallCluster,
-  beside: ReadonlySet<string>,
+  acknowledged: ReadonlySet<string>,
   prefix: string,
+  unanswered: readonly string[] = [],
 ): Promise<void> {
-  expect(await cluster.keys(prefix)).toEqual(beside);
+  const stored = [...(await cluster.keys(prefix))];
+  expect(new Set(stored.filter((key) => !unanswered.includes(key)))).toEqual(acknowledged);
   expect(cluster.members.map(({ node }) => node?.status().heldIndex)).toEqual([0, 0, 0]);
   expect(new Set(cluster.effects).size).toBe(1);
   expect(cluster.fenced.size).toBe(0);
@@ -148,8 +151,15 @@ describe("an entry that only some members can apply", () => {
       await cluster.pass(8000);
       expect(planted.failures).toBeGreaterThanOrEqual(victims.length);
       expect((await cluster.keys("culprit")).size).toBe(1);
-      await expectSound(cluster, await cluster.keys("beside/"), "beside/");
-      if (!isLeading) expect(beside.size).toBe(20); // a gateway that asked the leader gets no answer about these writes
+      // A gateway that asked the failing leader gets no answer, so its writes may be there or not.
+      if (!isLeading) expect(beside.size).toBe(20);
+      const later = cluster.writeMany("beside/later/", 20);
+      await cluster.pass(2000);
+      expect(later.size).toBe(20);
+      const unanswered = Array.from({ length: 20 }, (_none, at) => `beside/${at}`).filter(
+        (key) => !beside.has(key),
+      );
+      await expectSound(cluster, new Set([...beside, ...later]), "beside/", unanswered);
     },
     60_000,
   );

@@ -49,8 +49,9 @@ describe("a simulated member that can't write its log", () => {
     expect(acknowledged.size).toBe(0);
     for (const member of cluster.members) if (!member.running) member.start();
     await cluster.pass(6000);
-    expect(cluster.writeMany("later/", 1)).toBeDefined();
+    const later = cluster.writeMany("later/", 1);
     await cluster.pass(4000);
-    expect((await cluster.keys("later/")).size).toBe(1);
+    expect(later.size).toBe(1);
+    expect(await cluster.keys("later/")).toEqual(later);
   }, 60_000);
 });
