@@ -89,8 +89,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: "compacted-one-too-early",
     breaks: "a watcher at the compact revision continues",
     file: "libs/watch/src/watch-hub.ts",
-    find: "if (watcher.next < this.#compactRevision) this.#endCompacted(watcher);",
-    replace: "if (watcher.next <= this.#compactRevision) this.#endCompacted(watcher);",
+    find: "return watcher.next < this.#compactRevision && !watcher.wasSynced;",
+    replace: "return watcher.next <= this.#compactRevision && !watcher.wasSynced;",
     suites: WATCH,
   },
   {

@@ -35,7 +35,7 @@ export { SortedRange, type SortedRangeResult } from "./sorted-range";
 export { storedChange } from "./stored-key-value";
 export { UnreadValue, type StoredVersion } from "./stored-version";
 export { rollbackTo } from "./rollback";
-export { checkTxn, choosePath, runTxn, type TxnPath, type TxnStore } from "./txn";
+export { checkTxn, choosePath, runTxn, withoutPrevKv, type TxnPath, type TxnStore } from "./txn";
 export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./txn-kind";
 export * from "./types";
 export {
@@ -61,3 +61,4 @@ export {
   type LeaseAttachments,
   type WriteSessionDependencies,
 } from "./write-session";
+export type { BatchCost } from "./merged-rows";

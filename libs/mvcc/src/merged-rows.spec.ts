@@ -32,7 +32,12 @@ function open({ base, changes, from, to }: Case, reverse: boolean): MergedRows {
   batch.write({ sync: false });
   const sorted = new SortedRows<ChangedRow>();
   for (const change of changes) sorted.add(change);
-  return new MergedRows(store.scan("latest", from, to, { reverse }), sorted, { from, to, reverse });
+  return new MergedRows(store.scan("latest", from, to, { reverse }), sorted, {
+    from,
+    to,
+    reverse,
+    cost: { rows: 0, bytes: 0 },
+  });
 }
 
 function expected({ base, changes, from, to }: Case, reverse: boolean): string[] {

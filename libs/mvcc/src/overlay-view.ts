@@ -31,10 +31,11 @@ import {
 } from "./latest-row";
 import { eventRowKey, valueRowBytes } from "./event-row";
 import { ExpectedEntries } from "./expected-entries";
-import { MergedRows } from "./merged-rows";
+import { isBefore } from "./key-range";
+import { MergedRows, type BatchCost } from "./merged-rows";
 import { RemovedKeys } from "./removed-keys";
 import type { RowCache } from "./row-cache";
-import { growthOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "./sorted-rows";
+import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "./sorted-rows";
 import type { KeyCount } from "./key-counts";
 import type { KeyValue, Revision } from "./types";
 import { ALL_VALUES_INLINE } from "./value-layout";
@@ -178,11 +179,12 @@ export class OverlayView implements ReadView {
   /** Keys deleted by ranges and leases. */
   #deletedKeys = 0;
   /** The keys of large deletions that have no entry. */
-  readonly #removed: RemovedKeys[] = [];
+  #removed = new RemovedKeys();
   readonly #scratchKey = new ScratchMemory();
   readonly #scratchRow = new ScratchMemory();
   /** By how many bytes the store grows through the early writes. */
   #earlyGrowth = 0;
+  readonly cost: BatchCost = { rows: 0, bytes: 0 };
 
   /**
    * @param cache Rows of `latest` as they are in `base`. It is updated.
@@ -197,12 +199,12 @@ export class OverlayView implements ReadView {
   /** The rows of `latest` that have changed. */
   changedRows(): Iterable<ChangedLatestRow> {
     // Mostly an array, which is read several times as fast as a generator.
-    return this.#removed.length === 0 ? this.#latest.all : this.#withRemoved();
+    return this.#removed.isEmpty ? this.#latest.all : this.#withRemoved();
   }
 
   *#withRemoved(): Generator<ChangedLatestRow, void, undefined> {
     yield* this.#latest.all;
-    for (const removed of this.#removed) yield* removed.changes();
+    yield* this.#removed.changes();
   }
 
   /** Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied. */
@@ -259,9 +261,9 @@ export class OverlayView implements ReadView {
 
   #known(name: string, key: Uint8Array): LatestEntry | undefined {
     const known = this.#entries.get(name);
-    if (known !== undefined || this.#removed.length === 0) return known;
-    const removed = this.#removed.find((keys) => keys.recall(key));
-    return removed && this.#recalled(key, this.#base.get("latest", key)!, removed.main);
+    if (known !== undefined) return known;
+    const main = this.#removed.recall(key);
+    return main === undefined ? undefined : this.#recalled(key, this.#base.get("latest", key)!, main);
   }
 
   /** Makes the entry that a key of a large deletion would have without its early writes. */
@@ -274,18 +276,18 @@ export class OverlayView implements ReadView {
     return entry;
   }
 
-  /** Makes entries for the keys of large deletions, because a scan needs them. The range is of user keys. */
+  /** Makes entries for all keys of large deletions, if a range of user keys can have some of them. */
   #recall(from: Uint8Array, to: Uint8Array | undefined): void {
-    for (const removed of this.#removed) {
-      if (!removed.overlaps(from, to)) continue;
-      this.#removed.splice(this.#removed.indexOf(removed), 1);
-      const keys = removed.rest();
-      for (let at = 0; at < keys.length; at += LOOKUPS_MAX) {
-        const some = keys.slice(at, at + LOOKUPS_MAX);
-        const rows = this.#base.getMany("latest", some);
-        for (const [n, key] of some.entries()) this.#recalled(key, rows[n]!, removed.main);
-      }
-      return this.#recall(from, to);
+    if (!this.#removed.overlaps(from, to)) return;
+    const rest = this.#removed.rest();
+    this.#removed = new RemovedKeys();
+    for (let at = 0; at < rest.length; at += LOOKUPS_MAX) {
+      const some = rest.slice(at, at + LOOKUPS_MAX);
+      const rows = this.#base.getMany(
+        "latest",
+        some.map(({ key }) => key),
+      );
+      for (const [n, { key, main }] of some.entries()) this.#recalled(key, rows[n]!, main);
     }
   }
 
@@ -294,11 +296,9 @@ export class OverlayView implements ReadView {
     const ordinary = this.#ordinaryDeletions;
     this.forEachOf(keys.slice(0, ordinary), deletion.entry);
     this.#deletedKeys += keys.length;
-    if (keys.length <= ordinary) return;
-    const removed = new RemovedKeys(deletion.main);
     for (let from = ordinary; from < keys.length; from += LOOKUPS_MAX)
-      this.#deleteSome(keys.slice(from, from + LOOKUPS_MAX), deletion, removed);
-    this.#removed.push(removed);
+      this.#deleteSome(keys.slice(from, from + LOOKUPS_MAX), deletion);
+    this.#removed.finish();
   }
 
   /** How many more keys are deleted by entries of their own. */
@@ -307,7 +307,7 @@ export class OverlayView implements ReadView {
     return Math.max(this.#early.afterKeys - this.#deletedKeys, 0);
   }
 
-  #deleteSome(keys: readonly Uint8Array[], deletion: Deletion, removed: RemovedKeys): void {
+  #deleteSome(keys: readonly Uint8Array[], deletion: Deletion): void {
     const missing: Uint8Array[] = [];
     const found = keys.map((key) => {
       const name = binaryString(key);
@@ -321,32 +321,35 @@ export class OverlayView implements ReadView {
     for (const [at, key] of keys.entries()) {
       const row = found[at] ?? rows[next++];
       if (row instanceof LatestEntry) deletion.entry(row);
-      else if (row !== undefined) this.#deleteStored(key, row, deletion, removed);
+      else if (row !== undefined) this.#deleteStored(key, row, deletion);
     }
   }
 
   /** Deletes all keys from `from` (included) to `to` (excluded), in order. */
   deleteRange(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): void {
     const ordinary = this.#ordinaryDeletions;
-    const removed = new RemovedKeys(deletion.main);
+    // The search among all entries pays only after as many keys.
+    const named = ordinary + Math.max(NAMED_DELETIONS_MAX, this.#entries.size);
     let visited = 0;
     let hasEntries = true;
-    for (const { key, value } of this.#rowsIn(from, to)) {
+    using rows = this.scan("latest", from, to);
+    for (let row = rows.next(); row !== undefined; row = rows.next()) {
+      const { key, value } = row;
       visited += 1;
-      if (visited === ordinary + NAMED_DELETIONS_MAX) {
+      if (visited === named) {
         hasEntries = this.#hasEntriesIn(key, to);
         this.#cache?.clear();
       }
       const name = visited > ordinary && hasEntries ? binaryString(key) : undefined;
       if (visited <= ordinary || (name !== undefined && this.#entries.has(name))) {
-        deletion.entry(this.#scannedEntry({ key, value }));
+        deletion.entry(this.#scannedEntry(row));
         continue;
       }
       if (name !== undefined) this.#cache?.delete(name);
-      this.#deleteStored(key, value, deletion, removed);
+      this.#deleteStored(key, value, deletion);
     }
     this.#deletedKeys += visited;
-    if (visited > ordinary) this.#removed.push(removed);
+    this.#removed.finish();
   }
 
   #hasEntriesIn(from: Uint8Array, to: Uint8Array | undefined): boolean {
@@ -355,26 +358,15 @@ export class OverlayView implements ReadView {
     return false;
   }
 
-  #deleteStored(key: Uint8Array, row: Uint8Array, { main, stored }: Deletion, removed: RemovedKeys): void {
+  #deleteStored(key: Uint8Array, row: Uint8Array, { main, stored }: Deletion): void {
     const { batch } = this.#early!;
     batch.del("latest", key);
     const superseded = new SupersededRow(key, row, main, this.#passing, true);
     this.#earlyGrowth += this.#writeSuperseded(superseded, batch) - key.length - row.length;
-    removed.add(key, liveBytesOf(key, row));
+    this.#removed.add(key, liveBytesOf(key, row), main);
+    this.cost.rows += 1;
     this.#firstMain ??= main;
     stored(key, row);
-  }
-
-  /** The existing keys from `from` (included) to `to` (excluded). The caller may change their entries. */
-  *#rowsIn(from: Uint8Array, to: Uint8Array | undefined): Generator<Row, void, undefined> {
-    this.#recall(from, to);
-    const changes = this.#latest.between(from, to);
-    using rows = new MergedRows(this.#base.scan("latest", from, to), changes, {
-      from,
-      to,
-      reverse: false,
-    });
-    for (let row = rows.next(); row !== undefined; row = rows.next()) yield row;
   }
 
   /** The entry of a row that a scan has returned, which saves a second lookup. */
@@ -442,6 +434,7 @@ export class OverlayView implements ReadView {
   /** @param separate The row of `history` with the value, if the value is separate. */
   #set(entry: LatestEntry, main: Revision, row: Uint8Array | undefined, separate?: Uint8Array): void {
     this.#setSeparate(entry, main, separate);
+    this.#count(entry.row);
     entry.row = row;
     if (entry.changed) return;
     entry.changed = true;
@@ -499,11 +492,26 @@ export class OverlayView implements ReadView {
   }
 
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
-    if (column === "latest") return this.entry(key).row;
-    return this.#changedRow(column, key) ?? this.#base.get(column, key);
+    const row =
+      column === "latest"
+        ? this.entry(key).row
+        : (this.#changedRow(column, key) ?? this.#base.get(column, key));
+    this.#count(row);
+    return row;
   }
 
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
+    const rows = this.#getMany(column, keys);
+    for (const row of rows) this.#count(row);
+    return rows;
+  }
+
+  #count(row: Uint8Array | undefined): void {
+    this.cost.rows += 1;
+    this.cost.bytes += row?.length ?? 0;
+  }
+
+  #getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column === "latest") return this.#load(keys).map(({ row }) => row);
     const rows = keys.map((key) => this.#changedRow(column, key));
     const missing = keys.filter((_key, at) => rows[at] === undefined);
@@ -534,13 +542,11 @@ export class OverlayView implements ReadView {
     to: Uint8Array | undefined,
     options: ScanOptions = {},
   ): RowIterator {
-    if (column === "latest") this.#recall(from, to);
-    else this.#recall(EMPTY_BYTES, undefined);
+    if (column !== "latest") this.#recall(EMPTY_BYTES, undefined);
     const changes = this.#changesOf(column);
-    const base = this.#base.scan(column, from, to, options);
-    return changes.all.length === 0
-      ? base
-      : new MergedRows(base, changes, { from, to, reverse: options.reverse === true });
+    const removed = this.#removed.overlaps(from, to) ? this.#removed : undefined;
+    const scan = { from, to, reverse: options.reverse === true, removed, cost: this.cost };
+    return new MergedRows(this.#base.scan(column, from, to, options), changes, scan);
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
@@ -549,8 +555,19 @@ export class OverlayView implements ReadView {
     if (at !== undefined && this.#firstMain !== undefined && at >= this.#firstMain) return undefined;
     this.#recall(from, to);
     const stored = this.#base.countKeys?.(from, to, options);
+    this.cost.rows += stored?.read ?? 0;
     if (stored === undefined || at !== undefined) return stored;
-    return { ...stored, count: stored.count + growthOf(this.#latest, from, stored.next ?? to) };
+    return { ...stored, count: stored.count + this.#growthOf(from, stored.next ?? to) };
+  }
+
+  /** By how many keys a range grows through the changes; may be negative. */
+  #growthOf(from: Uint8Array, to: Uint8Array | undefined): number {
+    let growth = 0;
+    for (let link = this.#latest.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {
+      growth += differenceOf(link.change);
+      this.cost.rows += 1;
+    }
+    return growth;
   }
 
   /** Copies the row: the engine reuses its memory at the next call. */

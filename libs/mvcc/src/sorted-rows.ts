@@ -1,4 +1,4 @@
-import { compareBytes } from "@quorate/base";
+import { compareBytes, EMPTY_BYTES } from "@quorate/base";
 
 /** A changed row of a column. `row` is the new value; `undefined` means deleted. */
 export interface ChangedRow {
@@ -13,62 +13,84 @@ export interface ChangedLatestRow extends ChangedRow {
   readonly liveBytesBefore: number;
 }
 
-/** By how many keys a range of `latest` grows through the changes; may be negative. */
-export function growthOf(
-  changes: SortedRows<ChangedLatestRow>,
-  from: Uint8Array,
-  to: Uint8Array | undefined,
-): number {
-  let growth = 0;
-  const end = changes.indexOf(to);
-  for (let index = changes.indexOf(from); index < end; index += 1) growth += differenceOf(changes.at(index)!);
-  return growth;
-}
-
 /** 1: the key was created, -1: deleted, 0: neither. */
 export function differenceOf({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
   if ((row !== undefined) === stored) return 0;
   return stored ? -1 : 1;
 }
 
-/** The changed rows of one column. They are sorted only when a scan needs it. */
+/** A changed row with its neighbours in key order. It stays valid when rows are added. */
+export interface Link<T> {
+  readonly key: Uint8Array;
+  readonly change: T;
+  previous: Link<T> | undefined;
+  next: Link<T> | undefined;
+}
+
+/** A page with more links is split, so that an insert moves few of them. */
+const PAGE_LINKS_MAX = 256;
+
+interface Page<T> {
+  /** No link of the page is below it, and all links of earlier pages are. */
+  readonly key: Uint8Array;
+  readonly links: Link<T>[];
+}
+
+/** The changed rows of one column. Each is sorted in once, and only when a scan needs it. */
 export class SortedRows<T extends ChangedRow> {
   readonly #rows: T[] = [];
   #sortedCount = 0;
+  readonly #pages: Page<T>[] = [{ key: EMPTY_BYTES, links: [] }];
+  #last: Link<T> | undefined;
 
   /** Each key at most once. */
   add(row: T): void {
     this.#rows.push(row);
   }
 
-  /** All rows. They are in key order only right after `indexOf`. */
+  /** All rows, in the order of `add`. */
   get all(): readonly T[] {
     return this.#rows;
   }
 
-  /** Index of the first row at or after `key`; the number of rows if `key` is `undefined`. Valid until the next `add`. */
-  indexOf(key: Uint8Array | undefined, low = 0): number {
+  /** The first row at or after `key`. */
+  from(key: Uint8Array): Link<T> | undefined {
     this.#sort();
-    return key === undefined ? this.#rows.length : indexOfKey(this.#rows, key, low);
+    const { links } = this.#pages[this.#pageOf(key)]!;
+    return links[indexOfKey(links, key)] ?? links.at(-1)?.next;
   }
 
-  /** A copy of the rows from `from` (included) to `to` (excluded), which later calls of `add` don't change. */
-  between(from: Uint8Array, to: Uint8Array | undefined): SortedRows<T> {
-    const copy = new SortedRows<T>();
-    const end = this.indexOf(to);
-    for (let index = this.indexOf(from); index < end; index += 1) copy.add(this.#rows[index]!);
-    return copy;
-  }
-
-  at(index: number): T | undefined {
-    return this.#rows[index];
+  /** The last row before `key`; the last of all if `key` is `undefined`. */
+  before(key: Uint8Array | undefined): Link<T> | undefined {
+    this.#sort();
+    const next = key && this.from(key);
+    return next === undefined ? this.#last : next.previous;
   }
 
   #sort(): void {
-    if (this.#sortedCount === this.#rows.length) return;
-    // The rows sorted earlier are one run for the sort algorithm, so adding a few rows costs only a merge.
-    this.#rows.sort((a, b) => compareBytes(a.key, b.key));
-    this.#sortedCount = this.#rows.length;
+    for (; this.#sortedCount < this.#rows.length; this.#sortedCount += 1)
+      this.#insert(this.#rows[this.#sortedCount]!);
+  }
+
+  #insert(change: T): void {
+    const { key } = change;
+    const page = this.#pageOf(key);
+    const { links } = this.#pages[page]!;
+    const at = indexOfKey(links, key);
+    const next = links[at] ?? links.at(-1)?.next;
+    const link: Link<T> = { key, change, previous: next === undefined ? this.#last : next.previous, next };
+    if (link.previous !== undefined) link.previous.next = link;
+    if (next === undefined) this.#last = link;
+    else next.previous = link;
+    links.splice(at, 0, link);
+    if (links.length <= PAGE_LINKS_MAX) return;
+    const upper = links.splice(PAGE_LINKS_MAX / 2);
+    this.#pages.splice(page + 1, 0, { key: upper[0]!.key, links: upper });
+  }
+
+  /** Index of the last page that begins before `key`, or of the first page. */
+  #pageOf(key: Uint8Array): number {
+    return indexOfKey(this.#pages, key, 1) - 1;
   }
 }
 

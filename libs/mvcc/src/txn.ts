@@ -114,10 +114,14 @@ class PathCheck {
   }
 }
 
-/** Runs a checked transaction along `path`. Each operation sees the changes of earlier ones. */
-export function runTxn(store: TxnStore, txn: TxnRequest, path: TxnPath): TxnResponse {
+/**
+ * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
+ *
+ * @param isAnswered False: nothing is read for the response, and it has no responses of operations.
+ */
+export function runTxn(store: TxnStore, txn: TxnRequest, path: TxnPath, isAnswered = true): TxnResponse {
   const run = new PathRun(store, path);
-  const response = run.run(txn);
+  const response = isAnswered ? run.run(txn) : run.change(txn);
   // Only the outermost response has the store's revision in its header. In nested ones it is empty.
   return { ...response, revision: store.visibleRevision };
 }
@@ -139,6 +143,17 @@ class PathRun {
     return { revision: 0 as Revision, succeeded: this.#path[step] === true, responses };
   }
 
+  /** Makes only the changes. */
+  change(txn: TxnRequest): TxnResponse {
+    const step = this.#step++;
+    for (const op of takenBranch(txn, this.#path, step)) {
+      if (op.kind === "put") this.#store.put(withoutPrevKv(op.request));
+      else if (op.kind === "delete-range") this.#store.deleteRange(withoutPrevKv(op.request));
+      else if (op.kind === "txn") this.change(op.request);
+    }
+    return { revision: 0 as Revision, succeeded: this.#path[step] === true, responses: [] };
+  }
+
   #runOp(op: RequestOp): ResponseOp {
     const store = this.#store;
     switch (op.kind) {
@@ -156,6 +171,11 @@ class PathRun {
         return assertNever(op);
     }
   }
+}
+
+/** The same change, for an answer that nobody waits for. */
+export function withoutPrevKv<Request extends PutRequest | DeleteRangeRequest>(request: Request): Request {
+  return request.prevKv ? { ...request, prevKv: false } : request;
 }
 
 function takenBranch(txn: TxnRequest, path: TxnPath, step: number): readonly RequestOp[] {

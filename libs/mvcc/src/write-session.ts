@@ -11,6 +11,7 @@ import {
   valueBytesOfLatest,
   versionOfLatest,
 } from "./latest-row";
+import type { BatchCost } from "./merged-rows";
 import { OverlayView, type Deletion, type EarlyWrites, type LatestEntry } from "./overlay-view";
 import type { RowCache } from "./row-cache";
 import type { ChangedLatestRow } from "./sorted-rows";
@@ -112,6 +113,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
     let puts = 0;
     for (const { kind } of this.#events) if (kind === "put") puts += 1;
     return { puts, deletes: this.#events.length - puts + this.#earlyDeletes };
+  }
+
+  /** What the commands have cost so far. */
+  get cost(): Readonly<BatchCost> {
+    const { rows, bytes } = this.#overlay.cost;
+    return { rows, bytes: bytes + this.#recorder.length };
   }
 
   /** The rows of `latest` that `flush` writes. */

@@ -17,7 +17,7 @@ export class AppliedBatch implements ApplyResult {
   readonly #session: WriteSession;
 
   constructor(
-    { outcomes, leases, effectHashes, membership }: Omit<ApplyResult, "events" | "counts">,
+    { outcomes, leases, effectHashes, membership }: Omit<ApplyResult, "events" | "counts" | "changed">,
     session: WriteSession,
   ) {
     this.outcomes = outcomes;
@@ -26,6 +26,10 @@ export class AppliedBatch implements ApplyResult {
     this.counts = session.counts;
     this.membership = membership;
     this.#session = session;
+  }
+
+  get changed(): ApplyResult["changed"] {
+    return this.#session.changedRows;
   }
 
   get events(): readonly Event[] {

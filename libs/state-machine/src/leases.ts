@@ -1,4 +1,4 @@
-import { ByteArena } from "@quorate/base";
+import { ByteArena, copyOf } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf, userKeyOfAttachment } from "./lease-rows";
 import type { StateView } from "./types";
@@ -13,6 +13,9 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   return records;
 }
 
+/** Most leases have few keys, which would not fill a chunk. */
+const SINGLE_COPIES_MAX = 100;
+
 /** The keys attached to one lease, ascending. O(keys of the lease). */
 export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
   const keys: Uint8Array[] = [];
@@ -20,7 +23,9 @@ export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
   const memory = new ByteArena();
   const { from, to } = attachmentsOf(id);
   using rows = view.scan("lease", from, to, { keysOnly: true });
-  for (let row = rows.next(); row !== undefined; row = rows.next())
-    keys.push(memory.copy(userKeyOfAttachment(row.key)));
+  for (let row = rows.next(); row !== undefined; row = rows.next()) {
+    const key = userKeyOfAttachment(row.key);
+    keys.push(keys.length < SINGLE_COPIES_MAX ? copyOf(key) : memory.copy(key));
+  }
   return keys;
 }

@@ -1,16 +1,27 @@
 import { isSingleKey, type RequestOp, type TxnRequest } from "@quorate/mvcc";
 import type { Command, CommittedEntry } from "./types";
 
+/** Keys that are loaded together, unless one entry has more. A batch that ends early has loaded at most these in vain. */
+const KEYS_MAX = 1000;
+
 /**
- * The keys that the entries will look up one by one, so that they can be loaded together. These are the keys of puts and of
+ * The keys that the next entries will look up one by one, so that they can be loaded together. These are the keys of puts and of
  * single-key deletes and compares, in both branches of transactions. A key may occur several times.
+ *
+ * @returns The keys of the entries from position `from` (included) to `to` (excluded), which is at least one entry.
  */
-export function pointKeysOf(entries: readonly CommittedEntry[]): Uint8Array[] {
+export function pointKeysOf(
+  entries: readonly CommittedEntry[],
+  from: number,
+): { readonly keys: readonly Uint8Array[]; readonly to: number } {
   const keys: Uint8Array[] = [];
-  for (const entry of entries) {
-    for (const command of entry.commands) if (isOperation(command)) addOperation(keys, command);
+  const end = Math.min(entries.length, from + KEYS_MAX);
+  for (let at = from; at < end; at += 1) {
+    const { length } = keys;
+    for (const command of entries[at]!.commands) if (isOperation(command)) addOperation(keys, command);
+    if (keys.length > KEYS_MAX && at > from) return { keys: keys.slice(0, length), to: at };
   }
-  return keys;
+  return { keys, to: end };
 }
 
 function isOperation(command: Command): command is Extract<Command, RequestOp> {

@@ -194,6 +194,36 @@ describe("StateMachine", () => {
     );
   });
 
+  it("reaches the same state and effect hashes without answers, wherever its cost ends a batch", () => {
+    const logs = fc.array(fc.array(commands, { maxLength: 3 }), { minLength: 1, maxLength: 12 });
+    fc.assert(
+      fc.property(
+        logs,
+        fc.nat({ max: 30 }),
+        fc.constantFrom(1, 2, 3),
+        earlyWrites,
+        (log, rows, format, earlyWritesAfter) => {
+          const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
+          const entries = lists.map((list, at): CommittedEntry => ({
+            index: at + 1,
+            term: 1,
+            commands: list,
+          }));
+          const [whole, parts] = [new StateFixture(), new StateFixture({ earlyWritesAfter })];
+          if (format > 1) for (const state of [whole, parts]) state.upgrade(format, INLINE_BYTES);
+          const options = { costMax: { rows, bytes: 1000 }, answered: new Set<number>() };
+          const hashes: number[] = [];
+          while (hashes.length < entries.length)
+            hashes.push(...parts.apply(entries.slice(hashes.length), options).effectHashes);
+          same("effect hashes", hashes, whole.apply(entries).effectHashes);
+          for (const column of ["latest", "history", "lease"] as const)
+            same(column, parts.rows(column), whole.rows(column));
+          same("stored events", parts.events(0), whole.events(0));
+        },
+      ),
+    );
+  });
+
   it("reaches the same state, outcomes and effect hash in any batches", () => {
     const logs = fc.array(fc.array(commands, { maxLength: 3 }), { minLength: 1, maxLength: 12 });
     const splits = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 12, maxLength: 12 });

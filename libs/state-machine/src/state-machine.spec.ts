@@ -65,6 +65,7 @@ describe("StateMachine", () => {
     expect(state.apply([first])).toEqual({
       outcomes: [[]],
       events: [],
+      changed: [],
       counts: { puts: 0, deletes: 0 },
       leases: [],
       effectHashes: [],

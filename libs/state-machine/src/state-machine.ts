@@ -26,6 +26,7 @@ import {
   SortedRange,
   type RangeBudget,
   runTxn,
+  withoutPrevKv,
   WriteSession,
   type AnswerLimits,
   type CompactionProgress,
@@ -75,6 +76,7 @@ import { StoreHash } from "./store-hash";
 import { countStoredBytes } from "./stored-bytes";
 import type {
   AppliedPosition,
+  ApplyOptions,
   ApplyResult,
   Command,
   CommandOutcome,
@@ -109,6 +111,7 @@ export interface StateMachineOptions {
 
 const NOTHING_APPLIED = {
   events: [],
+  changed: [],
   counts: { puts: 0, deletes: 0 },
   leases: [],
   effectHashes: [],
@@ -199,17 +202,17 @@ export class StateMachine {
    * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current position are skipped
    * with empty outcomes, so a replay after a restart does no harm.
    *
-   * Events refer to the keys and large values of the requests, and hold copies of other values. All keys that are put are looked up
+   * Events refer to the keys and large values of the requests, and hold copies of other values. Keys that are put are looked up many
    * with one call.
    *
    * @throws {UnsupportedVersionError} An entry raises the cluster version above the maximum of this build. Then `batch` must not be
    * written.
    */
-  apply(entries: readonly CommittedEntry[], batch: StateBatch): ApplyResult {
+  apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
+    const { costMax, answered } = options;
     const first = entries.findIndex((entry) => entry.index > this.#position.index);
     if (first === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
-    const fresh = entries.slice(first);
     const leases = new LeaseSession(this.#view);
     const session = new WriteSession(this.#position, {
       view: this.#counted,
@@ -219,11 +222,17 @@ export class StateMachine {
       early: { batch, afterKeys: this.#earlyWritesAfter },
     });
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
-    session.prefetch(pointKeysOf(fresh));
     const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, first).map(() => []);
     const effectHashes: number[] = [];
     let position = this.#position;
-    for (const entry of fresh) {
+    let prefetchedTo = first;
+    for (let at = first; at < entries.length; at += 1) {
+      const entry = entries[at]!;
+      if (at === prefetchedTo) {
+        const { keys, to } = pointKeysOf(entries, at);
+        session.prefetch(keys);
+        prefetchedTo = to;
+      }
       invariant(entry.index === position.index + 1, "entries are applied without a gap", {
         applied: position.index,
         index: entry.index,
@@ -242,6 +251,7 @@ export class StateMachine {
         alarms: this.#alarms,
         auth: this.#auth,
         storedBytes,
+        isAnswered: answered?.has(entry.index) ?? true,
       };
       const entryOutcomes = entry.commands.map((command) => run(store, command));
       outcomes.push(entryOutcomes);
@@ -254,6 +264,8 @@ export class StateMachine {
         auth: this.#auth.encodedSince(authBefore),
       });
       effectHashes.push(position.effectHash);
+      const { rows, bytes } = session.cost;
+      if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) break;
     }
     this.#storedBytes += session.flush(batch) + leases.flush(batch);
     this.#counted.changed(session.changedRows);
@@ -372,11 +384,11 @@ export class StateMachine {
    * restart. Each member does this at its own pace, and reads don't show it.
    *
    * @param budget 1 or more; see `compactEvents`.
+   * @param compactRevision An earlier one keeps the history after it. It must not be below that of an earlier step.
    * @returns True if more steps are needed.
    */
-  compactStep(batch: StateBatch, budget: number): boolean {
+  compactStep(batch: StateBatch, budget: number, compactRevision = this.#position.compactRevision): boolean {
     invariant(budget >= 1, "the budget of a compaction step is at least 1", { budget });
-    const { compactRevision } = this.#position;
     if (this.#compaction.done >= compactRevision) return false;
     const step = compactEvents(this.#view, batch, this.#compaction, compactRevision, {
       budget,
@@ -467,6 +479,8 @@ interface CommandStore extends LeaseStore {
   readonly membership: MembershipSession;
   /** At least the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
+  /** Somebody waits for the answer. Whether a command fails must not depend on this. */
+  readonly isAnswered: boolean;
 }
 
 function unlimited(): RangeBudget {
@@ -531,17 +545,19 @@ function runBegun(store: CommandStore, command: RevisedCommand): CommandOutcome 
   }
 }
 
-function runPut({ session, leases }: LeaseStore, request: PutRequest): CommandOutcome {
+function runPut({ session, leases, isAnswered }: CommandStore, request: PutRequest): CommandOutcome {
   const error = checkPut(session.view, request, leases);
   if (error !== undefined) return failed(error);
-  return { ok: true, response: { kind: "put", response: session.put(request) } };
+  const response = session.put(isAnswered ? request : withoutPrevKv(request));
+  return { ok: true, response: { kind: "put", response } };
 }
 
 function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
   const measure = request.prevKv ? measureOf(store) : undefined;
   if (measure !== undefined && isDeletionTooLarge(measure, request))
     return failed({ code: "answer-too-large" });
-  return { ok: true, response: { kind: "delete-range", response: store.session.deleteRange(request) } };
+  const response = store.session.deleteRange(store.isAnswered ? request : withoutPrevKv(request));
+  return { ok: true, response: { kind: "delete-range", response } };
 }
 
 /** `undefined`: the cluster version has no limit yet. */
@@ -558,7 +574,7 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   if (error !== undefined) return failed(error);
   const measure = measureOf(store);
   if (measure !== undefined && isTxnTooLarge(measure, txn, path)) return failed({ code: "answer-too-large" });
-  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path) } };
+  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.isAnswered) } };
 }
 
 function runCompact(session: WriteSession, revision: Revision): CommandOutcome {

@@ -1,6 +1,7 @@
 import type { AuthCommand, AuthError, AuthState, Caller } from "@quorate/auth";
 import type { LeaseCheckpoint, LeaseId } from "@quorate/lease";
 import type {
+  BatchCost,
   ChangeCounts,
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -184,12 +185,21 @@ export type CommandOutcome =
   | { readonly ok: true; readonly response: CommandResponse }
   | { readonly ok: false; readonly error: StateError };
 
+export interface ApplyOptions {
+  /** The batch ends after the entry with which it reaches one of these. Default: it takes all entries. */
+  readonly costMax?: Readonly<BatchCost>;
+  /** The indexes of the entries whose answers somebody waits for. The outcomes of others hold no key-values. Default: all. */
+  readonly answered?: ReadonlySet<number>;
+}
+
 export interface ApplyResult {
-  /** One list per entry, one outcome per command, in order. */
+  /** One list per entry that the batch has taken, one outcome per command, in order. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
   /** All changes of the batch, ordered by (main, sub). Those of a large deletion are decoded at each access. */
   readonly events: readonly Event[];
   readonly counts: ChangeCounts;
+  /** The keys that have changed, in no particular order. Cheaper than `events`. */
+  readonly changed: Iterable<{ readonly key: Uint8Array }>;
   /** All lease changes, in order. The events show the attached keys. */
   readonly leases: readonly LeaseChange[];
   /** The effect hash after each newly applied entry. The last one belongs to the new position. */

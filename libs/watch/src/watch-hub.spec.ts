@@ -55,6 +55,45 @@ describe("WatchHub", () => {
     expect(bench.wantedFrom()).toBe(9);
   });
 
+  describe("after a batch that was too large for the feed, and a compaction", () => {
+    const start = (): HubBench => {
+      const bench = new HubBench(10);
+      bench.open(1);
+      bench.command(1, create(1, one("quiet")), create(2, one("old/1")));
+      bench.told();
+      const span = { prevRevision: revision(10), revision: revision(12), compactRevision: revision(12) };
+      bench.hub.skipLarge(span, [one("old/").key, one("z").key]);
+      return bench;
+    };
+
+    it("keeps watchers of other keys synced", () => {
+      const bench = start();
+      expect(bench.hub.unsyncedCount).toBe(1);
+      bench.feed([event("quiet", 13)]);
+      expect(bench.told()).toEqual(["1/1: quiet@13 revision=13 next=14"]);
+    });
+
+    it("sends the others their events, but not to a watcher that comes after the compaction", () => {
+      const bench = start();
+      expect(bench.hub.nextHistoryQuery()).toMatchObject({ from: { main: 11 }, wasSynced: true });
+      bench.command(1, create(3, one("old/1"), 11));
+      bench.history(11, 13, [event("old/1", 11, "delete")]);
+      expect(bench.told()).toEqual([
+        "1/created 3 next=11 revision=12",
+        "1/2: old/1@11 revision=12 next=12",
+        expect.stringMatching(/compacted 3/),
+      ]);
+      expect(bench.hub.unsyncedCount).toBe(0);
+    });
+
+    it("ends the others if the node has not kept their events", () => {
+      const bench = start();
+      bench.hub.historyCompacted(revision(12), bench.hub.nextHistoryQuery()!);
+      expect(bench.told()).toEqual([expect.stringMatching(/compacted 2/)]);
+      expect(bench.hub.nextHistoryQuery()).toBeUndefined();
+    });
+  });
+
   it("matches single keys, ranges and ranges without an upper bound", () => {
     const bench = new HubBench(1);
     bench.open(1);
@@ -159,7 +198,7 @@ describe("WatchHub", () => {
       "1/compacted 1 at=8",
     ]);
     expect(bench.wantedFrom()).toBe(8);
-    bench.hub.historyCompacted(revision(9));
+    bench.hub.historyCompacted(revision(9), bench.hub.nextHistoryQuery()!);
     expect(bench.told()).toEqual(["1/compacted 2 at=9"]);
     expect(bench.hub.watcherCount).toBe(0);
   });

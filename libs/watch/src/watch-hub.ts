@@ -1,5 +1,6 @@
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
+import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";
 import { EventWindow } from "./event-window";
 import { endOfRevision, replay, type Part, type ReplayGroup } from "./replay";
@@ -36,6 +37,8 @@ export interface HistoryQuery {
   readonly from: EventPosition;
   /** Whether a watcher needs previous key-values. */
   readonly withPrevious: boolean;
+  /** Set if the node may answer from what it has kept beyond a compaction. */
+  readonly wasSynced?: true;
 }
 
 /** Every event from `from` up to `next`. A chunk that begins or ends within a revision has only events of that revision. */
@@ -170,12 +173,32 @@ export class WatchHub {
     this.#wakeWaiting(known);
   }
 
+  /**
+   * Takes a batch that was too large for the feed. Watchers of other keys stay synced.
+   *
+   * @param changedPrefixes Each changed key starts with one of them.
+   */
+  skipLarge(batch: Omit<FeedBatch, "events">, changedPrefixes: readonly Uint8Array[]): void {
+    this.skipTo(batch.prevRevision);
+    this.#skip(batch.revision, new KeyPrefixes(changedPrefixes));
+    this.#compacted(batch.compactRevision);
+  }
+
   /** Marks a gap in the feed: events up to `revision` exist but were not received. */
   skipTo(revision: Revision): void {
+    this.#skip(revision, undefined);
+  }
+
+  /** @param changed `undefined`: any key may have changed. */
+  #skip(revision: Revision, changed: KeyPrefixes | undefined): void {
     if (revision <= this.revision) return;
     const missing = (this.revision + 1) as Revision;
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
+        if (changed !== undefined && watcher.synced) {
+          if (!changed.overlaps(watcher.spec.range)) continue;
+          watcher.wasSynced = watcher.next <= revision;
+        }
         // A watcher that starts after the gap misses nothing.
         if (watcher.synced && watcher.next <= revision) this.#desync(watcher, missing);
       }
@@ -195,15 +218,19 @@ export class WatchHub {
     this.#catchUp();
     let least: Watcher | undefined;
     let withPrevious = false;
+    let wasSynced = false;
     for (const watcher of this.#servableWatchers()) {
       const { inParts } = watcher.stream;
       if (inParts !== undefined && inParts !== watcher) continue;
       const order = least === undefined ? -1 : watcher.next - least.next || watcher.sub - least.sub;
       if (order > 0) continue;
       withPrevious = watcher.spec.prevKv || (order === 0 && withPrevious);
+      wasSynced = watcher.wasSynced || (order === 0 && wasSynced);
       least = watcher;
     }
-    return least && { from: { main: least.next, sub: least.sub }, withPrevious };
+    if (least === undefined) return undefined;
+    const from = { main: least.next, sub: least.sub };
+    return { from, withPrevious, ...(wasSynced && { wasSynced }) };
   }
 
   /** Takes the response to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
@@ -211,6 +238,7 @@ export class WatchHub {
     const { events, next, withPrevious } = chunk;
     const waiting: Watcher[] = [];
     for (const watcher of this.#servableWatchers()) {
+      if (this.#isCompacted(watcher)) continue;
       if (isServedBy(chunk, watcher) && (withPrevious || !watcher.spec.prevKv)) waiting.push(watcher);
     }
     if (chunk.from.sub > 0 || next.sub > 0) this.#replayPart(waiting, events, next);
@@ -219,7 +247,10 @@ export class WatchHub {
   }
 
   /** Called when history can't be read because everything before `compactRevision` was compacted. */
-  historyCompacted(compactRevision: Revision): void {
+  historyCompacted(compactRevision: Revision, query: HistoryQuery): void {
+    // The node has not kept the events of these watchers.
+    for (const { unsynced } of query.wasSynced ? this.#lagging : [])
+      for (const watcher of unsynced) if (watcher.next <= query.from.main) watcher.wasSynced = false;
     this.#compacted(compactRevision);
     this.#catchUpAll();
   }
@@ -346,7 +377,7 @@ export class WatchHub {
     let least: Revision | undefined;
     for (const stream of streams) {
       for (const watcher of [...stream.unsynced]) {
-        if (watcher.next < this.#compactRevision) this.#endCompacted(watcher);
+        if (this.#isCompacted(watcher)) this.#endCompacted(watcher);
         else if (isInWindow(watcher, start) && watcher.seen <= revision && !stream.queue.isFull) {
           waiting.push(watcher);
           if (least === undefined || watcher.next < least) least = watcher.next;
@@ -463,6 +494,10 @@ export class WatchHub {
     }
   }
 
+  #isCompacted(watcher: Watcher): boolean {
+    return watcher.next < this.#compactRevision && !watcher.wasSynced;
+  }
+
   #endCompacted(watcher: Watcher): void {
     this.#remove(watcher);
     this.#push(watcher.stream, {
@@ -490,6 +525,7 @@ export class WatchHub {
   #sync(watcher: Watcher): void {
     this.#removeUnsynced(watcher);
     watcher.synced = true;
+    watcher.wasSynced = false;
     this.#synced.add(watcher.spec.range, watcher);
   }
 

@@ -37,6 +37,8 @@ export class Watcher {
   /** Events of `next` before this sub revision were sent. Above 0 only while a large revision is sent in parts. */
   #sub: number;
   synced = true;
+  /** It is unsynced only since a batch was too large for the feed. A compaction ends it only if the node has not kept its events. */
+  wasSynced = false;
   readonly spec: WatcherSpec;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;

@@ -37,6 +37,8 @@ export interface FeedBatchHead extends FeedSpan {
    * then reads them as history.
    */
   readonly bare: boolean;
+  /** Set if the events are too large: each changed key starts with one of these. Earlier builds leave it out. */
+  readonly changedPrefixes?: readonly Uint8Array[];
 }
 
 /** All changes of one applied batch. The events are already encoded for watchers. */
@@ -75,6 +77,8 @@ export interface HistoryRequest {
   readonly withUsers?: true;
   /** Set if the answer should include everything that the cluster has acknowledged. */
   readonly linearizable?: true;
+  /** Set if the watchers may read what the node has kept beyond a compaction. */
+  readonly wasSynced?: true;
 }
 
 export type HistoryResponse =
@@ -111,6 +115,7 @@ export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]
   for (const event of events) writeFeedEvent(writer, 5, event);
   if (bare) writer.uint32(tag(6, VARINT)).bool(true);
   if (authVersion !== undefined) writer.uint32(tag(7, VARINT)).uint64(authVersion);
+  for (const prefix of head.changedPrefixes ?? []) writer.uint32(tag(8, BYTES)).bytes(prefix);
   return writer.finish(true);
 }
 
@@ -129,6 +134,7 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
     term: counterOf(message.term, "term") as Term,
     events: message.events.map(watchEvent),
     bare: message.bare,
+    ...(message.changedPrefixes.length > 0 && { changedPrefixes: message.changedPrefixes }),
     ...authStampOf(message),
   };
 }
@@ -183,13 +189,14 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
     withoutPrev: !withPrevious,
     withUsers,
     linearizable,
+    wasSynced: request.wasSynced ?? false,
   }).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
-  const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable } = message;
+  const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
   return {
     from: { main: revisionOf(message.from), sub: fromSub },
     bytesMax,
@@ -197,6 +204,7 @@ export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
     withPrevious: !withoutPrev,
     ...(withUsers ? { withUsers } : {}),
     ...(linearizable ? { linearizable } : {}),
+    ...(wasSynced ? { wasSynced } : {}),
   };
 }
 

@@ -3,7 +3,7 @@ import { readEvents, type Event, type Revision } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { StateMachine, type StateMachineOptions } from "../state-machine";
 import { DATA_COLUMNS, STATE_COLUMNS, type StateColumn } from "../columns";
-import type { ApplyResult, Command, CommittedEntry } from "../types";
+import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "../types";
 import { BorrowedBytesView } from "./borrowed-bytes-view";
 
 /** A state machine on a store in memory. It writes each batch, as the owner must. */
@@ -19,9 +19,9 @@ export class StateFixture {
     this.machine = new StateMachine(options, { view: this.view });
   }
 
-  apply(entries: readonly CommittedEntry[]): ApplyResult {
+  apply(entries: readonly CommittedEntry[], options?: ApplyOptions): ApplyResult {
     const batch = this.store.batch();
-    const result = this.machine.apply(entries, batch);
+    const result = this.machine.apply(entries, batch, options);
     batch.write({ sync: false });
     return result;
   }

@@ -1,4 +1,5 @@
 import { utf8, VirtualTime } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
@@ -10,15 +11,20 @@ import {
   type KeyValueStore,
 } from "@quorate/storage";
 import {
+  decodeFeedBatch,
+  decodeHistoryResponse,
   decodeProposeResponse,
   decodeReadResponse,
   encodeCommandBatch,
+  encodeHistoryRequest,
   encodeReadRequest,
   etcdserverpb,
   saturatingNumber,
   type RawCommand,
 } from "@quorate/wire";
 import { NO_DEATHS } from "./apply-crashes";
+import { BATCH_COST_MAX } from "./entry-applier";
+import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
 import { MemoryHoldMarks } from "./hold-mark";
 import { AppliedState } from "../snapshots/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
@@ -119,6 +125,99 @@ describe("ApplierActor", () => {
       return saturatingNumber(etcdserverpb.PutResponse.decode(result.bytes).header!.revision!);
     });
     expect(revisions).toEqual([3, 4]);
+  });
+
+  describe("with entries that cost more than one batch", () => {
+    const success = Array.from({ length: 4 }, () => ({ requestRange: { key: utf8("large") } }));
+    const reading: RawCommand = { kind: "txn", bytes: etcdserverpb.TxnRequest.encode({ success }).finish() };
+    /** Entries 2 to 6 each read half of what a batch may hold. */
+    const turn = (answered: readonly number[], failsAt?: number) => {
+      const { actor, reports, state } = build();
+      apply(actor, [entry(1, [put("large", "v".repeat(BATCH_COST_MAX.bytes / 8))])]);
+      actor.turnEnded();
+      reports.length = 0;
+      const machine = state.stateMachine;
+      const real = machine.apply.bind(machine);
+      machine.apply = (entries, ...rest) => {
+        if (entries[0]!.index === failsAt) throw new TypeError("planted");
+        return real(entries, ...rest);
+      };
+      for (const indexes of [
+        [2, 3, 4],
+        [5, 6],
+      ])
+        apply(
+          actor,
+          indexes.map((index) => entry(index, [reading])),
+          answered.filter((index) => indexes.includes(index)),
+        );
+      actor.turnEnded();
+      return {
+        ends: reports.flatMap((report) => (report.kind === "applied" ? report.position.index : [])),
+        answers: reports.flatMap((report) =>
+          report.kind === "answers" ? report.answers.map(({ index }) => index) : [],
+        ),
+      };
+    };
+    const all = [2, 3, 4, 5, 6];
+
+    it("writes several batches, and answers each entry once", () => {
+      expect(turn(all)).toEqual({ ends: [3, 5, 6], answers: all });
+    });
+
+    it("tries only the rest again after a later batch has failed", () => {
+      expect(turn(all, 4)).toEqual({ ends: [3, 4, 5, 6], answers: all });
+    });
+
+    it("reads nothing for answers that nobody waits for", () => {
+      expect(turn([4])).toEqual({ ends: [6], answers: [4] });
+    });
+  });
+
+  describe("after a batch that is too large for the feed, and a compaction", () => {
+    const start = () => {
+      const { actor, reports, time, state } = build();
+      actor.receive({ kind: "feed", mode: "full" });
+      const large = put("large", "v".repeat(5 << 20));
+      apply(actor, [entry(1, [large, put("large", ""), put("b", ""), compact(4, false)])]);
+      actor.turnEnded();
+      const history = (wasSynced: boolean): string | undefined => {
+        const query = {
+          from: { main: 3 as Revision, sub: 0 },
+          bytesMax: 1000,
+          parts: true,
+          withPrevious: false,
+        };
+        const request = encodeHistoryRequest({ ...query, ...(wasSynced && { wasSynced }) });
+        actor.receive({ kind: "history", id: 1, request });
+        actor.turnEnded();
+        const report = reports.at(-1);
+        if (report?.kind !== "history-result") return undefined;
+        const response = decodeHistoryResponse(report.response);
+        return response.kind === "events" ? response.events.map(({ key }) => key).join() : response.kind;
+      };
+      return { reports, time, history, machine: state.stateMachine };
+    };
+
+    it("tells the changed keys, and keeps the events only for watchers that were synced", () => {
+      const { reports, time, history, machine } = start();
+      const fed = reports.flatMap((report) => (report.kind === "feed" ? decodeFeedBatch(report.batch!) : []));
+      expect(fed).toMatchObject([{ bare: true, changedPrefixes: [Buffer.from("large"), Buffer.from("b")] }]);
+      time.advance(KEPT_IDLE_MS - 1);
+      expect([history(false), history(true)]).toEqual(["compacted", "large,b"]);
+      time.advance(KEPT_IDLE_MS + 100);
+      expect([history(true), machine.physicallyCompacted]).toEqual(["compacted", 4]);
+    });
+
+    it("compacts in the end, even if a watcher goes on reading", () => {
+      const { time, history, machine } = start();
+      for (let passed = 0; passed < KEPT_MS_MAX; passed += 1000) {
+        expect(history(true)).toBe("large,b");
+        time.advance(1000);
+      }
+      time.advance(100);
+      expect([history(true), machine.physicallyCompacted]).toEqual(["compacted", 4]);
+    });
   });
 
   it("reports entries as durable only once they survive a power loss", () => {

@@ -10,6 +10,7 @@ import type { HoldMarks } from "./hold-mark";
 import { AnswerEncoder, type AnswerEncoderOptions, type ResultEncoder } from "../answers/answer-encoder";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
 import { FeedSource } from "../watch-feed/feed-source";
+import { KeptHistory } from "../watch-feed/kept-history";
 import { Scrub } from "../integrity/scrub";
 import { StatePass } from "../integrity/state-pass";
 import { ThreadMeters } from "../metrics/thread-meters";
@@ -53,8 +54,8 @@ type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "leas
 const DATABASE_SIZE_EVERY_MS = 1000;
 
 /**
- * Applies committed entries, and answers reads. Each turn writes one batch, with the changes and the applied index
- * together. Reads that waited for these entries are answered after it.
+ * Applies committed entries, and answers reads. Each turn writes one batch, or several if its entries cost much. A batch
+ * has the changes and the applied index together. Reads that waited for these entries are answered after it.
  */
 export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   private readonly dependencies: Required<ApplierDependencies>;
@@ -65,6 +66,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   #applies: ApplyMessage[] = [];
   #reads: ReadMessage[] = [];
   readonly #feed: FeedSource;
+  readonly #kept: KeptHistory;
   readonly #background: BackgroundWork;
   readonly #memory: AnswerMemory;
   readonly #readAnswers: ReadAnswers;
@@ -87,8 +89,10 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#batch = dependencies.state.store.batch();
     const encoder = new ResponseEncoder(options);
     this.#answerEncoder = new AnswerEncoder(options, { ...dependencies, encoder });
-    this.#feed = new FeedSource(dependencies);
-    this.#background = new BackgroundWork(options.background, { ...dependencies, encoder });
+    const kept = new KeptHistory(dependencies.clock);
+    this.#kept = kept;
+    this.#feed = new FeedSource({ ...dependencies, kept });
+    this.#background = new BackgroundWork(options.background, { ...dependencies, encoder, kept });
     this.#memory = new AnswerMemory(dependencies);
     this.#readAnswers = new ReadAnswers(options, {
       ...dependencies,
@@ -168,6 +172,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
    */
   #installed(): void {
     this.#entries.stateReplaced();
+    this.#kept.clear();
     this.#batch = this.dependencies.state.store.batch();
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;

@@ -6,6 +6,7 @@ import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure
 import { UsageQueries } from "../inspection/usage-queries";
 import type { ThreadMeters } from "../metrics/thread-meters";
 import type { AppliedState } from "../snapshots/applied-state";
+import type { KeptHistory } from "../watch-feed/kept-history";
 import { KeyCounting } from "./key-counting";
 import type { ApplierMessage, CompactionReport, MaintenanceReport } from "./applier-messages";
 
@@ -22,6 +23,8 @@ export interface BackgroundWorkDependencies {
   /** Read again at each step, because a snapshot replaces the store and the state machine. */
   readonly state: Pick<AppliedState, "store" | "stateMachine" | "reload">;
   readonly encoder: ResponseEncoder;
+  /** Default: no history is kept. */
+  readonly kept?: Pick<KeptHistory, "compactRevision">;
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | AnswerFailedReport>;
   readonly clock: Clock;
   readonly meters: Pick<ThreadMeters, "keysCounted">;
@@ -181,11 +184,14 @@ export class BackgroundWork {
   }
 
   #compactionStep(): void {
-    const { state, reports } = this.dependencies;
+    const { state, reports, kept } = this.dependencies;
     const { stateMachine, store } = state;
-    const batch = store.batch();
     const before = stateMachine.physicallyCompacted;
-    this.#compacting = stateMachine.compactStep(batch, this.options.stepWork);
+    const { compactRevision } = stateMachine.position;
+    const upTo = kept?.compactRevision ?? compactRevision;
+    if (before >= upTo && upTo < compactRevision) return;
+    const batch = store.batch();
+    this.#compacting = stateMachine.compactStep(batch, this.options.stepWork, upTo) || upTo < compactRevision;
     // A client that waits for the compaction must get its answer only when the result is durable, as in etcd.
     const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
     if (batch.size > 0) {

@@ -50,6 +50,15 @@ interface Decision {
   readonly voided: ReadonlySet<number>;
 }
 
+/** Entries that can't be applied together. Neither the store nor the memory holds anything of them. */
+interface Failure {
+  readonly error: Error;
+  readonly messages: readonly ApplyMessage[];
+}
+
+/** A batch ends at this cost, which is some tens of milliseconds. Small entries can read and delete much, so their bytes tell little. */
+export const BATCH_COST_MAX = { rows: 10_000, bytes: 16 * 1024 * 1024 } as const;
+
 const NOTHING_DECIDED: Decision = { index: 0, voided: new Set() };
 
 /**
@@ -85,8 +94,9 @@ export class EntryApplier {
     const last = due.at(-1)!.entries.at(-1)!.index;
     const isMarkAhead = this.#mark !== undefined && this.#mark.index > this.#appliedIndex;
     const isCareful = this.dependencies.deaths.isCareful || (isMarkAhead && this.#mark!.index <= last);
-    const error = isCareful ? undefined : this.#tryAll(due);
-    if (isCareful || error !== undefined) this.#applyOneByOne(due.flatMap(splitByEntry), error);
+    if (isCareful) return this.#applyOneByOne(due.flatMap(splitByEntry), undefined);
+    const failure = this.#tryAll(due);
+    if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
   }
 
   /** Everything up to `index` survives a power loss, so it is never applied again. */
@@ -115,7 +125,7 @@ export class EntryApplier {
       // After this member's report the others may have voided the entry. So the log must decide before this member tries it
       // again.
       const isReported = this.#mark?.index === index && this.#decided?.index !== index;
-      const error = isReported ? undefined : (this.#deadly(message) ?? this.#tryAll([message]));
+      const error = isReported ? undefined : (this.#deadly(message) ?? this.#tryAll([message])?.error);
       if (!isReported && error === undefined) continue;
       this.#hold(message, error);
       return this.#readAhead(messages.slice(at));
@@ -134,27 +144,41 @@ export class EntryApplier {
     return deaths.crashesProcess(index) ? new DeadlyEntryError(index) : undefined;
   }
 
-  /** @returns The reason why the entries can't be applied, if any. Then neither the store nor the memory holds anything of them. */
-  #tryAll(messages: readonly ApplyMessage[]): Error | undefined {
-    const { state, applied, clock, meters } = this.dependencies;
-    const { position: before } = state.stateMachine;
-    const startedAt = clock.now();
-    const first = messages[0]!.entries[0]!.index;
-    invariant(first <= before.index + 1, "entries are applied without a gap", {
-      before: before.index,
+  /** Applies the entries in as many batches as their cost needs, up to the first batch that fails. */
+  #tryAll(all: readonly ApplyMessage[]): Failure | undefined {
+    const { state, clock } = this.dependencies;
+    const first = all[0]!.entries[0]!.index;
+    invariant(first <= this.#appliedIndex + 1, "entries are applied without a gap", {
+      before: this.#appliedIndex,
       first,
     });
-    let entries: readonly CommittedEntry[];
-    let result: ApplyResult;
-    try {
-      entries = messages.flatMap((message) => message.entries.map((entry) => this.#committed(entry)));
-      result = state.stateMachine.apply(entries, this.#batch);
-    } catch (error) {
-      if (!isRequestFault(error)) throw error;
-      this.#batch.clear();
-      state.reload();
-      return error instanceof Error ? error : new Error(String(error));
+    const answered = new Set(all.flatMap((message) => message.answered.map(({ index }) => index)));
+    let decoded: CommittedEntry[] | undefined;
+    for (let rest = all; rest.length > 0;) {
+      const { position: before } = state.stateMachine;
+      const startedAt = clock.now();
+      let result: ApplyResult;
+      try {
+        decoded ??= all.flatMap((message) => message.entries.map((entry) => this.#committed(entry)));
+        result = state.stateMachine.apply(decoded, this.#batch, { costMax: BATCH_COST_MAX, answered });
+      } catch (error) {
+        if (!isRequestFault(error)) throw error;
+        this.#batch.clear();
+        state.reload();
+        return { error: error instanceof Error ? error : new Error(String(error)), messages: rest };
+      }
+      const entries = decoded.slice(0, result.outcomes.length);
+      const [messages, later] = splitAfter(rest, entries.length);
+      this.#write({ messages, entries, result, before }, startedAt);
+      decoded = decoded.slice(entries.length);
+      rest = later;
     }
+    return undefined;
+  }
+
+  #write(batch: Applied, startedAt: number): void {
+    const { state, applied, clock, meters } = this.dependencies;
+    const { entries, result } = batch;
     // Other members may rely on the report that this member hasn't applied the entry. So this member must not forget that it
     // now has.
     const isMarked = this.#mark !== undefined && entries.some(({ index }) => index === this.#mark!.index);
@@ -164,8 +188,7 @@ export class EntryApplier {
     meters.committed(writtenAt - appliedAt);
     meters.applied(entries, result, state.stateMachine.keyCount, writtenAt - startedAt);
     this.#tellVoided(entries);
-    applied({ messages, entries, result, before });
-    return undefined;
+    applied(batch);
   }
 
   #committed(entry: ApplyMessage["entries"][number]): CommittedEntry {
@@ -252,6 +275,30 @@ function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Err
   return error instanceof DeadlyEntryError
     ? entry.commands.map((_, at) => at)
     : failingRequests(state, entry);
+}
+
+/** Splits the messages after `count` entries. */
+function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMessage[], ApplyMessage[]] {
+  let [at, left] = [0, count];
+  for (; at < messages.length && messages[at]!.entries.length <= left; at += 1)
+    left -= messages[at]!.entries.length;
+  if (left === 0) return [messages.slice(0, at), messages.slice(at)];
+  const cut = messages[at]!;
+  const { index: next } = cut.entries[left]!;
+  const head = {
+    ...cut,
+    entries: cut.entries.slice(0, left),
+    answered: cut.answered.filter(({ index }) => index < next),
+  };
+  const tail = {
+    ...cut,
+    entries: cut.entries.slice(left),
+    answered: cut.answered.filter(({ index }) => index >= next),
+  };
+  return [
+    [...messages.slice(0, at), head],
+    [tail, ...messages.slice(at + 1)],
+  ];
 }
 
 /** Splits a message into one for each entry. */

@@ -1,5 +1,5 @@
 import { decodeAuth } from "@quorate/auth";
-import { utf8 } from "@quorate/base";
+import { utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE, type Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import {
@@ -11,6 +11,7 @@ import {
 import { StateFixture } from "../../../../libs/state-machine/src/testing/state-fixture";
 import type { AnswerFailedReport } from "../answers/answer-failure";
 import { FEED_BYTES_MAX, FeedSource } from "./feed-source";
+import { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../snapshots/applied-state";
 import type { FeedReport } from "../apply/applier-messages";
 
@@ -24,7 +25,7 @@ function start() {
     if (report.kind === "answer-failed") throw new Error(report.why);
     reports.push(report);
   };
-  const feed = new FeedSource({ state, reports: { tell } });
+  const feed = new FeedSource({ state, reports: { tell }, kept: new KeptHistory(new VirtualTime()) });
   /** Puts values of these sizes, and returns the report of the batch. */
   const put = (...valueBytes: readonly number[]): FeedReport | undefined => {
     const before = fixture.machine.position;

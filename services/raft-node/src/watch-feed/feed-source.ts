@@ -2,14 +2,16 @@ import { authVersionOf, NO_AUTH } from "@quorate/auth";
 import { type ActorRef, Deque } from "@quorate/base";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
-import { decodeHistoryRequest, encodeBareBatch, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
+import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
 import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
 import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withPreviousOf } from "./history";
+import { changedPrefixes } from "./changed-prefixes";
+import type { KeptHistory } from "./kept-history";
 import { EncodedUsers } from "./encoded-users";
 import type { AppliedState } from "../snapshots/applied-state";
 import type { ApplierMessage, FeedMode, FeedReport } from "../apply/applier-messages";
 
-type AppliedEvents = Pick<ApplyResult, "events" | "counts">;
+type AppliedEvents = Pick<ApplyResult, "events" | "counts" | "changed">;
 type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;
 
 /**
@@ -29,6 +31,7 @@ export class FeedSource {
   constructor(
     private readonly dependencies: {
       readonly state: AppliedState;
+      readonly kept: KeptHistory;
       readonly reports: ActorRef<FeedReport | AnswerFailedReport>;
     },
   ) {}
@@ -47,7 +50,8 @@ export class FeedSource {
     if (isSame && authVersion === this.#authVersion) return [];
     this.#authVersion = authVersion;
     const span = { prevRevision: before.revision, revision, compactRevision, term, authVersion };
-    const batch = this.mode === "full" ? (this.#whole(span, applied) ?? encodeBareBatch(span)) : undefined;
+    const batch =
+      this.mode === "full" ? (this.#whole(span, applied) ?? this.#bare(before, span, applied)) : undefined;
     return [{ kind: "feed", span, batch }];
   }
 
@@ -66,6 +70,12 @@ export class FeedSource {
     }
   }
 
+  /** Encodes a batch without its events. The watchers that it may concern read them as history. */
+  #bare(before: AppliedPosition, span: FeedSpan, { changed }: AppliedEvents): Uint8Array {
+    this.dependencies.kept.keep(before);
+    return encodeFeedBatch({ ...span, bare: true, changedPrefixes: changedPrefixes(changed) }, []);
+  }
+
   ask(message: HistoryMessage): void {
     this.#histories.push(message);
   }
@@ -74,15 +84,22 @@ export class FeedSource {
   answerNext(): boolean {
     const next = this.#histories.shift();
     if (next === undefined) return false;
-    const { state, reports } = this.dependencies;
+    const { state, reports, kept } = this.dependencies;
     const { stateMachine, store } = state;
     try {
       const request = decodeHistoryRequest(next.request);
       const users = request.withUsers ? this.#users.of(stateMachine.auth) : undefined;
-      const response = encodeHistory(store, request, stateMachine.position, {
-        users,
-        authVersion: authVersionOf(stateMachine.auth),
-      });
+      const { position } = stateMachine;
+      const compactRevision = (request.wasSynced && kept.read(request.from.main)) ?? position.compactRevision;
+      const response = encodeHistory(
+        store,
+        request,
+        { ...position, compactRevision },
+        {
+          users,
+          authVersion: authVersionOf(stateMachine.auth),
+        },
+      );
       reports.tell({ kind: "history-result", id: next.id, response });
     } catch (error) {
       answerFailed(reports, "a part of history", error); // the fan-out gets no answer, and asks again

@@ -167,6 +167,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
         this.#origin = { ...this.#origin, term: Math.max(this.#origin.term, batch.term) };
         this.#permissions.note(batch);
         if (!batch.bare && !this.#permissions.areOutdated) return this.#hub?.feed(batch);
+        if (batch.changedPrefixes !== undefined) return this.#hub?.skipLarge(batch, batch.changedPrefixes);
         this.#hub?.skipTo(batch.revision); // watchers read these events from history
         return this.#hub?.compacted(batch.compactRevision);
       }
@@ -268,7 +269,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   #history(message: HistoryMessage): void {
     const { read } = message;
-    if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision);
+    if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
     this.#permissions.note(message);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }

@@ -25,7 +25,7 @@ export interface HistoryReaderOptions {
 export interface HistoryMessage extends AuthStamp {
   readonly kind: "history";
   /** The events, or the first revision that is not compacted. */
-  readonly read: HistoryChunk | { readonly compactRevision: Revision };
+  readonly read: HistoryChunk | (HistoryQuery & { readonly compactRevision: Revision });
 }
 
 export interface HistoryReaderDependencies {
@@ -71,7 +71,10 @@ export class HistoryReader {
         follower.checkNode(member);
         return this.#later();
       }
-      const read = response.kind === "compacted" ? response : chunkOf(query, response);
+      const read =
+        response.kind === "compacted"
+          ? { ...query, compactRevision: response.compactRevision }
+          : chunkOf(query, response);
       const authVersion = response.kind === "events" ? response.authVersion : undefined;
       this.dependencies.fanout.tell({
         kind: "history",

@@ -1,0 +1,31 @@
+import { binaryString } from "@quorate/base";
+import { isSingleKey, upperEndOf, type KeyRange } from "@quorate/mvcc";
+
+/** All keys that start with one of some prefixes. */
+export class KeyPrefixes {
+  /** Ascending, and none starts with another. */
+  readonly #prefixes: string[] = [];
+
+  constructor(prefixes: readonly Uint8Array[]) {
+    for (const prefix of prefixes.map(binaryString).sort()) {
+      const last = this.#prefixes.at(-1);
+      if (last === undefined || !prefix.startsWith(last)) this.#prefixes.push(prefix);
+    }
+  }
+
+  /** True if the range has one of the keys. */
+  overlaps(range: KeyRange): boolean {
+    const from = binaryString(range.key);
+    let [low, high] = [0, this.#prefixes.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#prefixes[middle]! <= from) low = middle + 1;
+      else high = middle;
+    }
+    if (low > 0 && from.startsWith(this.#prefixes[low - 1]!)) return true;
+    const next = this.#prefixes[low];
+    if (next === undefined || isSingleKey(range)) return false;
+    const end = upperEndOf(range);
+    return end === undefined || next < binaryString(end);
+  }
+}
