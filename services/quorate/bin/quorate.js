@@ -16,7 +16,10 @@ if (!existsSync(main)) {
   require(main);
 } else {
   const node = installedNode();
-  if (node !== undefined) become([node, __filename, ...process.argv.slice(2)]);
+  // This Node has already replaced bytes that aren't UTF-8, so it can't pass them on.
+  if (process.argv.some((word) => word.includes("\ufffd")))
+    fail(`An argument is not UTF-8. Run ${join(__dirname, "quorate")}, which keeps its bytes.`);
+  else if (node !== undefined) become([node, __filename, ...process.argv.slice(2)]);
   else
     fail(
       `Quorate needs Node ${NODE_MAJOR_MIN} or newer, this is ${process.version}, and none came with the dependencies: ` +

@@ -5,12 +5,13 @@ import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./kv/cluster-address";
 import { quorateProgram } from "./program";
 import { systemReason } from "./system-reason";
+import { givenWords } from "./word-bytes";
 
 /** The flags of the command that runs. */
 let flags: ConnectionFlags = {};
 
 async function main(): Promise<void> {
-  const given = etcdctlWords(process.argv.slice(2));
+  const given = etcdctlWords(givenWords());
   // Other users of the machine can see the arguments of every process.
   if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
   const words = given[0] === "version" ? ["--version"] : given;

@@ -2,6 +2,7 @@ import { QUORATE_VERSION } from "@quorate/process";
 import { Command } from "commander";
 import { addExamples } from "./examples";
 import { explainUsageErrors } from "./usage-errors";
+import { checkTextArguments } from "./word-bytes";
 
 /** Large commands. Each is loaded only when it is called, because loading all of them takes longer than reading a key. */
 const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
@@ -37,7 +38,8 @@ export async function quorateProgram(name?: string): Promise<Command> {
   const program = new Command("quorate")
     .description("Runs Quorate, and reads, writes and administers a cluster.")
     .version(QUORATE_VERSION)
-    .enablePositionalOptions();
+    .enablePositionalOptions()
+.hook("preAction", (_program, command) => checkTextArguments(command));
   for (const command of await commandsFor(name)) program.addCommand(command);
   addExamples(program);
   if (name === undefined || /^(?:complet|help|-)/.test(name)) await addCompletion(program);

@@ -4,6 +4,7 @@ import { type AuditQuery } from "@quorate/kv-gateway";
 import { parseDurationMs } from "@quorate/process";
 import { Command, Option } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
+import { wordBytes } from "../word-bytes";
 import { usageError } from "../command-error";
 import { brokerOptions, type OutputFlags } from "../kv/cluster-command";
 import { wholeNumber } from "../kv/range-flags";
@@ -14,9 +15,9 @@ import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
 import { textLine } from "../kv/output-format";
 
-interface Flags extends OutputFlags {
-  readonly key?: string;
-  readonly prefix?: string;
+interface Flags extends Omit<OutputFlags, "key"> {
+  readonly key?: Uint8Array;
+  readonly prefix?: Uint8Array;
   readonly user?: string;
   readonly operation?: string;
   readonly denied?: boolean;
@@ -30,8 +31,8 @@ interface Flags extends OutputFlags {
 export function auditCommand(): Command {
   return brokerOptions(new Command("audit"))
     .description("show who did what to which keys, by the audit logs of all members")
-    .option("--key <key>", "only requests for this key, and the end of its lease")
-    .option("--prefix <key>", "only requests for keys that begin like this")
+    .option("--key <key>", "only requests for this key, and the end of its lease", wordBytes)
+    .option("--prefix <key>", "only requests for keys that begin like this", wordBytes)
     .option("--user <name>", "only requests of this user")
     .option("--operation <name>", "only this operation, such as DeleteRange, or all that delete or put")
     .option("--denied", "only requests that were refused for lack of permission")
@@ -58,7 +59,7 @@ export function auditCommand(): Command {
 async function withSource<T>(flags: Flags, work: (source: AuditSource) => Promise<T>): Promise<T> {
   if (flags.file !== undefined) return await work(fileSource(flags.file.map((path) => resolve(path))));
   // Here, --user is no login: the broker knows its administrator by a secret.
-  const { user: _user, ...connectionFlags } = flags;
+  const { user: _user, key: _key, ...connectionFlags } = flags;
   await using connection = await AgentConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;
   const source = gatewaySource({ transport, subjects, newInbox: () => connection.newInbox() });
@@ -68,8 +69,8 @@ async function withSource<T>(flags: Flags, work: (source: AuditSource) => Promis
 /** @throws {CommandError} */
 function queryOf({ key, prefix, user, operation, denied, since, limit }: Flags, now: number): AuditQuery {
   return {
-    ...(key !== undefined && { key: keyText(Buffer.from(key)) }),
-    ...(prefix !== undefined && { prefix: keyText(Buffer.from(prefix)) }),
+    ...(key !== undefined && { key: keyText(key) }),
+    ...(prefix !== undefined && { prefix: keyText(prefix) }),
     ...(user !== undefined && { user }),
     ...(operation !== undefined && { operation }),
     ...(denied === true && { denied }),

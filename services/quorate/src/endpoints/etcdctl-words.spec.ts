@@ -13,6 +13,7 @@ describe("etcdctlWords", () => {
       "lock --endpoints h:1 l -- --endpoints x --prefix=true",
     ],
     ["get --prefix=true a --keys-only=false", "get --prefix a"],
+    ["del a --prefix --prefix=false", "del a"],
     ["get --prefix=maybe a", "get --prefix=maybe a"],
     ["get a -w=json", "get a -w json"],
     ["--user root:r --password p user grant-role a b", "user grant-role --user root:r --password p a b"],

@@ -31,7 +31,7 @@ const ON_BY_DEFAULT = "--interactive";
  */
 export function etcdctlWords(words: readonly string[]): string[] {
   const end = words.indexOf("--");
-  const own = (end < 0 ? words : words.slice(0, end)).flatMap(switchOf);
+  const own = (end < 0 ? words : words.slice(0, end)).reduce(withWord, []);
   const rest = end < 0 ? [] : words.slice(end);
   const flags = leadingFlags(own);
   const [name, next] = own.slice(flags);
@@ -52,11 +52,12 @@ function leadingFlags(words: readonly string[]): number {
   return at;
 }
 
-function switchOf(word: string): string[] {
-  if (word.startsWith("-w=")) return ["-w", word.slice(3)];
+/** Adds a word to those before it. The last mention of a switch counts, as in Go. */
+function withWord(before: string[], word: string): string[] {
+  if (word.startsWith("-w=")) return [...before, "-w", word.slice(3)];
   const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(word) ?? [];
   const isOn = SWITCHES.has(flag) ? goBoolean(text) : undefined;
-  if (isOn === undefined) return [word];
-  if (isOn) return [flag];
-  return flag === ON_BY_DEFAULT ? ["--no-interactive"] : [];
+  if (isOn === undefined) return [...before, word];
+  if (isOn) return [...before, flag];
+  return [...before.filter((other) => other !== flag), ...(flag === ON_BY_DEFAULT ? ["--no-interactive"] : [])];
 }

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { everyKey, type KeyRange, type LeaseTimeToLive, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { withRetries, CALL_TIMEOUT_MS, forEachConcurrently } from "../import/retries";
+import { wordBytes } from "../word-bytes";
 import { ProgressLine } from "../import/progress-line";
 import { clusterCommand, keyOptions, type OutputFlags } from "../kv/cluster-command";
 import { withClient } from "../kv/connection";
@@ -35,12 +36,12 @@ interface Exported {
 
 /** `quorate export`: writes keys at one revision as lines of JSON, which `quorate import` reads. */
 export function exportCommand(): Command {
-  return keyOptions(clusterCommand("export").argument("[key]"))
+  return keyOptions(clusterCommand("export").argument("[key]", "", wordBytes))
     .description("write all keys or a range of keys at one revision as lines of JSON")
     .option("--rev <revision>", "the revision; default: the newest")
     .option("--output <file>", "the file to write; default: standard output")
     .option("--force", "replace an existing file")
-    .action(async (key: string | undefined, flags: ExportFlags) => {
+    .action(async (key: Uint8Array | undefined, flags: ExportFlags) => {
       const range = key === undefined ? everyKey() : keyRange(key, flags);
       const revision = wholeNumber("--rev", flags.rev);
       await withClient(flags, (client) =>

@@ -15,6 +15,7 @@ import {
 } from "@quorate/inspection";
 import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
+import { wordBytes } from "../word-bytes";
 import { withClient } from "../kv/connection";
 import { table, textLine } from "../kv/output-format";
 import { tellTerminal, withProgress } from "../progress-notice";
@@ -35,13 +36,13 @@ const ANSWER_MS = 300_000;
 export function usageCommand(): Command {
   return clusterCommand("usage")
     .description("show what fills the store: size, number of keys and growth of the largest prefixes")
-    .argument("[prefix]", "default: all keys")
+    .argument("[prefix]", "default: all keys", wordBytes)
     .option("--depth <levels>", "levels of prefixes", "3")
     .option("--limit <count>", "lines for the parts of each prefix", "10")
     .addOption(
       new Option("--sort-by <what>", "order of the lines").choices(Object.keys(USAGE_ORDERS)).default("size"),
     )
-    .action(async (prefix: string | undefined, flags: UsageFlags) => {
+    .action(async (prefix: Uint8Array | undefined, flags: UsageFlags) => {
       const isJson = wantsJson(flags);
       const options = {
         depthMax: numberUpTo("--depth", flags.depth, DEPTH_MAX),
@@ -54,7 +55,7 @@ export function usageCommand(): Command {
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
         const rows = await withProgress(
           (seconds) => tellTerminal(`The member is still counting its keys (${seconds} s).`),
-          usageTree(keyText(utf8(prefix ?? "")), options, (name) =>
+          usageTree(keyText(prefix ?? utf8("")), options, (name) =>
             client.inspection.usage(keyOfText(name), wait).catch(explainLack),
           ),
         );

@@ -1,6 +1,7 @@
 import { parseHexId } from "@quorate/base";
 import { Command, Option } from "commander";
 import { usageError } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import { endpointOptions } from "../endpoints/endpoint-flags";
 import type { ConnectionFlags } from "./cluster-address";
 
@@ -47,7 +48,7 @@ export function keyOptions(of: Command): Command {
   return of
     .option("--prefix", "all keys that begin with <key>")
     .option("--from-key", "<key> and all keys after it")
-    .option("--range-end <key>", "up to, but without, this key");
+    .option("--range-end <key>", "up to, but without, this key", wordBytes);
 }
 
 /** @throws {CommandError} */

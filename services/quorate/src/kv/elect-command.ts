@@ -1,6 +1,7 @@
 import { exactly, type QuorateClient, type RangeResult } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, messageOf, usageError } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import { clusterCommand, ttlSecondsOf, type OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { anyAborted, interruptible } from "./interruption";
@@ -17,11 +18,11 @@ interface ElectFlags extends OutputFlags {
 export function electCommand(): Command {
   return clusterCommand("elect")
     .description("campaign until elected and lead until Ctrl-C, or print each leader")
-    .argument("<election>")
-    .argument("[value]", "the value that observers see while this process leads")
+    .argument("<election>", "", wordBytes)
+    .argument("[value]", "the value that observers see while this process leads", wordBytes)
     .option("-l, --listen", "only print each leader")
     .option("--ttl <seconds>", "time until another leader is elected if this process crashes", "10")
-    .action(async (name: string, value: string | undefined, flags: ElectFlags) => {
+    .action(async (name: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = ttlSecondsOf("--ttl", flags.ttl);
       if ((value === undefined) !== (flags.listen === true)) {
@@ -39,7 +40,7 @@ export function electCommand(): Command {
 
 async function campaign(
   client: QuorateClient,
-  { name, value, ttlSeconds }: { readonly name: string; readonly value: string; readonly ttlSeconds: number },
+  { name, value, ttlSeconds }: { readonly name: Uint8Array; readonly value: Uint8Array; readonly ttlSeconds: number },
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<number> {
@@ -52,7 +53,7 @@ async function campaign(
 
 async function listen(
   client: QuorateClient,
-  name: string,
+  name: Uint8Array,
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<number> {

@@ -1,6 +1,7 @@
 import type { KeyHistory, KeyVersion } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import type { OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { keyValueFields } from "./kv-fields";
@@ -25,9 +26,9 @@ interface HistoryFlags extends OutputFlags, HexFlags {
 export function historyCommand(command: Command): Command {
   return hexOption(command)
     .description("print the versions of a key that are still kept, newest first")
-    .argument("<key>")
+    .argument("<key>", "", wordBytes)
     .option("--limit <count>", "largest number of versions (1000)")
-    .action(async (key: string, flags: HistoryFlags) => {
+    .action(async (key: Uint8Array, flags: HistoryFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");

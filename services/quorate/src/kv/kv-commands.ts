@@ -1,12 +1,12 @@
-import { text as readText } from "node:stream/consumers";
 import { Option, type Command } from "commander";
 import { usageError } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import { alarmCommand } from "./alarm-command";
 import { statusAdvice } from "./cluster-advice";
 import { authCommand } from "../users/auth-command";
 import { roleCommand } from "../users/role-commands";
 import { userCommand } from "../users/user-commands";
-import { clusterCommand, keyOptions, leaseIdOf, type OutputFlags } from "./cluster-command";
+import { clusterCommand, keyOptions, type OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { electCommand } from "./elect-command";
 import { brokersAround } from "./local-cluster";
@@ -17,16 +17,17 @@ import { lockCommand } from "./lock-command";
 import { memberCommand, memberListCommand, moveLeaderCommand } from "./member-commands";
 import { renderStatus } from "./member-output";
 import { parseOutputFormat, textLine } from "./output-format";
+import { putOptions, type PutFlags } from "./put-flags";
 import { keyRange, rangeOptions, wholeNumber, type GetFlags, type KeyFlags } from "./range-flags";
 import { hexOption, shownBy, valueLines, type HexFlags } from "./simple-text";
-import { readTransaction } from "./transaction-input";
+import { readTransaction, readValue } from "./standard-input";
 import { parseTransaction } from "./txn-text";
 import { undeleteCommand } from "./undelete-command";
 import { watchCommand } from "./watch-command";
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
 export function kvCommands(): Command[] {
-  const watch = keyOptions(clusterCommand("watch").argument("<key>").argument("[range-end]"));
+  const watch = keyOptions(clusterCommand("watch").argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes));
   return [
     putCommand(),
     getCommand(),
@@ -53,32 +54,19 @@ export function kvCommands(): Command[] {
 type KvFlags = OutputFlags & HexFlags;
 
 function putCommand(): Command {
-  interface Flags extends KvFlags {
-    readonly lease?: string;
-    readonly prevKv?: boolean;
-    readonly ignoreValue?: boolean;
-    readonly ignoreLease?: boolean;
-  }
   return hexOption(clusterCommand("put"))
     .description("write a key; without a value, read it from standard input")
-    .argument("<key>")
-    .argument("[value]")
+    .argument("<key>", "", wordBytes)
+    .argument("[value]", "", wordBytes)
     .option("--lease <hex>", "attach the key to this lease")
     .option("--prev-kv", "also print the previous key and value")
     .option("--ignore-value", "keep the value of the key; only its lease changes")
     .option("--ignore-lease", "keep the lease of the key; only its value changes")
-    .action(async (key: string, value: string | undefined, flags: Flags) => {
-      const { prevKv: previous = false, ignoreValue = false, ignoreLease = false } = flags;
-      if (ignoreValue && value !== undefined)
-        throw usageError("--ignore-value keeps the value of the key. Leave out the new one.");
-      if (ignoreLease && flags.lease !== undefined)
-        throw usageError("--ignore-lease and --lease exclude one another.");
+    .action(async (key: Uint8Array, value: Uint8Array | undefined, flags: PutFlags & KvFlags) => {
+      const options = putOptions(flags, value);
       const format = parseOutputFormat(flags.writeOut);
-      const lease = flags.lease === undefined ? 0n : leaseIdOf("--lease", flags.lease);
-      const content = ignoreValue ? "" : (value ?? (await readText(process.stdin)));
-      const result = await withClient(flags, (client) =>
-        client.put(key, content, { lease, previous, ignoreValue, ignoreLease }),
-      );
+      const content = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
+      const result = await withClient(flags, (client) => client.put(key, content, options));
       process.stdout.write(renderPut(shownBy(flags, format)(result), format));
     });
 }
@@ -87,8 +75,8 @@ function getCommand(): Command {
   return keyOptions(
     hexOption(clusterCommand("get"))
       .description("read a key or a range of keys")
-      .argument("<key>")
-      .argument("[range-end]"),
+      .argument("<key>", "", wordBytes)
+      .argument("[range-end]", "", wordBytes),
   )
     .option("--rev <revision>", "read the state at this revision")
     .option("--limit <count>", "largest number of keys")
@@ -100,8 +88,8 @@ function getCommand(): Command {
     .option("--consistency <mode>", "l: linearizable; s: serializable, faster and possibly stale", "l")
     .action(
       async (
-        key: string,
-        end: string | undefined,
+        key: Uint8Array,
+        end: Uint8Array | undefined,
         flags: GetFlags & KvFlags & { readonly printValueOnly?: boolean },
       ) => {
         const format = parseOutputFormat(flags.writeOut);
@@ -124,12 +112,12 @@ function delCommand(): Command {
   return keyOptions(
     hexOption(clusterCommand("del"))
       .description("delete a key or a range of keys")
-      .argument("<key>")
-      .argument("[range-end]"),
+      .argument("<key>", "", wordBytes)
+      .argument("[range-end]", "", wordBytes),
   )
     .option("--prev-kv", "also print the deleted keys and values")
     .action(
-      async (key: string, end: string | undefined, flags: KeyFlags & KvFlags & { prevKv?: boolean }) => {
+      async (key: Uint8Array, end: Uint8Array | undefined, flags: KeyFlags & KvFlags & { prevKv?: boolean }) => {
         const format = parseOutputFormat(flags.writeOut);
         const range = keyRange(key, withEnd(flags, end));
         const result = await withClient(flags, (client) =>
@@ -194,7 +182,7 @@ function statusCommand(): Command {
     });
 }
 
-function withEnd<T extends KeyFlags>(flags: T, end: string | undefined): T {
+function withEnd<T extends KeyFlags>(flags: T, end: Uint8Array | undefined): T {
   if (end === undefined) return flags;
   if (flags.rangeEnd !== undefined) throw usageError("The end of the range is given twice.");
   return { ...flags, rangeEnd: end };

@@ -1,6 +1,7 @@
 import { exactly, type HeldLock, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, messageOf } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import { clusterCommand, ttlSecondsOf, type OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 import { runCommand } from "./run-command";
@@ -17,10 +18,10 @@ interface LockFlags extends OutputFlags {
 export function lockCommand(): Command {
   return clusterCommand("lock")
     .description("wait for a lock, then run a command, or hold the lock until Ctrl-C")
-    .argument("<name>")
+    .argument("<name>", "", wordBytes)
     .argument("[command...]", "command after --, whose exit code is returned")
     .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
-    .action(async (name: string, words: readonly string[], flags: LockFlags) => {
+    .action(async (name: Uint8Array, words: readonly string[], flags: LockFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = ttlSecondsOf("--ttl", flags.ttl);
       process.exitCode = await withClient(flags, (client) =>

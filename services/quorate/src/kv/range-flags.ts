@@ -3,6 +3,7 @@ import {
   exactly,
   prefix,
   startingAt,
+  type Bytes,
   type KeyRange,
   type RangeOptions,
   type SortTarget,
@@ -12,7 +13,7 @@ import { usageError } from "../command-error";
 export interface KeyFlags {
   readonly prefix?: boolean;
   readonly fromKey?: boolean;
-  readonly rangeEnd?: string;
+  readonly rangeEnd?: Bytes;
 }
 
 export interface GetFlags extends KeyFlags {
@@ -34,13 +35,14 @@ const SORT_TARGETS: Readonly<Record<string, SortTarget>> = {
 };
 
 /** @throws {CommandError} The flags contradict each other, or the key is empty. */
-export function keyRange(key: string, flags: KeyFlags): KeyRange {
+export function keyRange(key: Bytes, flags: KeyFlags): KeyRange {
   const ways = [flags.prefix === true, flags.fromKey === true, flags.rangeEnd !== undefined].filter(Boolean);
   if (ways.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
   if (flags.prefix === true) return prefix(key);
   if (flags.fromKey === true) return startingAt(key);
-  if (key === "") throw usageError("The key is empty. Use --prefix for all keys.");
-  return flags.rangeEnd === undefined ? exactly(key) : between(key, flags.rangeEnd);
+  if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.");
+  // An empty end is no end, as in etcdctl. To the cluster it would mean all keys from this one on.
+  return flags.rangeEnd?.length ? between(key, flags.rangeEnd) : exactly(key);
 }
 
 /** @throws {CommandError} A flag has an invalid value. */

@@ -37,6 +37,14 @@ describe("parseTransaction", () => {
     ]);
   });
 
+  it.each([
+    ["'a \"b\" \\n'", Buffer.from('a "b" \\n')],
+    ['"\udcff\ufeff"', Buffer.of(0xff, 0xef, 0xbb, 0xbf)],
+    ["-x", Buffer.from("-x")],
+  ])("keeps the value %p, which etcdctl changes or refuses", (word, bytes) => {
+    expect(parseTransaction(`\ufeff\r\nput k ${word}\r\n`).then).toEqual([operation.put("k", new Uint8Array(bytes))]);
+  });
+
   it("reads missing blocks as empty ones", () => {
     expect(parseTransaction("")).toEqual({ conditions: [], then: [], otherwise: [] });
     expect(parseTransaction("\n\nput a b").otherwise).toHaveLength(1);
@@ -46,6 +54,11 @@ describe("parseTransaction", () => {
     ['mood("k") = "0"', /"mood" .* is not one of version/],
     ['mod("k") = "x"', /not a whole number/],
     ['mod "k" = 0', /is not a condition/],
+    ['val("k") >= "a"', /is not a condition/],
+    ["\ndel -prefix k", /-prefix is not a flag/],
+    ["\ndel k --prefix=no", /neither true nor false/],
+    ['\nput k "\\ud800"', /not a valid escape/],
+    ['\nput k {"a": "b"}', /too many words/],
     ["\nfetch k", /does not begin with put, get or del/],
     ["\nput k", /names no value/],
     ["\nget", /names no key/],

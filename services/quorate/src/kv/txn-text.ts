@@ -1,19 +1,18 @@
-import { parseHexId } from "@quorate/base";
 import {
-  between,
   compare,
-  exactly,
   operation,
-  prefix,
-  startingAt,
   type CompareOperator,
   type Condition,
-  type KeyRange,
   type Operation,
   type TransactionPlan,
 } from "@quorate/client";
-import { usageError } from "../command-error";
-import { quotedString, words } from "./txn-words";
+import { CommandError, usageError } from "../command-error";
+import { goBoolean } from "../member/go-values";
+import { wordBytes } from "../word-bytes";
+import { leaseIdOf } from "./cluster-command";
+import { putOptions, type PutFlags } from "./put-flags";
+import { keyRange, rangeOptions, type GetFlags } from "./range-flags";
+import { trimmed, unquoted, words } from "./txn-words";
 
 /**
  * Parses a transaction in etcdctl's format. It has three blocks, each followed by an empty line: conditions, operations if all
@@ -31,8 +30,8 @@ import { quotedString, words } from "./txn-words";
  */
 export function parseTransaction(text: string): TransactionPlan {
   const blocks: string[][] = [[]];
-  for (const line of text.split(/\r?\n/)) {
-    if (line.trim() !== "") blocks.at(-1)!.push(line.trim());
+  for (const line of text.replace(/^\ufeff/, "").split("\n").map(trimmed)) {
+    if (line !== "") blocks.at(-1)!.push(line);
     else blocks.push([]);
   }
   const [conditions = [], then = [], otherwise = [], ...rest] = blocks;
@@ -41,133 +40,120 @@ export function parseTransaction(text: string): TransactionPlan {
     throw usageError(`txn: "${surplus}" comes after the third block. An empty line ends a block.`);
   }
   return {
-    conditions: conditions.map(parseCondition),
-    then: then.map(parseOperation),
-    otherwise: otherwise.map(parseOperation),
+    conditions: parseLines(conditions, parseCondition),
+    then: parseLines(then, parseOperation),
+    otherwise: parseLines(otherwise, parseOperation),
   };
 }
 
-const CONDITION = /^(\w+)\s*\(\s*(".*?(?<!\\)"|""|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*(.+)$/;
-
-function parseCondition(line: string): Condition {
-  const match = CONDITION.exec(line);
-  if (match === null) throw usageError(`txn: "${line}" is not a condition like mod("key") = "0".`);
-  const [, target, quotedKey, operator, quotedValue] = match;
-  const key = quotedString(quotedKey!);
-  const value = quotedString(quotedValue!.trim());
-  return conditionOn(line, target!.toLowerCase(), key, operator as CompareOperator, value);
-}
-
-function conditionOn(
-  line: string,
-  target: string,
-  key: string,
-  operator: CompareOperator,
-  value: string,
-): Condition {
-  switch (target) {
-    case "ver":
-    case "version":
-      return compare.version(key, operator, wholeNumber(value, line));
-    case "c":
-    case "create":
-      return compare.createRevision(key, operator, wholeNumber(value, line));
-    case "m":
-    case "mod":
-      return compare.modRevision(key, operator, wholeNumber(value, line));
-    case "val":
-    case "value":
-      return compare.value(key, operator, value);
-    case "lease":
-      return compare.lease(key, operator, hexNumber(value, line));
-    default:
-      throw usageError(`txn: "${target}" in "${line}" is not one of version, create, mod, value, lease.`);
-  }
-}
-
-function parseOperation(line: string): Operation {
-  const [verb, ...rest] = words(line);
-  const { flags, positional } = split(rest);
-  const allowed = verb === undefined ? undefined : OPERATION_FLAGS[verb];
-  if (allowed === undefined) throw usageError(`txn: "${line}" does not begin with put, get or del.`);
-  const unknown = [...flags.keys()].find((flag) => !allowed.includes(flag));
-  if (unknown !== undefined)
-    throw usageError(`txn: --${unknown} in "${line}" is not one of --${allowed.join(", --")}.`);
-  return operationOf(line, verb!, positional, flags);
-}
-
-/** Flags with a value: `--limit=5` or `--limit 5`. */
-const VALUE_FLAGS = new Set(["lease", "limit", "rev"]);
-
-function split(rest: readonly string[]): {
-  readonly flags: Map<string, string>;
-  readonly positional: string[];
-} {
-  const flags = new Map<string, string>();
-  const positional: string[] = [];
-  for (let at = 0; at < rest.length; at += 1) {
-    const word = rest[at]!;
-    const match = /^--([a-z-]+)(?:=(.*))?$/.exec(word);
-    if (match === null) {
-      positional.push(word);
-      continue;
+function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[] {
+  return lines.map((line) => {
+    try {
+      return parse(line);
+    } catch (error) {
+      throw error instanceof CommandError ? usageError(`txn: "${line}": ${error.message}`) : error;
     }
-    const [, name, value] = match;
-    const takesNext = value === undefined && VALUE_FLAGS.has(name!);
-    if (takesNext) at += 1;
-    flags.set(name!, value ?? (takesNext ? (rest[at] ?? "") : "true"));
-  }
-  return { flags, positional };
-}
-
-const OPERATION_FLAGS: Readonly<Record<string, readonly string[]>> = {
-  put: ["lease", "prev-kv"],
-  get: ["prefix", "from-key", "limit", "rev", "keys-only", "count-only"],
-  del: ["prefix", "from-key", "prev-kv"],
-};
-
-function operationOf(
-  line: string,
-  verb: string,
-  [key, second, ...surplus]: readonly string[],
-  flags: ReadonlyMap<string, string>,
-): Operation {
-  if (key === undefined) throw usageError(`txn: "${line}" names no key.`);
-  if (surplus.length > 0)
-    throw usageError(`txn: "${line}" has too many words. Put text with spaces in quotes.`);
-  if (verb === "put") {
-    if (second === undefined) throw usageError(`txn: "${line}" names no value.`);
-    const lease = hexNumber(flags.get("lease") ?? "0", line);
-    return operation.put(key, second, { lease, previous: flags.has("prev-kv") });
-  }
-  const range = rangeOf(key, second, flags);
-  if (verb === "del") return operation.deleteRange(range, { previous: flags.has("prev-kv") });
-  return operation.range(range, {
-    limit: wholeNumber(flags.get("limit") ?? "0", line),
-    revision: wholeNumber(flags.get("rev") ?? "0", line),
-    keysOnly: flags.has("keys-only"),
-    countOnly: flags.has("count-only"),
   });
 }
 
-function rangeOf(key: string, end: string | undefined, flags: ReadonlyMap<string, string>): KeyRange {
-  if (flags.has("prefix")) return prefix(key);
-  if (flags.has("from-key")) return startingAt(key);
-  return end === undefined ? exactly(key) : between(key, end);
+/** A value doesn't begin like an operator, so that `>=` isn't read as `>`. */
+const CONDITION =
+  /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
+
+function parseCondition(line: string): Condition {
+  const [, target, quotedKey = "", sign, quotedValue = ""] = CONDITION.exec(line) ?? [];
+  if (target === undefined)
+    throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
+  const [key, operator, value] = [wordBytes(operand(quotedKey)), sign as CompareOperator, operand(quotedValue)];
+  switch (target.toLowerCase()) {
+    case "ver":
+    case "version":
+      return compare.version(key, operator, wholeNumber(value));
+    case "c":
+    case "create":
+      return compare.createRevision(key, operator, wholeNumber(value));
+    case "m":
+    case "mod":
+      return compare.modRevision(key, operator, wholeNumber(value));
+    case "val":
+    case "value":
+      return compare.value(key, operator, wordBytes(value));
+    case "lease":
+      return compare.lease(key, operator, leaseIdOf("The value", value));
+    default:
+      throw usageError(`"${target}" in this condition is not one of version, create, mod, value, lease.`);
+  }
 }
 
-function wholeNumber(text: string, line: string): number {
+/** etcdctl takes Go's backquotes in conditions, but not in operations. */
+function operand(text: string): string {
+  return /^`([^`]*)`$/.exec(text)?.[1] ?? unquoted(text);
+}
+
+function wholeNumber(text: string): number {
   const value = Number(text);
-  if (!/^-?\d+$/.test(text) || !Number.isSafeInteger(value)) {
-    throw usageError(`txn: "${text}" in "${line}" is not a whole number.`);
-  }
+  if (!/^[+-]?\d+$/.test(text) || !Number.isSafeInteger(value))
+    throw usageError(`"${text}" is not a whole number.`);
   return value;
 }
 
-function hexNumber(text: string, line: string): bigint {
-  try {
-    return parseHexId(text);
-  } catch {
-    throw usageError(`txn: "${text}" in "${line}" is not a lease id in hexadecimal.`);
+/** Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`. */
+const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency"]);
+const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
+  ["get", ["prefix", "from-key", "limit", "rev", "keys-only", "count-only", "sort-by", "order", "consistency"]],
+  ["del", ["prefix", "from-key", "prev-kv"]],
+]);
+
+function parseOperation(line: string): Operation {
+  const [verb = "", ...rest] = words(line);
+  const allowed = OPERATION_FLAGS.get(verb);
+  if (allowed === undefined) throw usageError("It does not begin with put, get or del.");
+  const { flags, positional, dashed } = split(rest, allowed);
+  const [key, second, ...surplus] = positional.map(wordBytes);
+  if (key === undefined) throw usageError("It names no key.");
+  if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
+  if (verb === "put") {
+    if (second === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
+    return operation.put(key, second ?? "", putOptions(flags, second));
   }
+  // A misspelt flag must not become the start of a range.
+  if (second !== undefined && dashed !== undefined)
+    throw usageError(`${dashed} is not a flag. If it is a key, write -- before it.`);
+  const range = keyRange(key, second === undefined ? flags : { ...flags, rangeEnd: second });
+  if (verb === "del") return operation.deleteRange(range, { previous: flags.prevKv ?? false });
+  return operation.range(range, rangeOptions(flags));
+}
+
+interface SplitWords {
+  readonly flags: PutFlags & GetFlags;
+  readonly positional: readonly string[];
+  /** The first positional word before `--` that begins with a dash. */
+  readonly dashed: string | undefined;
+}
+
+function split(given: readonly string[], allowed: readonly string[]): SplitWords {
+  const flags: Record<string, string | boolean> = {};
+  const positional: string[] = [];
+  let at = 0;
+  for (; at < given.length && given[at] !== "--"; at += 1) {
+    const [, name, value] = /^--([a-z][a-z-]*)(?:=(.*))?$/s.exec(given[at]!) ?? [];
+    if (name === undefined) {
+      positional.push(given[at]!);
+      continue;
+    }
+    if (!allowed.includes(name)) throw usageError(`--${name} is not one of --${allowed.join(", --")}.`);
+    const takesNext = value === undefined && VALUE_FLAGS.has(name);
+    if (takesNext) at += 1;
+    const field = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+    flags[field] = flagValue(name, takesNext ? (given[at] ?? "") : value);
+  }
+  const dashed = positional.find((word) => /^-./s.test(word));
+  return { flags, positional: [...positional, ...given.slice(at + 1)], dashed };
+}
+
+function flagValue(name: string, text = "true"): string | boolean {
+  const value = VALUE_FLAGS.has(name) ? unquoted(text) : goBoolean(text);
+  if (value === undefined) throw usageError(`--${name} "${text}" is neither true nor false.`);
+  return value;
 }

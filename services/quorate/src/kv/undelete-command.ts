@@ -7,6 +7,7 @@ import {
 } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
 import type { OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
@@ -37,7 +38,7 @@ const WRITES = 100;
 export function undeleteCommand(command: Command): Command {
   return command
     .description("show the keys that the last deletion removed, and bring them back with --yes")
-    .argument("<key>", 'if you don\'t know it: --prefix ""')
+    .argument("<key>", 'if you don\'t know it: --prefix ""', wordBytes)
     .option(
       "--rev <revision>",
       "all keys that were deleted after this revision, in place of the last deletion",
@@ -49,7 +50,7 @@ export function undeleteCommand(command: Command): Command {
     .option("--cluster-of <name>", "with --from: the cluster that was backed up (the only one in the store)")
     .option("--encryption-key-file <file>", "with --from: file with the key of the backups")
     .option("--yes", "write the keys again, with the values that they had")
-    .action(async (key: string, flags: UndeleteFlags) => {
+    .action(async (key: Uint8Array, flags: UndeleteFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const range = keyRange(key, flags);
       const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);

@@ -29,7 +29,7 @@ export function watchCommand(command: Command): Command {
     .description("print changes of a key or a range of keys as they happen, until Ctrl-C")
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")
-    .action(async (key: string, end: string | undefined, flags: WatchFlags) => {
+    .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
       if (end !== undefined && flags.rangeEnd !== undefined)
         throw usageError("The end of the range is given twice.");
       const format = parseOutputFormat(flags.writeOut);

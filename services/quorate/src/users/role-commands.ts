@@ -1,6 +1,7 @@
 import { everyKey, exactly, type KeyAccess, type KeyRange } from "@quorate/client";
 import { Command } from "commander";
 import { usageError } from "../command-error";
+import { wordBytes } from "../word-bytes";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { keyRange, type KeyFlags } from "../kv/range-flags";
 import { printAuthCall } from "./auth-call";
@@ -71,9 +72,9 @@ function grantPermissionCommand(): Command {
       .description("let a role use a key or a range of keys")
       .argument("<role>")
       .argument("<access>", ACCESSES.join(", "))
-      .argument("<key>")
-      .argument("[range-end]"),
-  ).action(async (role: string, text: string, key: string, end: string | undefined, flags: RangeFlags) => {
+      .argument("<key>", "", wordBytes)
+      .argument("[range-end]", "", wordBytes),
+  ).action(async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
     const access = accessOf(text);
     const range = permittedRange(key, end, flags);
     await printAuthCall(
@@ -89,11 +90,11 @@ function revokePermissionCommand(): Command {
     clusterCommand("revoke-permission")
       .description("take back a permission, for the same key or range as it was granted")
       .argument("<role>")
-      .argument("<key>")
-      .argument("[range-end]"),
-  ).action(async (role: string, key: string, end: string | undefined, flags: RangeFlags) => {
+      .argument("<key>", "", wordBytes)
+      .argument("[range-end]", "", wordBytes),
+  ).action(async (role: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
     const range = permittedRange(key, end, flags);
-    const given = rangeText({ ...range, start: Buffer.from(key) });
+    const given = rangeText({ ...range, start: key });
     const what = `${range.end === undefined ? "key" : "range"} ${given}`;
     await printAuthCall(
       flags,
@@ -118,10 +119,10 @@ function accessOf(text: string): KeyAccess {
 }
 
 /** As in etcdctl, an empty key stands for a zero byte, or with `--prefix` or `--from-key` for all keys. */
-function permittedRange(key: string, end: string | undefined, flags: RangeFlags): KeyRange {
+function permittedRange(key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags): KeyRange {
   const { prefix, fromKey } = flags;
   const others = { ...(prefix && { prefix }), ...(fromKey && { fromKey }) };
-  if (end !== undefined) return keyRange(key === "" ? "\0" : key, { ...others, rangeEnd: end });
-  if (key !== "") return keyRange(key, others);
+  if (end !== undefined) return keyRange(key.length === 0 ? "\0" : key, { ...others, rangeEnd: end });
+  if (key.length > 0) return keyRange(key, others);
   return prefix || fromKey ? everyKey() : exactly("\0");
 }
