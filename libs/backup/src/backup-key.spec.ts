@@ -41,9 +41,15 @@ describe("a key file", () => {
     expect(text.derive("a")).not.toEqual(raw.derive("b"));
   });
 
+  it.each(["utf8", "utf16le"] as const)("may be saved in %s with a byte order mark", async (encoding) => {
+    const key = await BackupKey.fromFile(file(encoding, Buffer.from(`\ufeff${"ab".repeat(32)}\r\n`, encoding)));
+    expect(key.id).toBe(new BackupKey(Buffer.alloc(32, 0xab)).id);
+  });
+
   it.each<[string, string, number, RegExp]>([
     ["open", "ab".repeat(32), 0o644, /others may read it \(mode 644\)/],
     ["short", "abab", 0o600, /neither 32 bytes nor/],
+    ["PEM", "-----BEGIN PRIVATE KEY-----", 0o600, /is a certificate or key in PEM/],
     ["large", "ab".repeat(2000), 0o600, /too large/],
   ])("is refused if it is %s", async (name, content, mode, why) => {
     await expect(BackupKey.fromFile(file(name, content, mode))).rejects.toThrow(why);

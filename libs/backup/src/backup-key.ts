@@ -1,5 +1,6 @@
 import { createHash, hkdfSync } from "node:crypto";
 import { open } from "node:fs/promises";
+import { editedText, fileKindOf } from "@quorate/base";
 import { KeyFileError } from "./errors";
 
 const KEY_BYTES = 32;
@@ -41,11 +42,13 @@ export class BackupKey {
       throw new KeyFileError(path, (error as Error).message, error);
     }
     if (content.length === KEY_BYTES) return new BackupKey(content);
-    const text = content.toString("latin1").trim();
+    const text = editedText(content).trim();
     if (/^[0-9a-fA-F]{64}$/.test(text)) return new BackupKey(Buffer.from(text, "hex"));
+    const kind = fileKindOf(content);
+    const what = kind === undefined ? "holds" : `is ${kind}, and holds`;
     throw new KeyFileError(
       path,
-      "it holds neither 32 bytes nor 64 hexadecimal digits: openssl rand -hex 32 makes one",
+      `it ${what} neither 32 bytes nor 64 hexadecimal digits: openssl rand -hex 32 makes one`,
     );
   }
 

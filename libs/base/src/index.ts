@@ -13,6 +13,7 @@ export * from "./clock";
 export * from "./deque";
 export * from "./disk-full";
 export * from "./error-codes";
+export * from "./file-kinds";
 export * from "./fixed-integers";
 export * from "./histogram";
 export * from "./invariant";

@@ -8,6 +8,7 @@ export { DamagedDatabaseError, DamagedLogError } from "./errors";
 export * from "./etcd/etcd-schema";
 export { decodeLeaseRow, encodeLeaseRow, leaseKey, type EtcdLease } from "./etcd/lease-row";
 export { revisionKey, revisionOfKey, type EtcdRevision } from "./etcd/revision-key";
+export { isDatabase } from "./meta-page";
 export { readAtOf, type ReadAt } from "./read-at";
 export { EtcdLog, isLogFileName, type EntryPlace, type EtcdLogFile, type LoggedEntry } from "./log/etcd-log";
 export {

@@ -61,6 +61,15 @@ export function readMeta(readAt: ReadAt): Meta {
   return newest;
 }
 
+/** Tells a database, even a damaged one, from a file of another kind. */
+export function isDatabase(readAt: ReadAt): boolean {
+  for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
+    const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);
+    if (bytes.length === 4 && viewOf(bytes).getUint32(0, true) === MAGIC) return true;
+  }
+  return false;
+}
+
 function metaAt(readAt: ReadAt, offset: number): Meta | undefined {
   const bytes = readAt(offset + PAGE_HEADER_BYTES, META_BYTES);
   if (bytes.length < META_BYTES) return undefined;

@@ -6,7 +6,7 @@ import * as z from "zod";
 /**
  * The file has lines of JSON. The first line is the header. If there are users or roles, the second line has all of them. Then come
  * the keys in the order of their bytes. Each lease stands before its first key. The last line has the numbers of keys and leases, and
- * the hash of all bytes before it. A file without this last line is incomplete.
+ * the hash of all lines before it, each with `\n` as its end. A file without this last line is incomplete.
  */
 export const EXPORT_FORMAT = "quorate-export";
 export const EXPORT_VERSION = 2;
@@ -26,7 +26,10 @@ const id = z.string().transform((text, context) => {
 });
 const count = z.int().nonnegative();
 const base64 = z.base64().transform((text) => new Uint8Array(Buffer.from(text, "base64")));
-const text = z.string().transform((value) => new Uint8Array(Buffer.from(value)));
+const text = z
+.string("must be text in quotes")
+.refine((value) => value.isWellFormed(), "has half of a character")
+.transform((value) => new Uint8Array(Buffer.from(value)));
 
 const header = z.object({
   format: z.literal(EXPORT_FORMAT),
@@ -67,6 +70,24 @@ const key = z
       version,
       lease: BigInt.asIntN(64, attachedTo),
     };
+  });
+/** A line that somebody typed, or took from an export. A misspelt field is refused, and so is a lease. */
+const typedKey = z
+  .strictObject({
+    key: text.optional(),
+    keyBase64: base64.optional(),
+    value: text.optional(),
+    valueBase64: base64.optional(),
+    createRevision: count.optional(),
+    modRevision: count.optional(),
+    version: count.optional(),
+  })
+  .transform((line, context) => {
+    const [name, value] = [line.key ?? line.keyBase64, line.value ?? line.valueBase64];
+    const isTwice = (line.key && line.keyBase64) ?? (line.value && line.valueBase64);
+    if (name?.length && value && !isTwice) return { key: name, value };
+    context.addIssue("needs one key that isn't empty, and one value");
+    return z.NEVER;
   });
 const bytes = z.hex().transform((value): Uint8Array => new Uint8Array(Buffer.from(value, "hex")));
 const users = z.object({
@@ -161,6 +182,11 @@ export function decodeLine(line: string): ExportLine {
   if (!("grantedTtl" in json)) return { kind: "key", key: key.parse(json) };
   const { lease: leaseId, grantedTtl, remainingTtl } = lease.parse(json);
   return { kind: "lease", lease: { id: BigInt.asIntN(64, leaseId), grantedTtl, remainingTtl } };
+}
+
+/** @throws {SyntaxError} The line is not JSON. @throws {z.ZodError} It is not a key with a value. */
+export function decodeTypedKey(line: string): Pick<KeyValueFields, "key" | "value"> {
+  return typedKey.parse(JSON.parse(line));
 }
 
 function lineOf(json: object): string {

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import {
   encodeHeader,
   encodeKey,
@@ -10,7 +11,8 @@ import {
   encodeUsers,
   type ExportedUsers,
 } from "../export/export-format";
-import { ExportedContents, isExport } from "./exported-contents";
+import { contentsOf } from "./file-contents";
+import type { ImportSource } from "./import-source";
 import { InputFile } from "./input-file";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-export-"));
@@ -30,12 +32,11 @@ function exportOf(lines: readonly string[], leases = 0): string {
   return body + encodeTrailer({ keys: lines.length - leases, leases, sha256 });
 }
 
-function read(text: string | Uint8Array, checkHash = true): { source: ExportedContents; keys: unknown[] } {
+function read(text: string | Uint8Array, checkHash = true): { source: ImportSource; keys: unknown[] } {
   const path = join(folder, "export.jsonl");
   writeFileSync(path, text);
   using file = new InputFile(path);
-  expect(isExport(file)).toBe(true);
-  const source = new ExportedContents(file, { checkHash });
+  const source = contentsOf(file, { checkHash });
   const keys = [...source.keys()].map(({ key, value, lease }) => [
     Buffer.from(key).toString("latin1"),
     Buffer.from(value).toString("latin1"),
@@ -119,7 +120,7 @@ describe("ExportedContents", () => {
       const changed = Buffer.from(whole);
       changed[at]! ^= 1;
       if (at > 0) expect(() => read(changed)).toThrow();
-      if (at < whole.length - 1) expect(() => read(whole.subarray(0, at + 1))).toThrow();
+      if (at < whole.length - 2) expect(() => read(whole.subarray(0, at + 1))).toThrow();
     }
     expect(() => read(Buffer.concat([whole, whole]))).toThrow("something follows the last line");
   });
@@ -133,6 +134,25 @@ describe("ExportedContents", () => {
     expect(() => read(exportOf(lines))).toThrow(reason);
   });
 
+  it.each<[string, (text: string) => string | Uint8Array]>([
+    ["a byte order mark", (text) => `\ufeff${text}`],
+    ["CRLF", (text) => text.replaceAll("\n", "\r\n")],
+    ["CR", (text) => text.replaceAll("\n", "\r")],
+    ["no last newline", (text) => text.trimEnd()],
+    ["blank lines", (text) => `\n${text} \n\n`],
+    ["UTF-16", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
+  ])("reads a file with %s, and still checks its hash", (_, saved) => {
+    const text = exportOf([keyLine("a", "\ufeffé\r\n"), keyLine("b")]);
+    expect(read(saved(text)).keys).toEqual(read(text).keys);
+    expect(() => read(saved(text.replace('"v"', '"w"')))).toThrow("was changed");
+  });
+
+  it("refuses an export without its header, and one that ends within a line", () => {
+    const text = exportOf([keyLine("a")]);
+    expect(() => read(text.replace(HEADER, ""))).toThrow("at line 2");
+    expect(() => read(text.slice(0, -5))).toThrow("is cut short");
+  });
+
   it("accepts an edited file with --skip-hash-check", () => {
     const changed = exportOf([keyLine("a"), keyLine("b")]).replace(keyLine("b"), "");
     expect(() => read(changed)).toThrow("--skip-hash-check");
@@ -141,5 +161,40 @@ describe("ExportedContents", () => {
 
   it("refuses a file of a newer version", () => {
     expect(() => read(exportOf([]).replace('"version":1', '"version":3'))).toThrow("made by a newer version");
+  });
+});
+
+describe("a typed file", () => {
+  const A = '{"key": "a", "value": "1"}\n';
+
+  it("has keys in any order", () => {
+    const { source, keys } = read(`\ufeff { "value": "", "key": "z" }\r\n\r\n${A}{"key":"b","valueBase64":"/w=="}`);
+    expect(keys).toEqual([["z", "", 0n], ["a", "1", 0n], ["b", "ÿ", 0n]]);
+    expect(source.keyCount).toBe(3);
+  });
+
+  it.each([
+    [A + A, "line 2: its key is also on line 1"],
+    ['{"key": "a", "value": 1}', "line 1: value must be text in quotes"],
+    ['{"key": "a"}', "and one value"],
+    ['{"key": "a", "value": "1", "ttl": 5}', "ttl"],
+    ['{"key": "a", "value": "\\ud800"}', "half of a character"],
+    [Buffer.from('{"key": "a", "value": "café"}', "latin1"), "save it as UTF-8"],
+  ])("is refused: %s", (text, reason) => {
+    expect(() => read(text)).toThrow(reason);
+  });
+});
+
+describe("a file of another kind", () => {
+  it.each([
+    ["empty", ""],
+    ["a gzip archive", gzipSync(exportOf([]))],
+    ["a part of a Quorate backup", "QRTBACKUP\x01"],
+    ["the output of `get -w json`", '{"header":{"revision":2},"kvs":[]}'],
+    ["JSON that is spread", '{\n  "key": "a"\n}'],
+    ["text, but not lines of JSON", "a: 1\n"],
+    ["binary data", Buffer.alloc(8192 + 32, 1)],
+  ])("is named as %s", (kind, content) => {
+    for (const checkHash of [true, false]) expect(() => read(content, checkHash)).toThrow(`it is ${kind}`);
   });
 });

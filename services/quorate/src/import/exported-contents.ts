@@ -1,30 +1,22 @@
 import { createHash } from "node:crypto";
 import type { KeyValueFields } from "@quorate/client";
 import { compareBytes } from "@quorate/base";
-import { ZodError } from "zod";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 import {
   decodeHeader,
   decodeLine,
-  EXPORT_LINE_BYTES_MAX,
   EXPORT_VERSION,
   type ExportHeader,
   type ExportedUsers,
   type ExportLine,
   type ExportTrailer,
 } from "../export/export-format";
+import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
 import type { CurrentKey, ImportedLease, ImportSource } from "./import-source";
 import type { InputFile } from "./input-file";
 
-const READ_BYTES = 1024 * 1024;
-const NEWLINE = 0x0a;
 /** TTL for a lease that ended during the export. It is short, because the lease's keys must end here too. */
 const ENDED_LEASE_TTL_SECONDS = 60;
-
-/** Returns whether a file comes from `quorate export`. Otherwise it is an etcd snapshot. */
-export function isExport({ readAt }: InputFile): boolean {
-  return Buffer.from(readAt(0, 1)).toString() === "{";
-}
 
 /**
  * Reads a file of `quorate export`. The file is read twice: first to check it, then for its keys. That takes memory for all leases and one
@@ -48,19 +40,20 @@ export class ExportedContents implements ImportSource {
     let previous: Uint8Array | undefined;
     let users: ExportedUsers | undefined;
     let keys = 0;
-    for (const { number, bytes } of linesOf(file)) {
+    for (const numbered of linesOf(file)) {
+      const { number, text } = numbered;
       if (trailer !== undefined) throw this.#damaged(number, "something follows the last line");
       if (header === undefined) {
-        header = this.#header(bytes);
-        hash.update(bytes);
+        header = this.#header(text);
+        hash.update(`${text}\n`);
         continue;
       }
-      const line = this.#line(number, bytes);
+      const line = this.#line(numbered);
       if (line.kind === "trailer") {
         ({ trailer } = line);
         continue;
       }
-      hash.update(bytes);
+      hash.update(`${text}\n`);
       if (line.kind === "lease") {
         const { id, grantedTtl } = line.lease;
         leases.set(id, { id, ttlSeconds: grantedTtl === 0 ? ENDED_LEASE_TTL_SECONDS : grantedTtl });
@@ -87,17 +80,18 @@ export class ExportedContents implements ImportSource {
   }
 
   *keys(): Generator<CurrentKey> {
-    for (const { number, bytes } of linesOf(this.file)) {
-      if (number === 1) continue;
-      const line = this.#line(number, bytes);
+    const lines = linesOf(this.file);
+    lines.next(); // the header
+    for (const numbered of lines) {
+      const line = this.#line(numbered);
       if (line.kind === "key") yield line.key satisfies KeyValueFields;
     }
   }
 
-  #header(bytes: Uint8Array): ExportHeader {
+  #header(text: string): ExportHeader {
     let header: ExportHeader;
     try {
-      header = decodeHeader(Buffer.from(bytes).toString());
+      header = decodeHeader(text);
     } catch (cause) {
       throw new CommandError(`${this.file.path} is not an export: ${reasonOf(cause)}`, 1, { cause });
     }
@@ -110,10 +104,12 @@ export class ExportedContents implements ImportSource {
     return header;
   }
 
-  #line(number: number, bytes: Uint8Array): ExportLine {
+  #line({ number, text, isEnded }: NumberedLine): ExportLine {
     try {
-      return decodeLine(Buffer.from(bytes).toString());
+      return decodeLine(text);
     } catch (cause) {
+      if (!isEnded && cause instanceof SyntaxError)
+        throw new CommandError(`${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`);
       throw this.#damaged(number, reasonOf(cause), cause);
     }
   }
@@ -132,38 +128,4 @@ export class ExportedContents implements ImportSource {
       cause,
     });
   }
-}
-
-interface NumberedLine {
-  /** Starts at 1. */
-  readonly number: number;
-  /** Includes the newline. */
-  readonly bytes: Uint8Array;
-}
-
-/** @throws {CommandError} A line is too long for an export, or the last line is incomplete. */
-function* linesOf({ path, size, readAt }: InputFile): Generator<NumberedLine> {
-  let rest: Uint8Array = new Uint8Array();
-  let number = 0;
-  for (let at = 0; at < size; at += READ_BYTES) {
-    const read = readAt(at, Math.min(READ_BYTES, size - at));
-    const bytes = rest.length === 0 ? read : Buffer.concat([rest, read]);
-    let from = 0;
-    for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, from)) {
-      number += 1;
-      yield { number, bytes: bytes.subarray(from, end + 1) };
-      from = end + 1;
-    }
-    rest = bytes.subarray(from);
-    if (rest.length > EXPORT_LINE_BYTES_MAX)
-      throw new CommandError(`${path} is not an export: line ${number + 1} is too long`);
-  }
-  if (rest.length > 0)
-    throw new CommandError(`${path} is cut short: it ends within line ${number + 1}. Nothing was imported`);
-}
-
-function reasonOf(error: unknown): string {
-  if (!(error instanceof ZodError)) return messageOf(error);
-  const [issue] = error.issues;
-  return `${issue?.path.join(".") ?? ""} ${issue?.message ?? ""}`.trim();
 }

@@ -1,20 +1,16 @@
-import { DamagedDatabaseError, DatabaseReader } from "@quorate/bbolt";
 import type { QuorateClient } from "@quorate/client";
-import { DecodeError } from "@quorate/wire";
 import type { Command } from "commander";
 import { CommandError } from "../command-error";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";
 import { withClient } from "../kv/connection";
 import { parseOutputFormat, renderCounts, textLine } from "../kv/output-format";
-import { EtcdContents } from "./etcd-contents";
-import { ExportedContents, isExport } from "./exported-contents";
+import { contentsOf } from "./file-contents";
 import type { CurrentKey, ImportSource } from "./import-source";
 import { ImportTarget } from "./import-target";
 import { InputFile } from "./input-file";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "./progress-line";
 import { forEachConcurrently } from "./retries";
-import { checkSnapshotDigest } from "./snapshot-digest";
 import { writeUsers } from "./write-users";
 
 interface ImportFlags extends OutputFlags {
@@ -33,7 +29,7 @@ export function importCommand(): Command {
     .description(
       "write the keys and leases of an etcd snapshot or an export to a cluster, and read them back",
     )
-    .argument("<file>", "a file of `etcdctl snapshot save` or `quorate export`")
+    .argument("<file>", 'a file of `etcdctl snapshot save` or `quorate export`, or with {"key": …, "value": …} on each line')
     .option(
       "--skip-hash-check",
       "don't check the file's hash; for the database file of a stopped etcd, which has none, and for an export that was edited",
@@ -49,15 +45,10 @@ export function importCommand(): Command {
       await withClient(flags, (client) => importContents(contents, client, flags));
       const { keyCount: keys, revision } = contents;
       const leases = contents.leases.length;
-      const sentence = `Imported ${keys} keys and ${leases} leases as of revision ${revision}, and read all of them back.`;
+      const asOf = revision === 0 ? "" : ` as of revision ${revision}`;
+      const sentence = `Imported ${keys} keys and ${leases} leases${asOf}, and read all of them back.`;
       process.stdout.write(renderCounts(sentence, { keys, leases, revision }, format));
     });
-}
-
-function contentsOf(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
-  if (isExport(file)) return new ExportedContents(file, options);
-  if (options.checkHash) checkSnapshotDigest(file);
-  return readable(file.path, () => new EtcdContents(new DatabaseReader(file)));
 }
 
 async function importContents(
@@ -116,14 +107,4 @@ function* batchesOf(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]
     bytes += size;
   }
   if (batch.length > 0) yield batch;
-}
-
-/** @throws {CommandError} The file is damaged. */
-function readable<T>(path: string, read: () => T): T {
-  try {
-    return read();
-  } catch (cause) {
-    if (!(cause instanceof DamagedDatabaseError || cause instanceof DecodeError)) throw cause;
-    throw new CommandError(`Cannot import ${path}: ${cause.message}`, 1, { cause });
-  }
 }

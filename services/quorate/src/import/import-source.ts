@@ -16,7 +16,7 @@ export interface ImportedLease {
 
 /** The contents of a file. The whole file is checked before the first key is read. */
 export interface ImportSource {
-  /** Revision of the original cluster. */
+  /** Revision of the original cluster, or 0 if the file names none. */
   readonly revision: number;
   readonly leases: readonly ImportedLease[];
   readonly keyCount: number;

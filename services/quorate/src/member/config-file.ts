@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { pushAll } from "@quorate/base";
+import { editedText, fileKindOf, pushAll } from "@quorate/base";
 import { ConfigurationError } from "@quorate/process";
 import { parse } from "yaml";
 import { plainName, type GivenFlag } from "./etcd-flags";
@@ -48,12 +48,7 @@ export interface ConfigurationFile {
  * @throws {ConfigurationError} The file can't be read, or has another format.
  */
 export function flagsOfFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
-  let content: unknown;
-  try {
-    content = parse(readFileSync(path, "utf8"), { uniqueKeys: false });
-  } catch (error) {
-    throw unusable(path, `cannot be read: ${(error as Error).message}`);
-  }
+  const content = yamlIn(path);
   if (content === null || content === undefined) return { given: [], unknown: [] };
   if (!isMapping(content)) throw unusable(path, "needs names of flags and their values");
   const given: GivenFlag[] = [];
@@ -73,6 +68,18 @@ export function flagsOfFile(path: string, isFlag: (name: string) => boolean): Co
     else if (value !== null) throw unusable(path, `${name} needs names and their values`);
   }
   return { given, unknown };
+}
+
+function yamlIn(path: string): unknown {
+  let kind: string | undefined;
+  try {
+    const bytes = readFileSync(path);
+    kind = fileKindOf(bytes);
+    if (kind === undefined) return parse(editedText(bytes), { uniqueKeys: false });
+  } catch (error) {
+    throw unusable(path, `cannot be read: ${(error as Error).message}`);
+  }
+  throw unusable(path, `is ${kind}, not YAML`);
 }
 
 function flagOf(

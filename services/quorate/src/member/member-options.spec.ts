@@ -25,7 +25,7 @@ describe("parseMemberOptions", () => {
   afterEach(() => rmSync(directory, { recursive: true }));
 
   function parsedFile(
-    yaml: string,
+    yaml: string | Uint8Array,
     env: Record<string, string> = {},
     ...argv: string[]
   ): ParsedMemberOptions {
@@ -33,6 +33,19 @@ describe("parseMemberOptions", () => {
     writeFileSync(path, yaml);
     return parseMemberOptions([...argv, "--config-file", path], env);
   }
+
+  it.each([
+    ["a byte order mark and CRLF", Buffer.from("\ufeffname: é\r\nmax-learners: 3\r\n")],
+    ["CR", Buffer.from("# a member\rname: é\rmax-learners: 3\r")],
+    ["UTF-16", Buffer.from("\ufeffname: é\r\nmax-learners: 3", "utf16le")],
+    ["big-endian UTF-16 without a mark", Buffer.from("name: é\nmax-learners: 3", "utf16le").swap16()],
+  ])("reads a file with %s", (_, bytes) => {
+    expect(parsedFile(bytes).options).toMatchObject({ name: "é", maxLearners: 3 });
+  });
+
+  it("names a file of another kind", () => {
+    expect(() => parsedFile(Buffer.of(0x1f, 0x8b, 8))).toThrow("is a gzip archive");
+  });
 
   it("ignores variables that begin with ETCD_ and are no flag, with a warning", () => {
     const { options, warnings } = parseMemberOptions([], {
