@@ -42,7 +42,9 @@ describe("a key file", () => {
   });
 
   it.each(["utf8", "utf16le"] as const)("may be saved in %s with a byte order mark", async (encoding) => {
-    const key = await BackupKey.fromFile(file(encoding, Buffer.from(`\ufeff${"ab".repeat(32)}\r\n`, encoding)));
+    const key = await BackupKey.fromFile(
+      file(encoding, Buffer.from(`\ufeff${"ab".repeat(32)}\r\n`, encoding)),
+    );
     expect(key.id).toBe(new BackupKey(Buffer.alloc(32, 0xab)).id);
   });
 

@@ -39,7 +39,7 @@ export async function quorateProgram(name?: string): Promise<Command> {
     .description("Runs Quorate, and reads, writes and administers a cluster.")
     .version(QUORATE_VERSION)
     .enablePositionalOptions()
-.hook("preAction", (_program, command) => checkTextArguments(command));
+    .hook("preAction", (_program, command) => checkTextArguments(command));
   for (const command of await commandsFor(name)) program.addCommand(command);
   addExamples(program);
   if (name === undefined || /^(?:complet|help|-)/.test(name)) await addCompletion(program);

@@ -1,5 +1,5 @@
-import { binaryString, pushAll } from "@quorate/base";
-import { exactly, type KeyRange } from "../key-range";
+import { binaryString, compareBytes, pushAll, successorOf } from "@quorate/base";
+import { between, exactly, type KeyRange } from "../key-range";
 import type { KeyValue } from "../key-value";
 import type { HistoryOptions, Past } from "./key-history";
 
@@ -15,6 +15,8 @@ export interface DeletedKey {
 export interface DeletedKeys {
   /** Last deleted first; keys of the same deletion in their order. */
   readonly keys: readonly DeletedKey[];
+  /** The revision of the last deletion in the range, even if its keys exist again, or 0. */
+  readonly lastRevision: number;
   /** The revision up to which history was compacted, or 0. Keys that were deleted before are unknown. */
   readonly compactRevision: number;
   /** True if more keys were deleted than `limit`. */
@@ -33,6 +35,9 @@ export async function deletedKeysOf(
 ): Promise<DeletedKeys> {
   /** In the order of the last deletions. */
   const found = new Map<string, DeletedKey>();
+  /** One iterator for all removals: a new one would pass the places of all removed keys again. */
+  let oldest: Iterator<string, undefined> | undefined;
+  let lastRevision = 0;
   let compactRevision = 0;
   let more = false;
   const past = read(
@@ -42,30 +47,39 @@ export async function deletedKeysOf(
         const name = binaryString(key);
         found.delete(name);
         found.set(name, { key, revision, previous });
+        lastRevision = revision;
         if (found.size <= limit) return;
-        found.delete(found.keys().next().value!);
+        oldest ??= found.keys();
+        found.delete(oldest.next().value!);
         more = true;
       },
       compacted: (revision) => {
         found.clear();
-        [more, compactRevision] = [false, revision];
+        [more, lastRevision, compactRevision] = [false, 0, revision];
         return Promise.resolve();
       },
     },
   );
   await past.revision;
-  const deleted = [...found.values()];
+  const deleted = [...found.values()].sort((a, b) => compareBytes(a.key, b.key));
   const keys: DeletedKey[] = [];
   for (let at = 0; at < deleted.length; at += LOOKUPS) {
     const some = deleted.slice(at, at + LOOKUPS);
-    const counts = await Promise.all(
-      some.map(async ({ key }) => (await range(exactly(key), { countOnly: true })).count),
-    );
-    pushAll(
-      keys,
-      some.filter((_, n) => counts[n] === 0),
-    );
+    pushAll(keys, await stillMissing(some, range));
   }
   // Sorting is stable, so keys of one deletion keep their order.
-  return { keys: keys.sort((a, b) => b.revision - a.revision), compactRevision, more };
+  return { keys: keys.sort((a, b) => b.revision - a.revision), lastRevision, compactRevision, more };
+}
+
+/** @param keys In their order. */
+async function stillMissing(
+  keys: readonly DeletedKey[],
+  range: Past["range"],
+): Promise<readonly DeletedKey[]> {
+  const countIn = async (part: KeyRange): Promise<number> => (await range(part, { countOnly: true })).count;
+  // After the deletion of a range, one request tells that all its keys are still gone.
+  if (keys.length > 1 && (await countIn(between(keys[0]!.key, successorOf(keys.at(-1)!.key)))) === 0)
+    return keys;
+  const counts = await Promise.all(keys.map(({ key }) => countIn(exactly(key))));
+  return keys.filter((_, at) => counts[at] === 0);
 }

@@ -85,6 +85,21 @@ describe("deletedKeys", () => {
     expect(last).toMatchObject({ keys: [{ revision: 10 }], more: true });
   });
 
+  it("names the last deletion even if its keys exist again, and looks up a deleted range at once", async () => {
+    const bench = new RecipeBench();
+    const client = bench.client("a");
+    for (let n = 10; n < 40; n += 1) await bench.settled(client.put(`j/${n}`, "v"));
+    await bench.settled(client.deleteRange(prefix("j/")));
+    await bench.settled(client.put("j/9", "v"));
+    const { revision } = await bench.settled(client.delete("j/9").then(() => client.put("j/9", "again")));
+    expect((await bench.settled(client.deletedKeys("j/9"))).lastRevision).toBe(revision - 1);
+    await bench.settled(client.delete("j/9"));
+    const range = jest.spyOn(client, "range");
+    const { keys } = await bench.settled(client.deletedKeys(prefix("j/"), { limit: 20 }));
+    expect(keys.map(({ previous }) => previous?.keyText).slice(0, 3)).toEqual(["j/9", "j/21", "j/22"]);
+    expect(range).toHaveBeenCalledTimes(2);
+  });
+
   it("knows only deletions that are not compacted", async () => {
     const bench = new RecipeBench();
     const client = bench.client("a");

@@ -59,5 +59,8 @@ function withWord(before: string[], word: string): string[] {
   const isOn = SWITCHES.has(flag) ? goBoolean(text) : undefined;
   if (isOn === undefined) return [...before, word];
   if (isOn) return [...before, flag];
-  return [...before.filter((other) => other !== flag), ...(flag === ON_BY_DEFAULT ? ["--no-interactive"] : [])];
+  return [
+    ...before.filter((other) => other !== flag),
+    ...(flag === ON_BY_DEFAULT ? ["--no-interactive"] : []),
+  ];
 }

@@ -37,6 +37,8 @@ export interface StreamListener {
 const UNKNOWN = 2;
 const UNAVAILABLE = 14;
 const WINDOW_BYTES = 1024 * 1024;
+/** Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends at once. */
+const SESSION_MEGABYTES = 256;
 
 /** A gRPC connection to one client address. */
 export class GrpcConnection implements Disposable {
@@ -60,6 +62,7 @@ export class GrpcConnection implements Disposable {
       const greet = (): void => {
         const greeting = connect(`${isTls ? "https" : "http"}://localhost`, {
           settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
+          maxSessionMemory: SESSION_MEGABYTES,
           createConnection: () => socket,
         });
         greeting.on("error", reject); // stays, because an error without a listener would end the process

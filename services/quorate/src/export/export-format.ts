@@ -27,9 +27,9 @@ const id = z.string().transform((text, context) => {
 const count = z.int().nonnegative();
 const base64 = z.base64().transform((text) => new Uint8Array(Buffer.from(text, "base64")));
 const text = z
-.string("must be text in quotes")
-.refine((value) => value.isWellFormed(), "has half of a character")
-.transform((value) => new Uint8Array(Buffer.from(value)));
+  .string("must be text in quotes")
+  .refine((value) => value.isWellFormed(), "has half of a character")
+  .transform((value) => new Uint8Array(Buffer.from(value)));
 
 const header = z.object({
   format: z.literal(EXPORT_FORMAT),

@@ -168,8 +168,14 @@ describe("a typed file", () => {
   const A = '{"key": "a", "value": "1"}\n';
 
   it("has keys in any order", () => {
-    const { source, keys } = read(`\ufeff { "value": "", "key": "z" }\r\n\r\n${A}{"key":"b","valueBase64":"/w=="}`);
-    expect(keys).toEqual([["z", "", 0n], ["a", "1", 0n], ["b", "ÿ", 0n]]);
+    const { source, keys } = read(
+      `\ufeff { "value": "", "key": "z" }\r\n\r\n${A}{"key":"b","valueBase64":"/w=="}`,
+    );
+    expect(keys).toEqual([
+      ["z", "", 0n],
+      ["a", "1", 0n],
+      ["b", "ÿ", 0n],
+    ]);
     expect(source.keyCount).toBe(3);
   });
 

@@ -109,7 +109,9 @@ export class ExportedContents implements ImportSource {
       return decodeLine(text);
     } catch (cause) {
       if (!isEnded && cause instanceof SyntaxError)
-        throw new CommandError(`${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`);
+        throw new CommandError(
+          `${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`,
+        );
       throw this.#damaged(number, reasonOf(cause), cause);
     }
   }

@@ -26,7 +26,10 @@ export function contentsOf(file: InputFile, options: { readonly checkHash: boole
   if (kind !== undefined) throw otherKind(file, kind);
   if (/[^\P{Cc}\s]/u.test(text)) throw otherKind(file, "binary data of an unknown kind");
   if (text === "") throw otherKind(file, "blank");
-  throw otherKind(file, text.startsWith("[") ? "text that begins like a JSON array" : "text, but not lines of JSON");
+  throw otherKind(
+    file,
+    text.startsWith("[") ? "text that begins like a JSON array" : "text, but not lines of JSON",
+  );
 }
 
 function jsonContents(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {

@@ -24,7 +24,8 @@ export function* linesOf({ path, size, readAt }: InputFile): Generator<NumberedL
     try {
       return decoder.decode(readAt(at, Math.min(READ_BYTES, size - at)), { stream: at < size });
     } catch (cause) {
-      const what = at < size ? "has bytes that are not text: save it as UTF-8" : "is cut short within a character";
+      const what =
+        at < size ? "has bytes that are not text: save it as UTF-8" : "is cut short within a character";
       throw new CommandError(`${path} ${what}. Nothing was imported`, 1, { cause });
     }
   };
@@ -41,7 +42,8 @@ export function* linesOf({ path, size, readAt }: InputFile): Generator<NumberedL
       throw new CommandError(`${path} is not an export: line ${number + 1} is too long`);
   }
   rest += decode(size);
-  if (rest.trim() !== "") yield { number: number + 1, text: rest.replace(/\r$/, ""), isEnded: rest.endsWith("\r") };
+  if (rest.trim() !== "")
+    yield { number: number + 1, text: rest.replace(/\r$/, ""), isEnded: rest.endsWith("\r") };
 }
 
 /** Says why a line could not be decoded. */

@@ -29,7 +29,10 @@ export function importCommand(): Command {
     .description(
       "write the keys and leases of an etcd snapshot or an export to a cluster, and read them back",
     )
-    .argument("<file>", 'a file of `etcdctl snapshot save` or `quorate export`, or with {"key": …, "value": …} on each line')
+    .argument(
+      "<file>",
+      'a file of `etcdctl snapshot save` or `quorate export`, or with {"key": …, "value": …} on each line',
+    )
     .option(
       "--skip-hash-check",
       "don't check the file's hash; for the database file of a stopped etcd, which has none, and for an export that was edited",

@@ -40,7 +40,11 @@ export function electCommand(): Command {
 
 async function campaign(
   client: QuorateClient,
-  { name, value, ttlSeconds }: { readonly name: Uint8Array; readonly value: Uint8Array; readonly ttlSeconds: number },
+  {
+    name,
+    value,
+    ttlSeconds,
+  }: { readonly name: Uint8Array; readonly value: Uint8Array; readonly ttlSeconds: number },
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<number> {

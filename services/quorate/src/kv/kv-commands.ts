@@ -27,7 +27,9 @@ import { watchCommand } from "./watch-command";
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
 export function kvCommands(): Command[] {
-  const watch = keyOptions(clusterCommand("watch").argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes));
+  const watch = keyOptions(
+    clusterCommand("watch").argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes),
+  );
   return [
     putCommand(),
     getCommand(),
@@ -117,7 +119,11 @@ function delCommand(): Command {
   )
     .option("--prev-kv", "also print the deleted keys and values")
     .action(
-      async (key: Uint8Array, end: Uint8Array | undefined, flags: KeyFlags & KvFlags & { prevKv?: boolean }) => {
+      async (
+        key: Uint8Array,
+        end: Uint8Array | undefined,
+        flags: KeyFlags & KvFlags & { prevKv?: boolean },
+      ) => {
         const format = parseOutputFormat(flags.writeOut);
         const range = keyRange(key, withEnd(flags, end));
         const result = await withClient(flags, (client) =>

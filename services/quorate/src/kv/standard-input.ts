@@ -11,7 +11,9 @@ const NEWLINE = 0x0a;
 export async function readValue(): Promise<Uint8Array> {
   const value = await readAll(process.stdin);
   if (value.length > 0) return value;
-  throw usageError('There is no value, and standard input is empty. For an empty value, give "" after the key.');
+  throw usageError(
+    'There is no value, and standard input is empty. For an empty value, give "" after the key.',
+  );
 }
 
 /**

@@ -42,7 +42,9 @@ describe("parseTransaction", () => {
     ['"\udcff\ufeff"', Buffer.of(0xff, 0xef, 0xbb, 0xbf)],
     ["-x", Buffer.from("-x")],
   ])("keeps the value %p, which etcdctl changes or refuses", (word, bytes) => {
-    expect(parseTransaction(`\ufeff\r\nput k ${word}\r\n`).then).toEqual([operation.put("k", new Uint8Array(bytes))]);
+    expect(parseTransaction(`\ufeff\r\nput k ${word}\r\n`).then).toEqual([
+      operation.put("k", new Uint8Array(bytes)),
+    ]);
   });
 
   it("reads missing blocks as empty ones", () => {

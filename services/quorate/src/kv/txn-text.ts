@@ -30,7 +30,10 @@ import { trimmed, unquoted, words } from "./txn-words";
  */
 export function parseTransaction(text: string): TransactionPlan {
   const blocks: string[][] = [[]];
-  for (const line of text.replace(/^\ufeff/, "").split("\n").map(trimmed)) {
+  for (const line of text
+    .replace(/^\ufeff/, "")
+    .split("\n")
+    .map(trimmed)) {
     if (line !== "") blocks.at(-1)!.push(line);
     else blocks.push([]);
   }
@@ -64,7 +67,11 @@ function parseCondition(line: string): Condition {
   const [, target, quotedKey = "", sign, quotedValue = ""] = CONDITION.exec(line) ?? [];
   if (target === undefined)
     throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
-  const [key, operator, value] = [wordBytes(operand(quotedKey)), sign as CompareOperator, operand(quotedValue)];
+  const [key, operator, value] = [
+    wordBytes(operand(quotedKey)),
+    sign as CompareOperator,
+    operand(quotedValue),
+  ];
   switch (target.toLowerCase()) {
     case "ver":
     case "version":
@@ -101,7 +108,10 @@ function wholeNumber(text: string): number {
 const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency"]);
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
-  ["get", ["prefix", "from-key", "limit", "rev", "keys-only", "count-only", "sort-by", "order", "consistency"]],
+  [
+    "get",
+    ["prefix", "from-key", "limit", "rev", "keys-only", "count-only", "sort-by", "order", "consistency"],
+  ],
   ["del", ["prefix", "from-key", "prev-kv"]],
 ]);
 

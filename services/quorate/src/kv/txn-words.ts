@@ -42,6 +42,7 @@ function unescaped(escape: string, ...[hex, octal, short, long]: (string | undef
   const code = parseInt(short ?? long ?? "", 16);
   const isCharacter = code < 0xd800 || (code > 0xdfff && code <= 0x10ffff);
   const text = isCharacter ? String.fromCodePoint(code) : ESCAPES[escape];
-  if (text === undefined) throw usageError(`${escape} is not a valid escape. A backslash is written as \\\\.`);
+  if (text === undefined)
+    throw usageError(`${escape} is not a valid escape. A backslash is written as \\\\.`);
   return text;
 }

@@ -1,5 +1,5 @@
 import { KeyValue, type DeletedKey, type DeletedKeys } from "@quorate/client";
-import { adviceFor, choose, renderDeleted } from "./undelete-command";
+import { adviceFor, choose, renderDeleted, resultText } from "./undelete-command";
 
 const deletedKey = (name: string, revision: number, value?: string): DeletedKey => ({
   key: Buffer.from(name),
@@ -19,6 +19,7 @@ const deleted: DeletedKeys = {
     deletedKey("j/9", 40),
     deletedKey("x", 30, "c"),
   ],
+  lastRevision: 40,
   compactRevision: 0,
   more: false,
 };
@@ -33,6 +34,10 @@ describe("quorate undelete", () => {
     expect(choose({ ...deleted, keys: [] })).toEqual({ keys: [], lost: 0, earlier: undefined });
   });
 
+  it("chooses nothing if the keys of the last deletion are back", () => {
+    expect(choose({ ...deleted, keys: deleted.keys.slice(3) })).toEqual({ keys: [], lost: 0, earlier: 30 });
+  });
+
   it("shows the keys with the revision of their deletion, and their values for scripts", () => {
     const shown = (format: "simple" | "json" | "fields"): string =>
       Buffer.from(renderDeleted(choose(deleted).keys, format)).toString();
@@ -44,15 +49,15 @@ describe("quorate undelete", () => {
   });
 
   it("says what it would do, has done, and can't do", () => {
-    expect(adviceFor(deleted, choose(deleted), undefined)).toEqual([
-      "2 keys can come back. Add --yes to write them.",
+    expect(adviceFor(deleted, choose(deleted))).toEqual([
       "1 key can't come back, because the values were compacted. A backup may have them.",
       "Others were deleted earlier, the last one at revision 30. --rev 29 adds it.",
     ]);
-    expect(adviceFor(deleted, choose(deleted, 29), 3)[0]).toBe("3 keys came back.");
-    const nothing = { keys: [], compactRevision: 7, more: true };
-    expect(adviceFor(nothing, choose(nothing), undefined)).toEqual([
-      "No deleted key can come back.",
+    expect(resultText(2, undefined)).toBe("2 keys can come back. Add --yes to write them.");
+    expect(resultText(3, 3)).toBe("3 keys came back.");
+    expect(resultText(0, undefined)).toBe("No deleted key can come back.");
+    const nothing = { keys: [], lastRevision: 0, compactRevision: 7, more: true };
+    expect(adviceFor(nothing, choose(nothing))).toEqual([
       "More keys were deleted than one call can bring back. Repeat it with a longer prefix for the rest.",
       "What was deleted up to revision 7 is unknown: the history was compacted.",
     ]);

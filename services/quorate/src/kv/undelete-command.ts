@@ -1,10 +1,4 @@
-import {
-  KeyConflictError,
-  type DeletedKey,
-  type DeletedKeys,
-  type KeyRange,
-  type QuorateClient,
-} from "@quorate/client";
+import type { DeletedKey, DeletedKeys, KeyRange, QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../command-error";
 import { wordBytes } from "../word-bytes";
@@ -22,6 +16,7 @@ import {
   type OutputFormat,
 } from "./output-format";
 import { keyRange, wholeNumber, type KeyFlags } from "./range-flags";
+import { bringBack, endedLeases } from "./undelete-writes";
 
 interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
   readonly rev?: string;
@@ -31,8 +26,6 @@ interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
 /** One mistake can delete a whole application's keys. Their values are in memory here. */
 const KEYS_MAX = 100_000;
 const READ_MS = 300_000;
-/** Writes at once. */
-const WRITES = 100;
 
 /** `quorate undelete`. @param command Has the flags of all commands for a cluster, and of those for a range. */
 export function undeleteCommand(command: Command): Command {
@@ -57,14 +50,31 @@ export function undeleteCommand(command: Command): Command {
       const { from } = flags;
       checkSource(flags);
       await withClient(flags, async (client) => {
-        const { keys, advice } = await (from === undefined
+        const { keys: found, advice } = await (from === undefined
           ? inHistory(range, after, client)
           : inBackup(range, { ...flags, from }, client));
-        const written = flags.yes === true ? await bringBack(keys, client) : undefined;
+        const ended = await endedLeases(
+          found.map(({ previous }) => previous),
+          client,
+        );
+        const keys = found.filter(({ previous }) => !ended.has(previous.lease));
+        const done =
+          flags.yes === true
+            ? await bringBack(
+                keys.map(({ previous }) => previous),
+                client,
+              )
+            : undefined;
         process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
+        const leftOut = found.length - keys.length + (done?.leaseEnded ?? 0);
+        if (leftOut > 0)
+          process.stderr.write(
+            `Left out ${countOf(leftOut)} whose lease has ended, such as that of a lock.\n`,
+          );
         if (format !== "simple" && format !== "table") return;
-        for (const line of advice(written)) process.stderr.write(`${line}\n`);
-        if (keys.length === 0 && range.end === undefined)
+        for (const line of [resultText(keys.length, done?.written), ...advice])
+          process.stderr.write(`${line}\n`);
+        if (found.length === 0 && range.end === undefined)
           process.stderr.write(
             "Only this one key was looked for. Add --prefix for all keys that begin with it.\n",
           );
@@ -90,14 +100,14 @@ function checkSource({
 
 interface Found {
   readonly keys: readonly Restorable[];
-  readonly advice: (written: number | undefined) => string[];
+  readonly advice: readonly string[];
 }
 
 async function inHistory(range: KeyRange, after: number | undefined, client: QuorateClient): Promise<Found> {
   const deleted = await client.deletedKeys(range, { limit: KEYS_MAX, timeoutMs: READ_MS });
   const chosen = choose(deleted, after);
   const hint = deleted.compactRevision > 0 ? ["--from DIRECTORY or --from s3://… looks in a backup."] : [];
-  return { keys: chosen.keys, advice: (written) => [...adviceFor(deleted, chosen, written), ...hint] };
+  return { keys: chosen.keys, advice: [...adviceFor(deleted, chosen), ...hint] };
 }
 
 async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateClient): Promise<Found> {
@@ -106,8 +116,7 @@ async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateCl
   const { revision, keyValues, more } = await missingKeys(choice, { range, keysMax: KEYS_MAX }, client);
   return {
     keys: keyValues.map((previous) => ({ key: previous.key, revision, previous })),
-    advice: (written) => [
-      resultText(keyValues.length, written),
+    advice: [
       `The backup was read at revision ${revision}. For keys that were gone by then, give an earlier --to-revision or --to-time.`,
       ...(more ? ["More keys are missing than one call can bring back. Repeat it for the rest."] : []),
     ],
@@ -125,8 +134,8 @@ export interface ChosenKeys {
 
 type Restorable = DeletedKey & { readonly previous: NonNullable<DeletedKey["previous"]> };
 
-/** @param after Default: only the last deletion counts. */
-export function choose({ keys }: DeletedKeys, after = (keys[0]?.revision ?? 0) - 1): ChosenKeys {
+/** @param after Default: only the last deletion counts. If its keys are back, a repeated call must not take an earlier one. */
+export function choose({ keys, lastRevision }: DeletedKeys, after = lastRevision - 1): ChosenKeys {
   const chosen = keys.filter(({ revision }) => revision > after);
   const restorable = chosen.filter((one): one is Restorable => one.previous !== undefined);
   return {
@@ -134,23 +143,6 @@ export function choose({ keys }: DeletedKeys, after = (keys[0]?.revision ?? 0) -
     lost: chosen.length - restorable.length,
     earlier: keys.find(({ revision }) => revision <= after)?.revision,
   };
-}
-
-/** Writes the keys that still don't exist. Their leases may be gone, so they get none. @returns The number of written keys. */
-async function bringBack(keys: readonly Restorable[], client: QuorateClient): Promise<number> {
-  let written = 0;
-  for (let at = 0; at < keys.length; at += WRITES)
-    await Promise.all(
-      keys.slice(at, at + WRITES).map(async ({ key, previous }) => {
-        try {
-          await client.create(key, previous.value);
-          written += 1;
-        } catch (error) {
-          if (!(error instanceof KeyConflictError)) throw error; // else somebody has just written the key
-        }
-      }),
-    );
-  return written;
 }
 
 export function renderDeleted(
@@ -179,13 +171,8 @@ export function renderDeleted(
   }
 }
 
-/** @param written `undefined`: nothing was to be written. */
-export function adviceFor(
-  { compactRevision, more }: DeletedKeys,
-  { keys, lost, earlier }: ChosenKeys,
-  written: number | undefined,
-): string[] {
-  const lines = [resultText(keys.length, written)];
+export function adviceFor({ compactRevision, more }: DeletedKeys, { lost, earlier }: ChosenKeys): string[] {
+  const lines: string[] = [];
   if (lost > 0)
     lines.push(
       `${countOf(lost)} can't come back, because the values were compacted. A backup may have them.`,
@@ -203,7 +190,8 @@ export function adviceFor(
   return lines;
 }
 
-function resultText(found: number, written: number | undefined): string {
+/** @param written `undefined`: nothing was to be written. */
+export function resultText(found: number, written: number | undefined): string {
   if (written !== undefined) return `${countOf(written)} came back.`;
   return found > 0
     ? `${countOf(found)} can come back. Add --yes to write them.`

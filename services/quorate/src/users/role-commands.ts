@@ -74,15 +74,17 @@ function grantPermissionCommand(): Command {
       .argument("<access>", ACCESSES.join(", "))
       .argument("<key>", "", wordBytes)
       .argument("[range-end]", "", wordBytes),
-  ).action(async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
-    const access = accessOf(text);
-    const range = permittedRange(key, end, flags);
-    await printAuthCall(
-      flags,
-      (auth, options) => auth.grantPermission(role, access, range, options),
-      (_done, format, header) => renderDone(`Role ${role} updated`, format, header),
-    );
-  });
+  ).action(
+    async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
+      const access = accessOf(text);
+      const range = permittedRange(key, end, flags);
+      await printAuthCall(
+        flags,
+        (auth, options) => auth.grantPermission(role, access, range, options),
+        (_done, format, header) => renderDone(`Role ${role} updated`, format, header),
+      );
+    },
+  );
 }
 
 function revokePermissionCommand(): Command {
