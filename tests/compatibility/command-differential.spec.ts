@@ -40,8 +40,8 @@ async function printedHere(address: string, { args, input }: GeneratedCommand): 
     .find((one) => one.name() === words[0])!
     .exitOverride();
   const printed: Buffer[] = [];
-  const stdin = Readable.from([Buffer.from(input, "latin1")]) as typeof process.stdin;
-  jest.spyOn(process, "stdin", "get").mockReturnValue(stdin);
+  const stdin = Readable.from([Buffer.from(input, "latin1")]);
+  jest.spyOn(process as { stdin: Readable }, "stdin", "get").mockReturnValue(stdin);
   jest.spyOn(process.stdout, "write").mockImplementation((chunk) => printed.push(Buffer.from(chunk)) > 0);
   try {
     await command.parseAsync(words.slice(1), { from: "user" });
