@@ -1,6 +1,6 @@
-// Builds what a command needs. Nx decides about everything but the programs: `npm start` runs without Nx, which takes long to install.
+// Builds what a command needs. The programs are built only if a source is newer, so that a second `npm start` doesn't wait.
 // npm runs this file as `prepare`, after it has installed the packages of a checkout, and before it packs a folder or a git URL.
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { projects, root } from "./projects.mjs";
@@ -16,11 +16,11 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
 }
 
 export async function ensureProgramsBuilt() {
-  if (areProgramsStale()) await build("Building the programs", "infra/scripts/build-programs.mjs");
+  if (areProgramsStale()) await build("Building the programs");
 }
 
 export function ensureEverythingBuilt() {
-  return build("Building", "node_modules/nx/dist/bin/nx.js", "run", "workspace:compile");
+  return build("Building", "--compile");
 }
 
 async function writeClientTypes() {
@@ -31,14 +31,19 @@ async function writeClientTypes() {
     );
 }
 
-async function build(title, script, ...args) {
+async function build(title, ...args) {
   const startedAt = Date.now();
+  rmSync(stampPath, { force: true });
   // The output is shown only after a failure: stdout belongs to the command that follows.
-  const { code, output, error } = await runStep(title, process.execPath, [join(root, script), ...args], {
-    cwd: root,
-    stdio: ["ignore", "pipe", "pipe"],
-    env: { ...process.env, NX_TASKS_RUNNER_DYNAMIC_OUTPUT: "false" },
-  });
+  const { code, output, error } = await runStep(
+    title,
+    process.execPath,
+    [join(root, "infra/scripts/build.mjs"), ...args],
+    {
+      cwd: root,
+      stdio: ["ignore", "pipe", "pipe"],
+    },
+  );
   if (code !== 0) throw new Error(`${output}${error?.message ?? ""}\nThe build failed: see above.`);
   mkdirSync(dirname(stampPath), { recursive: true });
   writeFileSync(stampPath, String(startedAt));
