@@ -2,8 +2,8 @@ import { DecodeError } from "@quorate/wire";
 import type { Abandonable, ApiMethod, CallContext, Reply } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { CallOutcome } from "../routing/routed-call";
-import type { LoggedIn, Login } from "./login";
-import { failureFor, freshnessOf, refusalOf, type Permission } from "./permissions";
+import type { Login } from "./login";
+import { failureFor, freshnessOf, refusalOf, type LoggedIn, type Permission } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
 const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([

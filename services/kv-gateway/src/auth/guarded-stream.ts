@@ -1,8 +1,8 @@
 import type { CallContext } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../operations/stream-method";
-import type { LoggedIn, Login } from "./login";
-import { failureFor, freshnessOf, refusalOf, type Permission } from "./permissions";
+import type { Login } from "./login";
+import { failureFor, freshnessOf, refusalOf, type LoggedIn, type Permission } from "./permissions";
 
 const NO_REQUEST = new Uint8Array(0);
 

@@ -4,19 +4,12 @@ import type { CallContext, WatchableRanges } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
-import { freshnessOf, type Freshness, type Permission } from "./permissions";
+import { freshnessOf, type Freshness, type LoggedIn, type Permission } from "./permissions";
 
 export interface LoginDependencies {
   readonly view: AuthView;
   readonly tokens: TokenProvider;
   readonly tracker: Pick<LeaderTracker, "leader">;
-}
-
-/** A caller, and the users and roles by which it was found. */
-export interface LoggedIn {
-  readonly access: AccessControl;
-  /** `undefined` while authentication is off. */
-  readonly caller: Caller | undefined;
 }
 
 /** Finds out who sent a request. */

@@ -1,7 +1,13 @@
-import { ROOT, type AuthError } from "@quorate/auth";
+import { ROOT, type AccessControl, type AuthError, type Caller } from "@quorate/auth";
 import { decodeAlarmQuery, decodeMessage, etcdserverpb } from "@quorate/wire";
 import type { RequestFailure } from "../operations/request-failure";
-import type { LoggedIn } from "./login";
+
+/** A caller, and the users and roles by which it was found. */
+export interface LoggedIn {
+  readonly access: AccessControl;
+  /** `undefined` while authentication is off. */
+  readonly caller: Caller | undefined;
+}
 
 /**
  * The users who may call an operation while authentication is on, as in etcd. The role root may call all of them.

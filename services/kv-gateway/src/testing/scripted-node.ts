@@ -1,3 +1,4 @@
+import { encodeAuth, NO_AUTH } from "@quorate/auth";
 import type { Transport } from "@quorate/transport";
 import {
   decodeCommandBatch,
@@ -14,6 +15,7 @@ import {
   encodeReadResponse,
   etcdserverpb,
   PART_BYTES,
+  quorate,
   type AnswerPartRequest,
   type LeaseQuery,
   type MaintenanceRequest,
@@ -60,6 +62,8 @@ export interface ScriptedNodeOptions {
   readonly members?: readonly MemberId[];
 }
 
+const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(NO_AUTH) }).finish();
+
 /** A raft-node for specs of gateways. It answers on a node's subjects as its scripts say, and records the requests. */
 export class ScriptedNode {
   readonly proposals: SeenProposal[] = [];
@@ -71,7 +75,13 @@ export class ScriptedNode {
   term = 1 as Term;
   leader: MemberId | undefined;
   propose: ProposalScript = ({ commands }) => acceptAll(commands.length);
-  read: ReadScript = ({ reads }) => acceptAll(reads.length);
+  read: ReadScript = ({ reads }) => ({
+    kind: "results",
+    results: reads.map(({ kind }, at) => ({
+      ok: true,
+      bytes: kind === "auth" ? NO_USERS : responseAt(2 + at),
+    })),
+  });
   lease: LeaseScript = ({ queries }) => acceptAll(queries.length);
   maintenance: MaintenanceScript = () => acceptAll(1);
   order: OrderScript = () => acceptAll(1);
