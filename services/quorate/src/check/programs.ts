@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { loadEngine } from "@quorate/raft-node";
 import { messageOf } from "../command-error";
-import { findProgram } from "../dev/find-program";
+import { findNatsServer } from "../dev/find-program";
 import { failure, ok, warning, type Finding } from "./finding";
 import { isOlder, oldProgramAdvice } from "./versions";
 
@@ -11,7 +11,7 @@ const NODE_OLDEST = "20.19";
 const ANSWER_MS = 5000;
 
 /** Checks the nats-server that a member would start. */
-export function checkBrokerProgram(path = findProgram("nats-server")): Finding {
+export function checkBrokerProgram(path = findNatsServer()): Finding {
   if (path === undefined)
     return failure("nats-server", {
       text: "it is not installed, and this member starts one",

@@ -8,7 +8,7 @@ import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
 import { prepareDevBroker } from "./dev-broker";
 import { parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
-import { findProgram, natsServerInstallation } from "./find-program";
+import { findNatsServer, findProgram, natsServerInstallation } from "./find-program";
 import { commandFor } from "./hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
@@ -73,7 +73,7 @@ async function checkBroker(natsUrl: string | undefined): Promise<string | undefi
       `No broker answers at ${natsUrl}. Start one there, or leave out --nats-url: then \`quorate dev\` starts one.`,
     );
   }
-  const path = findProgram("nats-server");
+  const path = findNatsServer();
   if (path !== undefined) return path;
   throw new CommandError(
     `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the address of a running broker with --nats-url.`,

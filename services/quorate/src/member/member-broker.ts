@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { systemClock } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
 import { isEncryptedUrl, type Logger, tlsOptionsOf } from "@quorate/process";
-import { findProgram, natsServerInstallation } from "../dev/find-program";
+import { findNatsServer, natsServerInstallation } from "../dev/find-program";
 import type { BrokerRoutes } from "../peers/broker-routes";
 import { directRoutes, reasonInFiles } from "../peers/direct-routes";
 import { reasonForRelay } from "../peers/peer-options";
@@ -33,7 +33,7 @@ export async function startMemberBroker(
   options: MemberOptions,
   { settings, peers, logger, revoked }: MemberBrokerDependencies,
 ): Promise<MemberBroker> {
-  const program = findProgram("nats-server");
+  const program = findNatsServer();
   if (program === undefined)
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
