@@ -7,6 +7,7 @@ const { default: Sequencer } = require("@jest/test-sequencer");
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
+  "tests/simulation/first-seeds.spec.ts",
   "tests/e2e/quorum.spec.ts",
   "tests/e2e/walk-throughs.spec.ts",
   "tests/chaos/chaos.spec.ts",
