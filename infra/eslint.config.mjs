@@ -28,7 +28,7 @@ const onlyImports = (allowed, own) => [
   {
     patterns: [
       {
-        group: ["@quorate/*", ...[...allowed, own].map((name) => `!@quorate/${name}`)],
+        group: ["@quorate/*", ...Array.from(new Set([...allowed, own]), (name) => `!@quorate/${name}`)],
         message: "A project imports only what its package.json names, and nothing of a layer above it.",
       },
       { group: [`@quorate/${own}`], message: "Inside a project, import the file itself." },
