@@ -187,7 +187,10 @@ describe.each(DIRECT_MODES)(
         await cluster.tell("kill", "fanout1");
         present.start("fanout1");
       });
-      const { header } = await client.put({ key: Buffer.from("last") });
+      // A write that meets a cut connection has an unknown outcome, so a client must send it again.
+      const { header } = await eventually("a last write", { withinMs: recoveryMaxMs }, () =>
+        client.put({ key: Buffer.from("last") }),
+      );
       const last = Number(header?.revision);
       await eventually(
         `the watcher to hear of revision ${last}`,
@@ -213,7 +216,9 @@ describe.each(DIRECT_MODES)(
       const address = cluster.address();
       const untilDone = (path: string, token: string): Promise<unknown> =>
         eventually(path, { withinMs: recoveryMaxMs }, () => auth(address, path, {}, token));
-      const earlierToken = await enableUsers(address);
+      const earlierToken = await eventually("users to be on", { withinMs: recoveryMaxMs }, () =>
+        rootToken(address).catch(() => enableUsers(address)),
+      );
       await cluster.tell("kill", "gateway1");
       present.start("gateway1");
       await untilDone("user/list", earlierToken);
