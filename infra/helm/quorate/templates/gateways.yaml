@@ -43,6 +43,7 @@ spec:
             - --key-file=/tls/client/tls.key
             {{- if $tls.clientAuth }}
             - --trusted-ca-file=/tls/client/ca.crt
+            - --client-cert-auth=true
             {{- end }}
             {{- end }}
           env:
