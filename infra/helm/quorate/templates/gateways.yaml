@@ -43,7 +43,7 @@ spec:
             - --key-file=/tls/client/tls.key
             {{- if $tls.clientAuth }}
             - --trusted-ca-file=/tls/client/ca.crt
-            - --client-cert-auth=true
+            - --client-cert-auth
             {{- end }}
             {{- end }}
           env:
