@@ -15,7 +15,6 @@ const STOP_GRACE_MS = 500;
  * @returns The exit code, and the output if `stdio` has pipes.
  */
 export async function runStep(title, command, args, options) {
-  let child;
   let interruptedBy;
   const stopNotices = showProgress(title);
   const interrupt = (signal) => {
@@ -28,7 +27,7 @@ export async function runStep(title, command, args, options) {
   // Before the program starts: it would outlive a signal that comes in between.
   for (const signal of signals) process.on(signal, interrupt);
   // A process group of its own can be ended as a whole. npm, for example, leaves scripts of packages behind.
-  child = spawn(command, args, { ...options, detached: true });
+  const child = spawn(command, args, { ...options, detached: true });
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream?.setEncoding("utf8").on("data", (text) => (output += text));

@@ -51,6 +51,7 @@ export interface TlsPeer {
 
 /** More certificates than members and applications have at a time. Older ones are forgotten. */
 const ACCEPTED_MAX = 4096;
+const WATCH_EVERY_MS = CHECK_INTERVAL_MS / 4;
 
 const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const CHAIN_ERRORS: Readonly<Record<string, string>> = {
@@ -153,7 +154,7 @@ export class TlsGuard {
       if (this.#open.size + this.#accepted.size > 0) return this.#reload();
       clearInterval(this.#timer);
       this.#timer = undefined;
-    }, CHECK_INTERVAL_MS / 4).unref();
+    }, WATCH_EVERY_MS).unref();
   }
 
   #reload(): void {
