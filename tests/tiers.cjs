@@ -1,7 +1,7 @@
 "use strict";
 // Which specs each command runs. A spec belongs to the first tier that names the start of its path, and else to `system`.
 const TIERS = {
-  /** `npm test`. These need no program but Node and nats-server, and no compiler. */
+  /** `npm test`. These need no program but Node and nats-server. */
   quick: [
     "libs/",
     "services/",
