@@ -7,7 +7,12 @@ import { bundleAll, root } from "./bundle-programs.mjs";
 
 if (process.argv.includes("--compile")) {
   await import("./generate-references.mjs");
-  const tsc = [join(root, "node_modules/typescript/bin/tsc"), "-b", join(root, "infra/tsconfig.build.json")];
+  // TypeScript 7 is several times faster. The linter needs the API of TypeScript 6, which keeps the name `typescript`.
+  const tsc = [
+    join(root, "node_modules/typescript-native/bin/tsc"),
+    "-b",
+    join(root, "infra/tsconfig.build.json"),
+  ];
   if (spawnSync(process.execPath, tsc, { stdio: "inherit" }).status !== 0) process.exit(1);
 }
 // The bundles come last, because they replace what the compiler writes for each `main.ts`.
