@@ -78,9 +78,9 @@ export class BackupCatalog {
 
 function recordOf(manifest: Manifest): BackupRecord {
   const { id, kind, parent, clusterId, createdAt, sinceRevision, revision, compactRevision } = manifest;
-  const { appliedIndex, keys, hashKv, data, encryption } = manifest;
+  const { formatVersion, appliedIndex, keys, hashKv, data, encryption } = manifest;
   return {
     ...{ id, kind, parent, clusterId, createdAt, sinceRevision, revision, compactRevision },
-    ...{ appliedIndex, keys, hashKv, data, encryption },
+    ...{ formatVersion, appliedIndex, keys, hashKv, data, encryption },
   };
 }

@@ -8,7 +8,6 @@ import { BackupDamagedError, BackupFormatError, BackupKeyError, NoSuchBackupErro
 import {
   decodeManifest,
   encodeManifest,
-  FORMAT_VERSION,
   isBackupId,
   MANIFEST_BYTES_MAX,
   notEncrypted,
@@ -81,7 +80,6 @@ export class BackupRepository {
     );
     await store.write(this.#name(id, "data"), counted);
     const manifest: Manifest = {
-      formatVersion: FORMAT_VERSION,
       ...head,
       ...(await end()),
       data: { bytes: counted.bytes, sha256: counted.sha256 },

@@ -73,6 +73,32 @@ describe("chainTo", () => {
     expect(() => chainTo([], "newest")).toThrow("There are no backups");
   });
 
+  describe("with several backups of one revision", () => {
+    const at = (minute: number, appliedIndex: number, on?: Manifest, revision = 100): Manifest =>
+      manifestOf({ revision, appliedIndex, createdAt: minutes(minute), ...(on && { on }) });
+    const base = at(0, 20);
+    const password = at(5, 21, base);
+    const lease = at(10, 22, password);
+    const sameAsLease = at(15, 22);
+    const keys = at(20, 40, sameAsLease, 110);
+    const role = at(25, 41, keys, 110);
+    const nightly = at(30, 60, undefined, 120);
+    const user = at(35, 61, nightly, 120);
+    const manifests = inOrder([user, nightly, role, keys, sameAsLease, lease, password, base]);
+
+    it.each<[string, Parameters<typeof chainTo>[1], readonly Manifest[]]>([
+      ["the last one as the newest", "newest", [nightly, user]],
+      ["the last one of a revision", { revision: 110 }, [sameAsLease, keys, role]],
+      ["the shorter chain to the same state", { revision: 100 }, [sameAsLease]],
+      ["the first one that has an earlier revision", { revision: 105 }, [sameAsLease, keys]],
+      ["the one before a time", { time: minutes(4) }, [base]],
+      ["the one of a time", { time: minutes(5) }, [base, password]],
+      ["the one before a time, not a later full one", { time: minutes(24) }, [sameAsLease, keys]],
+    ])("takes %s", (_, target, chain) => {
+      expect(ids(chainTo(manifests, target).chain)).toEqual(ids(chain));
+    });
+  });
+
   it("accepts both backups that have the same parent", () => {
     const fork = manifestOf({
       on: full,
@@ -82,7 +108,7 @@ describe("chainTo", () => {
       random: "0000000e",
     });
     expect(chainTo([full, first, fork], { revision: 155 }).chain).toEqual([full, fork]);
-    expect(chainTo([full, first, fork], { revision: 120 }).chain).toEqual([full, fork]);
+    expect(chainTo([full, first, fork], { revision: 120 }).chain).toEqual([full, first]);
     expect(chainOf([full, first, fork], first.id)).toEqual({ chain: [full, first], revision: 150 });
   });
 

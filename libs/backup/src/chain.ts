@@ -39,7 +39,8 @@ export interface BackupLink<B extends BackupRecord> {
 const SPANS_SHOWN_MAX = 8;
 
 /**
- * Finds the backups for a target. Of several chains it takes the one with the fewest backups.
+ * Finds the backups for a target. Users, roles and leases have no history, so the chain ends with the backup that is nearest to the
+ * target.
  *
  * @param manifests In the order in which they were made.
  * @throws {NoSuchBackupError} There is no such chain. The text lists the available revisions.
@@ -50,12 +51,12 @@ export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): 
   if (newest === undefined) throw new NoSuchBackupError(noneAtAll(manifests));
   if (target !== "newest" && "time" in target) {
     const { clusterId, ...moment } = markBefore(links, target.time);
-    return { ...shortestChainTo(links, moment.revision, clusterId), ...moment };
+    return { ...nearestChain(links, moment.revision, clusterId, target.time), ...moment };
   }
   const way =
     target === "newest"
-      ? shortestChainTo(links, newest.revision, newest.clusterId)
-      : shortestChainTo(links, target.revision, undefined);
+      ? nearestChain(links, newest.revision, newest.clusterId)
+      : nearestChain(links, target.revision, undefined);
   const time = timelineOf(links, way.chain[0]!.clusterId).writtenBy(way.revision);
   return { ...way, time: time ?? way.chain.at(-1)!.createdAt, next: undefined };
 }
@@ -107,11 +108,17 @@ function chainIn<B extends BackupRecord>(last: BackupLink<B>): readonly B[] {
   return chain.reverse();
 }
 
-/** @param clusterId `undefined`: the newest cluster with this revision. */
-function shortestChainTo(
+/**
+ * Of the backups that end at the revision, takes the last one that was made by `time`. Without one, takes the first that has the
+ * revision. Of backups with the same state, takes that with the shortest chain.
+ *
+ * @param clusterId `undefined`: the newest cluster with this revision.
+ */
+function nearestChain(
   links: readonly BackupLink<Manifest>[],
   revision: number,
   clusterId: bigint | undefined,
+  time = Infinity,
 ): BackupChain {
   const ways = links.filter(
     ({ backup }) =>
@@ -120,8 +127,14 @@ function shortestChainTo(
       (revision === backup.revision || (revision > startOf(backup) && revision < backup.revision)),
   );
   const cluster = ways.at(-1)?.backup.clusterId;
-  const [best] = ways
-    .filter(({ backup }) => backup.clusterId === cluster)
+  const own = ways.filter(({ backup }) => backup.clusterId === cluster);
+  const nearest =
+    own.findLast(({ backup }) => backup.revision === revision && backup.createdAt <= time) ?? own[0];
+  const [best] = own
+    .filter(
+      ({ backup }) =>
+        backup.revision === nearest?.backup.revision && backup.appliedIndex === nearest.backup.appliedIndex,
+    )
     .toReversed()
     .toSorted((one, other) => one.length - other.length);
   if (best === undefined)

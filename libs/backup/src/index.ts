@@ -29,6 +29,7 @@ export {
 export {
   backupId,
   decodeManifest,
+  formatOf,
   isBackupId,
   type BackupEnd,
   type BackupHead,

@@ -6,8 +6,12 @@ import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors"
 
 export type BackupKind = "full" | "incremental";
 
+/** Both formats have the same fields and data. See {@link formatOf}. */
+export type BackupFormat = 1 | 2;
+
 /** The facts known before the first row of a backup. */
 export interface BackupHead {
+  readonly formatVersion: BackupFormat;
   readonly id: string;
   readonly kind: BackupKind;
   /** The backup on which an incremental one is based, and the hash of its data. */
@@ -52,7 +56,6 @@ export interface RevisionMark {
 
 /** The description of a backup, stored beside its data. A backup without a manifest doesn't exist. */
 export interface Manifest extends BackupHead, BackupEnd {
-  readonly formatVersion: typeof FORMAT_VERSION;
   readonly data: { readonly bytes: number; readonly sha256: string };
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
 }
@@ -60,6 +63,7 @@ export interface Manifest extends BackupHead, BackupEnd {
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
 export type BackupRecord = Pick<
   Manifest,
+  | "formatVersion"
   | "id"
   | "kind"
   | "parent"
@@ -75,7 +79,7 @@ export type BackupRecord = Pick<
   | "encryption"
 >;
 
-export const FORMAT_VERSION = 1;
+const FORMAT_VERSION = 2;
 /** Far more than the marks of a day at one per second need. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
@@ -88,7 +92,7 @@ const count = z.number().int().nonnegative();
 const signed = z.number().int().min(-1);
 
 const manifestSchema = z.strictObject({
-  formatVersion: z.literal(FORMAT_VERSION),
+  formatVersion: z.literal([1, FORMAT_VERSION]),
   id,
   kind: z.enum(["full", "incremental"]),
   parent: z.strictObject({ id, sha256 }).optional(),
@@ -113,6 +117,15 @@ const manifestSchema = z.strictObject({
   data: z.strictObject({ bytes: count, sha256 }),
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
+
+/**
+ * The oldest format that is safe for a new backup. A build of format 1 takes backups of one revision for equal, and would silently
+ * restore older users. So an incremental backup that adds no revision has format 2. So do all that continue it: that build would
+ * remove them for the gap in their chain.
+ */
+export function formatOf(revision: number, parent: BackupRecord | undefined): BackupFormat {
+  return parent?.revision === revision ? 2 : (parent?.formatVersion ?? 1);
+}
 
 /** Makes the id of a new backup. Ids sort by time and contain the kind. @param random 8 hexadecimal digits. */
 export function backupId(kind: BackupKind, createdAt: number, revision: number, random: string): string {

@@ -1,3 +1,4 @@
+import { binaryString } from "@quorate/base";
 import type { MvccColumn } from "@quorate/mvcc";
 
 /** The columns of applied state. `meta` holds the applied position and the store's revisions, in the same batch. */
@@ -24,7 +25,8 @@ export interface ColumnUse {
  * The list of columns. Everything that stores, sends or hashes rows reads it. CONTRIBUTING.md has the steps for a new column.
  *
  * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't be judged without its
- * compact revision. `event` comes last, because etcd stores changes by revision.
+ * compact revision. The other columns of which incremental backups have "all" rows follow, so that they can be read without the keys.
+ * `event` comes last, because etcd stores changes by revision.
  */
 export const COLUMN_USES = {
   meta: {
@@ -73,6 +75,33 @@ export const COLUMN_USES = {
     isSmall: false,
   },
 } as const satisfies { readonly [column in StateColumn]: ColumnUse };
+
+/**
+ * The rows of `meta`, by the beginning of their keys. A "member" row differs between members with the same state, so backups neither
+ * compare nor continue it.
+ */
+export const META_ROWS = {
+  format: "cluster",
+  applied: "cluster",
+  membership: "cluster",
+  auth: "cluster",
+  alarm: "cluster",
+  size: "member",
+  compaction: "member",
+} as const satisfies Readonly<Record<string, "cluster" | "member">>;
+
+export type MetaRow = keyof typeof META_ROWS;
+
+/** @returns `undefined` if the table lacks the row. */
+export function metaRowOf(key: Uint8Array): MetaRow | undefined {
+  const text = binaryString(key);
+  return (Object.keys(META_ROWS) as MetaRow[]).find((row) => text.startsWith(row));
+}
+
+export function isRowOfMember(column: StateColumn, key: Uint8Array): boolean {
+  const row = column === "meta" ? metaRowOf(key) : undefined;
+  return row !== undefined && META_ROWS[row] === "member";
+}
 
 /** A `switch` over these that ends with `assertNever` doesn't compile if a column is missing. */
 export type ExportedColumn = {

@@ -9,12 +9,16 @@ export {
   INCREMENTAL_BACKUP_COLUMNS,
   isExportedColumn,
   isStateColumn,
+  META_ROWS,
+  metaRowOf,
   SMALL_COLUMNS,
   SNAPSHOT_COLUMNS,
   STATE_COLUMNS,
   type ColumnUse,
+  type MetaRow,
   type StateColumn,
 } from "./columns";
+export { comparedValue } from "./compared-value";
 export { RESTORED_REVISION_MAX } from "./last-revision";
 export { leaseInRow } from "./lease-rows";
 export { loadPosition, STATE_FORMAT, STATE_FORMATS } from "./meta-rows";

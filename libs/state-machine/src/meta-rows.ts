@@ -29,6 +29,7 @@ import type { AppliedPosition, StateBatch, StateView } from "./types";
  *   alarm...    an active alarm: see alarms.ts
  *   compaction  done + 1, target + 1 (8 bytes each), finished events of the row (4), key of the row
  *   membership  see membership-row.ts
+ *   auth        see auth-row.ts
  */
 
 /** A format of the state, and the cluster version from which on members write it. */
@@ -110,6 +111,11 @@ export function loadPosition(view: StateView): AppliedPosition {
     compactRevision: (readUint64(row, 24) - 1) as Revision,
     effectHash: readUint32(row, 32),
   };
+}
+
+/** The part of the row "applied" that holds the compact revision. */
+export function compactRevisionBytes(applied: Uint8Array): Uint8Array {
+  return applied.subarray(24, 32);
 }
 
 export function storePosition(batch: StateBatch, position: AppliedPosition): void {

@@ -76,13 +76,14 @@ export class StateSource {
    * ahead.
    *
    * @param since Only changes after this revision; 0: everything.
+   * @param appliedIndex Members that have not applied this entry come last.
    * @throws {NoSourceError} No member can be read, or all are busy with other backups.
    * @throws {TwoClustersError}
    */
-  async open(since: number): Promise<HeldState> {
+  async open(since: number, appliedIndex = 0): Promise<HeldState> {
     const members = await this.survey();
     const why: string[] = [];
-    for (const member of inOrder(members)) {
+    for (const member of inOrder(members, appliedIndex)) {
       const { bytesPerSecondMax } = this.options;
       const transfer = this.dependencies.drawTransfer();
       const options = { ...CHUNKS, bytesPerSecondMax, member: member.memberId, transfer, since };
@@ -154,8 +155,9 @@ export class StateSource {
 }
 
 /** The readable members, the best first. Learners come last because they are usually behind. */
-function inOrder(members: readonly NodeStatus[]): NodeStatus[] {
-  const rank = ({ memberId, leader, members: known }: NodeStatus): number => {
+function inOrder(members: readonly NodeStatus[], wantedIndex: number): NodeStatus[] {
+  const rank = ({ memberId, leader, members: known, appliedIndex }: NodeStatus): number => {
+    if (appliedIndex < wantedIndex) return 3;
     if (known.find(({ id }) => id === memberId)?.learner === true) return 2;
     return leader === memberId ? 1 : 0;
   };

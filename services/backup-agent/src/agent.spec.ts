@@ -212,6 +212,81 @@ describe("BackupAgent", () => {
     expect(await bed.backups()).toEqual(["full 5", "full 9"]);
   });
 
+  describe("without a new revision", () => {
+    const row = (column: string, key: Uint8Array, value: Uint8Array) => ({
+      column,
+      keys: [key],
+      values: [value],
+    });
+    const lease = (ttl: number, remaining: number) =>
+      row("lease", Buffer.alloc(9, 1), Buffer.alloc(24).fill(ttl, 7, 8).fill(remaining, 23));
+
+    /** Returns the backups after the cluster has applied an entry that does `change`, and has then been idle. */
+    async function after(change: (bed: TestBed) => unknown): Promise<string[]> {
+      const bed = new TestBed();
+      bed.cluster.rows = [lease(200, 0)];
+      bed.start("a");
+      await bed.pass(30 * SECOND);
+      bed.cluster.appliedIndex += 1;
+      await change(bed);
+      for (let runs = 0; runs < 2; runs += 1) {
+        bed.requestBackup(false);
+        await bed.pass(5 * SECOND);
+      }
+      expect(bed.events).not.toContain("failed");
+      return (await bed.manifests()).map(
+        ({ kind, appliedIndex, formatVersion }) => `${kind} at ${appliedIndex} in ${formatVersion}`,
+      );
+    }
+
+    it.each<[string, ScriptedCluster["rows"]]>([
+      ["an election", [lease(200, 0)]],
+      ["the checkpoint of a lease", [lease(200, 140)]],
+      ["a step of a compaction", [row("meta", utf8("compaction"), new Uint8Array(20)), lease(200, 0)]],
+    ])("makes no backup after %s", async (_, rows) => {
+      expect(await after(({ cluster }) => (cluster.rows = rows))).toEqual(["full at 10 in 1"]);
+    });
+
+    it("makes a backup of a change that only the leader has applied", async () => {
+      const backups = await after(({ cluster }) => {
+        for (const member of [2n, 3n]) cluster.lagging.set(member, { appliedIndex: 10, rows: cluster.rows });
+        cluster.rows = [lease(100, 0)];
+      });
+      expect(backups).toEqual(["full at 10 in 1", "incremental at 11 in 2"]);
+    });
+
+    it("keeps format 2 up to the next full backup", async () => {
+      const backups = await after(async (bed) => {
+        bed.cluster.rows = [];
+        for (const isFull of [false, false, true]) {
+          bed.requestBackup(isFull);
+          await bed.pass(5 * SECOND);
+          bed.cluster.revision += 1;
+          bed.cluster.appliedIndex += 1;
+        }
+      });
+      expect(backups.slice(1)).toEqual([
+        "incremental at 11 in 2",
+        "incremental at 12 in 2",
+        "full at 13 in 1",
+        "incremental at 14 in 1",
+      ]);
+    });
+
+    it("makes one full backup of a cluster that has lost entries", async () => {
+      const backups = await after(({ cluster }) => Object.assign(cluster, { appliedIndex: 9, rows: [] }));
+      expect(backups).toEqual(["full at 9 in 1", "full at 10 in 1"]);
+    });
+
+    it("makes a full backup if the last one is damaged", async () => {
+      const backups = await after(async (bed) => {
+        const [last] = await bed.manifests();
+        bed.store.tamper(`${CLUSTER}/${last!.id}/data`, (whole) => whole.subarray(0, 100));
+      });
+      expect(backups).toEqual(["full at 10 in 1", "full at 11 in 1"]);
+    });
+  });
+
   it("stops in seconds although the store hangs", async () => {
     const bed = new TestBed();
     bed.store.write = () => new Promise(() => undefined);

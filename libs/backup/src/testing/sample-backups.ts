@@ -10,6 +10,7 @@ export function headOf(
   const kind = head.kind ?? "full";
   const createdAt = head.createdAt ?? NOON;
   return {
+    formatVersion: 1,
     id: backupId(kind, createdAt, revision, random),
     kind,
     parent: undefined,
@@ -56,7 +57,6 @@ export function manifestOf(
     ...(rest.clusterId === undefined ? {} : { clusterId: rest.clusterId }),
   });
   return {
-    formatVersion: 1,
     ...head,
     ...endOf({ ...rest, revision }),
     data: { bytes: 100, sha256: Buffer.from(head.id).toString("hex").padEnd(64, "0").slice(-64) },

@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES, invariant, textOf, utf8 } from "@quorate/base";
+import { copyOf, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import {
   decodeEventRow,
   EVENT_ROW_BYTES,
@@ -23,7 +23,7 @@ import {
   valueLayoutOf,
 } from "../meta-rows";
 import { StateMachine } from "../state-machine";
-import { COLUMN_USES, INCREMENTAL_BACKUP_COLUMNS, isStateColumn } from "../columns";
+import { COLUMN_USES, INCREMENTAL_BACKUP_COLUMNS, isRowOfMember, isStateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { foundedMembership, type Founding } from "./founding";
 import { repairLeases } from "./restored-leases";
@@ -32,8 +32,6 @@ import type { RestoredRows, RestoringStore } from "./restoring-store";
 /** Bytes of replayed rows in memory before they are written. A single transaction may be larger. */
 const REPLAY_BYTES = 4 * 1024 * 1024;
 const COMPACTION_BUDGET = 10_000;
-/** The rows of `meta` that an incremental backup replaces. Others describe only the member that made the backup. */
-const META_OF_INCREMENT: readonly string[] = ["format", "applied", "membership", "auth"];
 /** An incremental backup holds all their rows. Those of `meta` are replaced one by one. */
 const REPLACED_COLUMNS = INCREMENTAL_BACKUP_COLUMNS.filter(
   (column) => column !== "meta" && COLUMN_USES[column].inIncrementalBackups === "all",
@@ -107,7 +105,7 @@ export class StateRestorer {
     if (this.#kind === "full" || inIncrementalBackups === "all") {
       const batch = this.#store.batch();
       for (const [at, key] of keys.entries()) {
-        if (column === "meta" && this.#kind !== "full" && !META_OF_INCREMENT.includes(textOf(key))) continue;
+        if (this.#kind !== "full" && isRowOfMember(column, key)) continue;
         // Backups of earlier builds hold the key.
         batch.put(column, key, withoutTokenKey(column, key, values[at]!));
       }

@@ -1,5 +1,7 @@
 import {
+  BackupDamagedError,
   backupId,
+  formatOf,
   linksOf,
   type BackupCatalog,
   type BackupKind,
@@ -11,6 +13,7 @@ import {
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import type { Logger } from "@quorate/process";
+import { stateDigest } from "@quorate/state-source";
 import {
   SourceError,
   type ClusterView,
@@ -91,18 +94,18 @@ export class BackupRun {
       try {
         const view = await source.survey();
         catalog.follow(view.clusterId);
-        const parent = isFullWanted ? undefined : await this.#parentFor(view);
-        if (parent !== undefined && view.revision === parent.revision)
-          return { kind: "nothing-new", since: parent };
-        using reading = await source.open(parent?.revision ?? 0);
+        const last = isFullWanted ? undefined : await this.#parentFor(view);
+        const needed = last === undefined ? "full" : await this.#kindAfter(last, view);
+        if (last !== undefined && needed === undefined) return { kind: "nothing-new", since: last };
+        const parent = needed === "incremental" ? last : undefined;
+        using reading = await source.open(parent?.revision ?? 0, view.appliedIndex);
         const usable = parent === undefined || reading.compactRevision <= parent.revision;
         if (!usable) {
           this.#makeFullInstead("what changed has been compacted");
           isFullWanted = true;
           continue; // the open state has only the changes
         }
-        if (parent !== undefined && reading.revision <= parent.revision)
-          throw new SourceError("lost", "The member is not as far as the last backup");
+        if (parent !== undefined && reading.revision < parent.revision) throw behind("the last backup");
         const manifest = await this.#write(view, reading, parent, signal, progress);
         catalog.add(manifest);
         return { kind: "made", manifest };
@@ -137,6 +140,40 @@ export class BackupRun {
     return parent;
   }
 
+  /**
+   * Finds out which backup the cluster needs after `last`. Users, leases and more change without a new revision, and the applied index
+   * also rises with elections. So the rows themselves are compared.
+   *
+   * @returns `undefined` if nothing has changed.
+   */
+  async #kindAfter(last: BackupRecord, view: ClusterView): Promise<BackupKind | undefined> {
+    if (view.revision > last.revision) return "incremental";
+    if (view.appliedIndex === last.appliedIndex) return undefined;
+    const stored = await this.#digestOf(last);
+    if (stored === undefined) {
+      this.#makeFullInstead("the last backup is damaged");
+      return "full";
+    }
+    using reading = await this.dependencies.source.open(last.revision, view.appliedIndex);
+    if (reading.revision > last.revision) return "incremental";
+    const digest = await reading.digest();
+    if (reading.total.appliedIndex < view.appliedIndex) throw behind("the others");
+    if (digest === stored) return undefined;
+    if (view.appliedIndex > last.appliedIndex) return "incremental";
+    this.#makeFullInstead("the cluster's log is shorter than at the last backup");
+    return "full";
+  }
+
+  /** @returns `undefined` if the backup is damaged. */
+  async #digestOf(backup: BackupRecord): Promise<string | undefined> {
+    try {
+      return await stateDigest(this.dependencies.repository.read(backup));
+    } catch (error) {
+      if (error instanceof BackupDamagedError) return undefined;
+      throw error;
+    }
+  }
+
   /** Another program may have removed or damaged the backup. */
   async #exists({ id }: BackupRecord): Promise<boolean> {
     const { manifests } = await this.dependencies.repository.load([id]);
@@ -164,6 +201,8 @@ export class BackupRun {
     const hash = source.hashKv(reading.member, reading.revision);
     const end = async () => {
       const { keys, ...total } = reading.total;
+      if (total.revision === parent?.revision && total.appliedIndex <= parent.appliedIndex)
+        throw behind("the last backup");
       return {
         ...total,
         keys: kind === "full" ? keys : 0,
@@ -174,6 +213,7 @@ export class BackupRun {
     };
     const head = {
       ...{ id, kind, cluster, version, createdAt },
+      formatVersion: formatOf(reading.revision, parent),
       parent: parent && { id: parent.id, sha256: parent.data.sha256 },
       clusterId: view.clusterId,
       memberId: reading.member,
@@ -212,6 +252,10 @@ export class BackupRun {
       .remove({ id })
       .catch((error: unknown) => logger.warn("data of a failed backup could not be removed", { id, error }));
   }
+}
+
+function behind(what: string): SourceError {
+  return new SourceError("lost", `The member is not as far as ${what}`);
 }
 
 /** Passes chunks on. @throws {BackupAbortedError} `signal` was aborted. */

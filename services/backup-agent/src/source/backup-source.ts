@@ -7,6 +7,8 @@ export interface ClusterView {
   readonly members: NodeStatus["members"];
   /** The newest revision that a member has applied. */
   readonly revision: number;
+  /** The last log entry that a member has applied. */
+  readonly appliedIndex: number;
 }
 
 /** A member's state while it is read. Must be disposed of. */
@@ -18,6 +20,8 @@ export interface StateReading extends Disposable {
   chunks(): AsyncIterable<Uint8Array>;
   /** Available after the last chunk. */
   readonly total: StateTotal;
+  /** Reads all rows in place of `chunks`, and returns their `stateDigest`. */
+  digest(): Promise<string>;
 }
 
 export interface StateTotal {
@@ -44,9 +48,10 @@ export interface BackupSource {
    * Starts to read a member's state, if possible a follower's.
    *
    * @param since Reads only changes after this revision; 0: everything.
+   * @param appliedIndex A member that has applied this entry is preferred.
    * @throws {SourceError} No member can be read from.
    */
-  open(since: number): Promise<StateReading>;
+  open(since: number, appliedIndex: number): Promise<StateReading>;
   /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
   hashKv(member: MemberId, revision: number): Promise<MemberHash | undefined>;
 }

@@ -2,6 +2,7 @@ import { hexId } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import {
   INCREMENTAL_BACKUP_COLUMNS,
+  stateDigest,
   StateLostError,
   StatePosition,
   type StateChunk,
@@ -51,6 +52,13 @@ export class MemberReading implements StateReading {
       this.#count(chunk.value);
       yield chunk.value.encoded;
     }
+  }
+
+  async digest(): Promise<string> {
+    const digest = await stateDigest(this.chunks());
+    // The last chunk has the totals.
+    while ((await translated(this.rest.next())).done !== true);
+    return digest;
   }
 
   get total(): StateTotal {

@@ -20,12 +20,12 @@ export class MemberSource implements BackupSource {
   async survey(): Promise<ClusterView> {
     const statuses = await translated(() => this.dependencies.states.survey());
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
-    const { clusterId, members } = newest;
-    return { clusterId, members, revision: maxOf(statuses.map(({ revision }) => revision)) };
+    const { clusterId, members, appliedIndex } = newest;
+    return { clusterId, members, appliedIndex, revision: maxOf(statuses.map(({ revision }) => revision)) };
   }
 
-  async open(since: number): Promise<StateReading> {
-    const { member, chunks } = await translated(() => this.dependencies.states.open(since));
+  async open(since: number, appliedIndex: number): Promise<StateReading> {
+    const { member, chunks } = await translated(() => this.dependencies.states.open(since, appliedIndex));
     return await MemberReading.begin(chunks, member.memberId, since);
   }
 

@@ -13,6 +13,7 @@ import {
   parseClusterName,
   ResponseEncoder,
   Subjects,
+  type ColumnRows,
   type LeaderNotice,
   type NodeStatus,
 } from "@quorate/wire";
@@ -31,6 +32,11 @@ export class ScriptedCluster {
   revision = 5;
   compactRevision = -1;
   clusterId = 0xc1n;
+  appliedIndex = 10;
+  /** Rows of `meta` and `lease`, beside the position. */
+  rows: readonly ColumnRows[] = [];
+  /** Members that stay at an earlier state. */
+  readonly lagging = new Map<bigint, Pick<ScriptedCluster, "appliedIndex" | "rows">>();
   /** Members that stop a backup after its first chunk. */
   readonly breaking = new Set<bigint>();
   /** Members that don't answer. */
@@ -84,19 +90,20 @@ export class ScriptedCluster {
       const isBroken = idleMs > IDLE_MS || (sequence > 0 && this.breaking.has(member));
       transport.publish(
         reply!,
-        isBroken ? encodeSnapshotGone(transfer, sequence) : this.#chunk(transfer, sequence),
+        isBroken ? encodeSnapshotGone(transfer, sequence) : this.#chunk(member, transfer, sequence),
       );
     });
   }
 
-  #chunk(transfer: number, sequence: number): Uint8Array {
+  #chunk(member: MemberId, transfer: number, sequence: number): Uint8Array {
+    const { appliedIndex, rows: others } = this.lagging.get(member) ?? this;
     const isWhole = this.isOlder || this.#since.get(transfer) === 0;
     const applied = new Uint8Array(APPLIED_BYTES);
-    [10, 1, this.revision, this.compactRevision + 1].forEach((value, at) =>
+    [appliedIndex, 1, this.revision, this.compactRevision + 1].forEach((value, at) =>
       writeUint64(applied, at * 8, value),
     );
     const parts = [
-      encodeSnapshotRows([{ column: "meta", keys: [utf8("applied")], values: [applied] }]),
+      encodeSnapshotRows([{ column: "meta", keys: [utf8("applied")], values: [applied] }, ...others]),
       ...this.values.map((bytes, at) =>
         encodeSnapshotRows([
           { column: isWhole ? "latest" : "event", keys: [utf8(`k${at}`)], values: [new Uint8Array(bytes)] },
@@ -109,9 +116,9 @@ export class ScriptedCluster {
       .slice(0, sequence + 1)
       .reduce((before, each) => chainChunk(before, each), EMPTY_BYTES);
     const summary = {
-      rows: parts.length,
+      rows: parts.length + others.flatMap(({ keys }) => keys).length,
       bytes: 50,
-      index: 10,
+      index: appliedIndex,
       term: 1,
       revision: this.revision,
       effectHash: 0,
@@ -124,9 +131,10 @@ export class ScriptedCluster {
 
   #status(memberId: MemberId): NodeStatus {
     const { clusterId, revision, compactRevision } = this;
+    const { appliedIndex } = this.lagging.get(memberId) ?? this;
     return {
       ...{ clusterId, memberId, revision, compactRevision, leader: MEMBERS[0] },
-      ...{ term: 1, lastIndex: 10, commitIndex: 10, appliedIndex: 10, effectHash: 0, incarnation: 1 },
+      ...{ term: 1, lastIndex: 10, commitIndex: 10, appliedIndex, effectHash: 0, incarnation: 1 },
       ...{ dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [], repairing: false },
       ...{ version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
       members: MEMBERS.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], learner: false })),

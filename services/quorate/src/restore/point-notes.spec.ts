@@ -42,6 +42,21 @@ describe("the notes about a restored state", () => {
     ]);
   });
 
+  it("name a later backup of the same revision", () => {
+    const parent = { id: "full-10", sha256: "10" };
+    const later = full(10, 5, {
+      id: "later",
+      kind: "incremental",
+      parent,
+      sinceRevision: 10,
+      appliedIndex: 11,
+    });
+    expect(notes([full(10, 0), later], { time: NOON + MINUTE })).toEqual([
+      expect.stringMatching(/between \S+T12:00:00.000Z and \S+T12:05:00.000Z\. .* --backup later\.$/),
+    ]);
+    expect(notes([full(10, 0), later], { time: NOON + 5 * MINUTE })).toEqual([]);
+  });
+
   it("mention clock jumps and other clusters with the same name", () => {
     const jumped = [
       full(10, 0),

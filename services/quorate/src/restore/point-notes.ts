@@ -29,6 +29,13 @@ export function notesOn(
       `Revision ${revision} is the last one that was certainly written by ${wanted}. Revisions ${revision + 1} to ${next.revision} were written between ` +
         `${timeText(time)} and ${timeText(next.time)}. To include one of them, restore again with --to-revision.`,
     );
+  const last = chain.at(-1)!;
+  const later = manifests.find((backup) => backup.parent?.id === last.id && backup.revision === revision);
+  if (later !== undefined && last.createdAt !== target.time)
+    notes.push(
+      `Something other than keys, such as a user or a lease, changed between ${timeText(last.createdAt)} and ${timeText(later.createdAt)}. ` +
+        `To include that, restore again with --backup ${later.id}.`,
+    );
   return notes;
 }
 

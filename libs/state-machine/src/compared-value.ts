@@ -1,0 +1,23 @@
+import { withoutTokenKey } from "./auth-row";
+import { isRowOfMember, metaRowOf, type StateColumn } from "./columns";
+import { encodeRecord, leaseInRow } from "./lease-rows";
+import { compactRevisionBytes } from "./meta-rows";
+
+/**
+ * The part of a row that tells two states of one revision apart. It leaves out what changes in an idle cluster: the applied index, and
+ * the remaining time of leases.
+ *
+ * @returns `undefined` if nothing of the row counts.
+ */
+export function comparedValue(
+  column: StateColumn,
+  key: Uint8Array,
+  value: Uint8Array,
+): Uint8Array | undefined {
+  if (isRowOfMember(column, key)) return undefined;
+  if (column === "meta" && metaRowOf(key) === "applied") return compactRevisionBytes(value);
+  const lease = column === "lease" ? leaseInRow(key, value) : undefined;
+  if (lease !== undefined) return encodeRecord({ ...lease, remainingSeconds: 0 });
+  // Backups of earlier builds hold the key.
+  return withoutTokenKey(column, key, value);
+}
