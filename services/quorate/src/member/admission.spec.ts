@@ -29,6 +29,8 @@ class TestCluster {
   );
   readonly #subjects = new Subjects(parseClusterName(TOKEN));
   members: Member[] | undefined;
+  /** False: only the voter that a majority needs gets the list. */
+  hasMajority = true;
 
   /** Starts another founder. */
   startFounder(id: bigint, state: FounderState): void {
@@ -99,9 +101,12 @@ class TestCluster {
 
   #around() {
     const cluster = {
-      members: () => Promise.resolve(this.members),
+      members: () => Promise.resolve(this.hasMajority ? this.members : undefined),
       clusterId: () => Promise.resolve(CLUSTER),
-      awaiting: () => Promise.resolve(undefined),
+      awaiting: (isSelf: (member: Member) => boolean) =>
+        Promise.resolve(
+          this.members?.some(isSelf) ? { clusterId: CLUSTER, members: this.members } : undefined,
+        ),
     };
     return { cluster, clock: this.#time, logger: SILENT_LOGGER };
   }
@@ -146,6 +151,19 @@ describe("a founder without data", () => {
       clusterId: CLUSTER,
       origin: "founder",
     });
+  });
+
+  it.each<[FounderState, { id: bigint; hasRun: boolean }, string | undefined]>([
+    ["has run", { id: A, hasRun: false }, "founder"],
+    ["has run", { id: A, hasRun: true }, undefined],
+    ["begun with lost data", { id: A, hasRun: false }, undefined],
+    ["begun with lost data", { id: 7n, hasRun: false }, "joined"],
+  ])("that a majority needs starts only if it has lost nothing: %s, %p", async (state, self, origin) => {
+    const cluster = new TestCluster();
+    cluster.hasMajority = false;
+    cluster.startFounder(B, state);
+    cluster.serves({ ...self, peerUrl: "http://a:1" }, { id: B, hasRun: true }, { id: C, hasRun: true });
+    expect((await cluster.within(cluster.found()))?.origin).toBe(origin);
   });
 
   it("is refused if it has run before, even if it had published nothing", async () => {

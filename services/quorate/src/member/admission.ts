@@ -30,12 +30,12 @@ export interface ClusterView {
 export interface JoiningView {
   /** Answers only if the cluster lacks a majority, and gets one with the voter that `isSelf` selects. */
   awaiting(
-    isSelf: (member: Pick<Member, "peerUrls">) => boolean,
+    isSelf: (member: Pick<Member, "id" | "peerUrls" | "clientUrls">) => boolean,
   ): Promise<{ readonly clusterId: bigint; readonly members: readonly Member[] } | undefined>;
 }
 
 export interface AdmissionDependencies {
-  readonly cluster: ClusterView;
+  readonly cluster: ClusterView & JoiningView;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -60,8 +60,8 @@ const LOG_EVERY_MS = 5000;
  * Determines the identity of a founder without data, together with the other founders. A founder that has lost its data must not
  * start as a new one, because it has voted and acknowledged writes.
  *
- * Waits until every founder says that it has no data, or until the cluster serves. A cluster that serves knows whether this member
- * has run before, and whether it was removed and added again.
+ * Waits until every founder says that it has no data, or until the cluster serves or needs this founder to serve. The cluster knows
+ * whether this member has run before, and whether it was removed and added again.
  *
  * @throws {StoredMemberError} This member has run before, or is not a member.
  */
@@ -74,14 +74,26 @@ export function admitFounder(
   const founded = (agreement: Agreement): Admission => ({
     ...{ memberId, clusterId: agreement.clusterId, origin: "founder", agreement },
   });
+  /** The view of a cluster that needs this founder for a majority. A founder that has lost its data waits, and never votes. */
+  const awaitingFounder = async (decision: FoundingDecision): ReturnType<JoiningView["awaiting"]> => {
+    if (decision.kind !== "has-run") return undefined;
+    return cluster.awaiting(
+      (member) =>
+        member.clientUrls.length === 0 &&
+        (member.id === memberId ? !decision.hasLost : hasUrls(member, peerUrls)),
+    );
+  };
   const settle = async (decision: FoundingDecision): Promise<Admission | undefined> => {
-    const members = await cluster.members();
-    if (members === undefined) return decision.kind === "begin" ? founded(decision.agreement) : undefined;
+    const confirmed = await cluster.members();
+    if (confirmed === undefined && decision.kind === "begin") return founded(decision.agreement);
+    const awaiting = confirmed === undefined ? await awaitingFounder(decision) : undefined;
+    const members = confirmed ?? awaiting?.members;
+    if (members === undefined) return undefined;
     const self = members.find(({ id }) => id === memberId);
     // The founder may have been removed and added again, which gave it a new id.
     const added = self === undefined ? memberWith(peerUrls, members) : undefined;
     mustBeUnstarted(name, self ?? added);
-    const clusterId = await cluster.clusterId();
+    const clusterId = awaiting?.clusterId ?? (await cluster.clusterId());
     if (added !== undefined) return { memberId: added.id, clusterId, origin: "joined" };
     if (decision.kind === "has-run" && decision.hasLost) throw lostData(name, memberId);
     return founded(
@@ -112,7 +124,7 @@ export function admitFounder(
  */
 export async function admitJoining(
   { name, peerUrls }: AdmissionOptions,
-  { cluster, clock, logger }: AdmissionDependencies & { readonly cluster: JoiningView },
+  { cluster, clock, logger }: AdmissionDependencies,
 ): Promise<Admission> {
   const own = [...peerUrls].sort().join();
   let loggedAt = -Infinity;
@@ -164,7 +176,7 @@ function mustBeUnstarted(name: string, member: Member | undefined, notThere?: st
 function lostData(name: string, id: bigint): StoredMemberError {
   return new StoredMemberError(
     `Cannot start ${name} without data: member ${hexId(id)} has run before, and has voted and acknowledged what is now lost. ` +
-      `The others serve without it. Remove it from the cluster (\`etcdctl member remove ${hexId(id)}\`), add it again, and start it with ` +
-      "an empty directory and --initial-cluster-state existing.",
+      `Remove it from the cluster (\`etcdctl member remove ${hexId(id)}\`), add it again, and start it with ` +
+      "an empty directory and --initial-cluster-state existing. If the others are no majority without it, see docs/operating/disasters.md.",
   );
 }

@@ -1,11 +1,12 @@
 import { reportForAwaitedVoter, type MemberReport } from "./awaited-voter";
 
-/** `members` has a letter for each member: "s" is the one that asks, and a capital is a learner. */
+/** `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital is a learner. */
 function report(from: string, members: string, appliedIndex = 5): MemberReport {
   const idOf = (name: string) => BigInt(name.toLowerCase().charCodeAt(0));
   const listed = Array.from(members, (name) => ({
     id: idOf(name),
     name: name.toLowerCase(),
+    clientUrls: "st".includes(name) ? [] : ["http://client:1"],
     learner: name < "a",
   }));
   return { clusterId: 1n, memberId: idOf(from), appliedIndex, members: listed } as unknown as MemberReport;
@@ -22,6 +23,9 @@ describe("a new voter without a confirmed list of members", () => {
     ["abcs", "a", false],
     ["abcds", "ab", true],
     ["abcds", "abc", false],
+    ["abcst", "a", true],
+    ["abcst", "at", true],
+    ["abcdst", "a", false],
     ["aS", "a", false],
     ["abS", "a", false],
     ["abCs", "c", false],

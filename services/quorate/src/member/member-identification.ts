@@ -13,7 +13,7 @@ import { StorageLockedError } from "@quorate/storage";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
 import { brokerUserOptions, parseClusterName, Subjects, type ClusterName } from "@quorate/wire";
-import { admitFounder, admitJoining, type Admission, type ClusterView } from "./admission";
+import { admitFounder, admitJoining, type Admission, type AdmissionDependencies } from "./admission";
 import type { EtcdFolder } from "../takeover/etcd-folder";
 import { checkTakeover } from "../takeover/check-takeover";
 import { readEtcdFolder, refuseLaterEtcd } from "../takeover/left-by-etcd";
@@ -140,7 +140,10 @@ export class MemberIdentification implements AsyncDisposable {
   /** Takes part in the founding of the cluster. Answers the other founders until the raft-node does. */
   async #found(
     peerUrls: readonly string[],
-    { cluster, transport }: { readonly cluster: ClusterView; readonly transport: Transport },
+    {
+      cluster,
+      transport,
+    }: { readonly cluster: AdmissionDependencies["cluster"]; readonly transport: Transport },
   ): Promise<Admission> {
     const { name, initialClusterWithout: without = [] } = this.options;
     const { nodeDir } = this.settings;
