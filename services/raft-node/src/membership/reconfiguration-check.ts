@@ -17,11 +17,13 @@ const LEARNER_READY_SHARE = 0.9;
  * when they apply it.
  *
  * @param status The status of the leader.
+ * @param started The members that have published their client URLs. A new leader has not heard those that are down.
  * @returns The reason to refuse the change, or `undefined`.
  */
 export function judgeReconfiguration(
   change: MembershipChange,
   status: RaftStatus,
+  started: readonly MemberId[] = [],
 ): LeaderRefusal | undefined {
   if (change.kind === "promote" && isLaggingLearner(change.id, status)) return "learner-not-ready";
   const step = stepOf(change);
@@ -35,7 +37,8 @@ export function judgeReconfiguration(
 
   const { memberId, peers } = status;
   const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
-  const isStarted = (id: MemberId): boolean => id === memberId || (peerOf(id)?.match ?? 0) > 0;
+  const isStarted = (id: MemberId): boolean =>
+    id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) > 0;
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(peerOf(id));
   const decidable = (counts: (id: MemberId) => boolean): boolean =>
     [result.configuration.incoming, result.configuration.outgoing].every(
