@@ -36,6 +36,40 @@ export function silenceProblem(name: string, memberId: string, text = "it doesn'
   return { subject: name, state: "warning", text, remedy };
 }
 
+/** What one member or gateway knows about a voter. */
+export interface VoterFacts {
+  /** In hexadecimal. */
+  readonly id: string;
+  readonly isUnstarted: boolean;
+  readonly answers: boolean;
+}
+
+/** A new voter counts at once. If it costs the majority and never comes, it can't be removed either: that needs a majority. */
+export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | undefined {
+  const silent = voters.filter(({ answers }) => !answers);
+  const unstarted = silent.filter(({ isUnstarted }) => isUnstarted);
+  if (unstarted.length === 0 || silent.length * 2 < voters.length) return undefined;
+  const ids = unstarted.map(({ id }) => id);
+  const started = voters.length - unstarted.length;
+  const canRemove = started * 2 > voters.length;
+  const survivor =
+    started === 1
+      ? "stop the member that runs, and start it"
+      : "stop all members, and start the one with the greatest raft index";
+  return {
+    subject: "majority",
+    state: "error",
+    text: `there is no majority: member ${ids.join(", ")} was added as a voter, and has never started`,
+    remedy:
+      "Start it with --initial-cluster-state existing. " +
+      (canRemove
+        ? `Or start the voters that are down, and then remove it: quorate member remove ${ids[0]}. If none of them can come, `
+        : "It can't be removed without a majority. If it will never come, ") +
+      `${survivor} once with --force-new-cluster, and from then on with a new --initial-cluster-token (a raft-node: a new --cluster ` +
+      "and --cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which costs no majority.",
+  };
+}
+
 export function lagProblem(name: string, lagEntries: number): Problem | undefined {
   if (lagEntries <= LAG_ENTRIES_MAX) return undefined;
   return {

@@ -25,6 +25,8 @@ export interface MemberOverview {
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly role: "leader" | "follower" | "learner";
+  /** Set if the member was added, and has not published its name yet. */
+  readonly isUnstarted?: boolean | undefined;
   /** Missing if the member doesn't answer. */
   readonly state?: MemberState | undefined;
 }

@@ -3,7 +3,7 @@ import { problemsOf, verdictOf } from "./problems";
 
 const GIB = 2 ** 30;
 
-/** @param roles A letter for each member: Leader, follower, down, or s for a learner. */
+/** @param roles A letter for each member: Leader, follower, down, unstarted, or s for a learner. */
 function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
   const members = roles.split("").map((letter, at): MemberOverview => {
     const machine = { memoryBytes: 1, settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) };
@@ -22,7 +22,8 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
       name: `m${at + 1}`,
       clientUrls: [],
       role,
-      state: letter === "d" ? undefined : state,
+      isUnstarted: letter === "u",
+      state: "du".includes(letter) ? undefined : state,
     };
   });
   return { time: 0, members, alarms: [] };
@@ -49,6 +50,19 @@ describe("verdictOf", () => {
 });
 
 describe("problemsOf", () => {
+  it.each([
+    ["fu", /can't be removed without a majority.* stop the member that runs, .*--force-new-cluster/],
+    [
+      "fdu",
+      /start the voters that are down, and then remove it: quorate member remove 2\. .*--force-new-cluster/,
+    ],
+    ["ffuu", /can't be removed without a majority.* greatest raft index once with --force-new-cluster/],
+    ["Lfu", /^Start it, or remove it: quorate member remove 2\.$/],
+    ["fd", /^Start it, or remove it/],
+  ])("first tells the way out of %s", (roles, remedy) => {
+    expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
+  });
+
   it.each([
     [{ syncMs: 5, disk: { freeBytes: 50 * GIB, sizeBytes: 1000 * GIB } }, []],
     [

@@ -4,6 +4,7 @@ import {
   lagProblem,
   quotaProblem,
   silenceProblem,
+  unstartedVoterProblem,
   versionProblem,
   type Problem,
 } from "./advice";
@@ -45,15 +46,27 @@ export function verdictOf({ members, alarms }: Overview): Verdict {
 /** Returns everything that is wrong, errors first. */
 export function problemsOf(overview: Overview): Problem[] {
   const { members, alarms, details } = overview;
+  const blocked = majorityProblem(overview);
   return [
+    blocked,
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId)),
-    ...members.flatMap(memberProblems),
+    // The usual advice for a silent member is to remove it, which needs a majority.
+    ...members.filter(({ isUnstarted }) => !(blocked && isUnstarted)).flatMap(memberProblems),
     ...machineProblems(overview),
     versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
     details?.backups && backupProblem(details.backups),
   ]
     .filter((problem) => problem !== undefined)
     .sort((a, b) => Number(b.state === "error") - Number(a.state === "error"));
+}
+
+/** Returns the way out if a voter that has never started costs the majority. */
+export function majorityProblem({ members }: Overview): Problem | undefined {
+  return unstartedVoterProblem(
+    members
+      .filter(({ role }) => role !== "learner")
+      .map(({ id, isUnstarted = false, state }) => ({ id, isUnstarted, answers: state !== undefined })),
+  );
 }
 
 /** Returns the problems that etcd's API doesn't show: disks, certificates, watch clients and settings. */

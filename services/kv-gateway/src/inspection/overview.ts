@@ -29,6 +29,7 @@ export function overviewOf(
       name: name || `member ${hexId(id)}`,
       clientUrls,
       role: learner ? "learner" : id === leader?.memberId ? "leader" : "follower",
+      ...(name === "" && { isUnstarted: true }),
       state: status && stateOf(status, committed),
     } as const;
   });

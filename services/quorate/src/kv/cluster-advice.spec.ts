@@ -1,3 +1,4 @@
+import type { QuorateClient } from "@quorate/client";
 import { startNatsServer } from "@quorate/testing";
 import { clusterAdvice, statusAdvice } from "./cluster-advice";
 
@@ -21,7 +22,12 @@ describe("hints in the status of a cluster", () => {
 
   it("are about the missing majority without a leader, when nobody can list the members", async () => {
     const members = (): Promise<never> => Promise.reject(new Error("context deadline exceeded"));
-    const advice = await statusAdvice({ members }, { leaderId: 0n }, { servers: [], isDevelopment: true });
+    const inspection = { overview: members } as unknown as QuorateClient["inspection"];
+    const advice = await statusAdvice(
+      { members, inspection },
+      { leaderId: 0n },
+      { servers: [], isDevelopment: true },
+    );
     expect(advice).toMatchObject([
       {
         text: expect.stringContaining("has no leader, because a majority") as string,

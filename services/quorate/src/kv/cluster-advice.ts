@@ -1,9 +1,12 @@
 import type { Member, MemberStatus, QuorateClient } from "@quorate/client";
+import { majorityProblem } from "@quorate/inspection";
 import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/process";
 import { independentBrokers } from "@quorate/transport-nats";
 import type { ReachedCluster } from "./connection";
 
 const BROKER_ANSWER_MS = 1000;
+/** A gateway first waits for the members that don't answer. */
+const OVERVIEW_MS = 3000;
 
 /** Why a cluster without a leader doesn't answer, and what to do. */
 export const NO_LEADER: Advice = {
@@ -12,13 +15,21 @@ export const NO_LEADER: Advice = {
     "Start the missing members. Until then the cluster takes no writes and answers only `get --consistency s`.",
 };
 
+/** Returns why there is no leader, as far as the cluster tells. etcd and earlier builds have no overview. */
+export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
+  const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_MS }).catch(() => undefined);
+  return (overview && majorityProblem(overview)) ?? NO_LEADER;
+}
+
 /** Returns hints for the status of a cluster. The list of members is only known while there is a leader. */
 export async function statusAdvice(
-  client: Pick<QuorateClient, "members">,
+  client: Pick<QuorateClient, "members" | "inspection">,
   status: Pick<MemberStatus, "leaderId">,
   reached: ReachedCluster,
 ): Promise<Advice[]> {
-  return status.leaderId === 0n ? [NO_LEADER] : clusterAdvice(await client.members(), reached);
+  return status.leaderId === 0n
+    ? [await leaderlessAdvice(client)]
+    : clusterAdvice(await client.members(), reached);
 }
 
 /**

@@ -128,6 +128,7 @@ function majorityNote(name: string, members: readonly Member[]): string[] {
   return [
     "",
     `The cluster takes no writes until ${name} runs: ${started.length} of ${voters.length} voters are no majority.`,
+    `If ${name} can't come, \`${commandName()} doctor\` tells the way out.`,
   ];
 }
 

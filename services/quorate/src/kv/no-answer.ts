@@ -1,5 +1,5 @@
 import type { QuorateClient } from "@quorate/client";
-import { NO_LEADER } from "./cluster-advice";
+import { leaderlessAdvice } from "./cluster-advice";
 import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf, withClient } from "./connection";
@@ -10,7 +10,10 @@ const STATUS_MS = 1000;
 /** Returns why a call had no answer in time, and what to do, after looking at the cluster once more. */
 export async function reasonForNoAnswer(flags: ConnectionFlags): Promise<string> {
   const leaderId = await leaderOf(flags).catch(() => undefined);
-  if (leaderId === 0n) return `${capitalized(NO_LEADER.text)}. ${NO_LEADER.remedy}`;
+  if (leaderId === 0n) {
+    const { text, remedy } = await withClient(flags, leaderlessAdvice);
+    return `${capitalized(text)}. ${remedy}`;
+  }
   if (leaderId !== undefined)
     return "The cluster works, but this call took too long. Try again, or wait longer with --timeout SECONDS.";
   const endpoints = endpointFlagsOf(flags, process.env)?.endpoints;

@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "@quorate/base";
+import { hexId, type Clock, type Timer } from "@quorate/base";
+import { unstartedVoterProblem } from "@quorate/inspection";
 import type { Logger } from "@quorate/process";
 import type { NodeStatus } from "@quorate/wire";
 import type { Founders } from "./founders";
@@ -9,7 +10,7 @@ export interface LeaderlessWatchDependencies {
   readonly founders: Pick<Founders, "ask">;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly status: () => Pick<NodeStatus, "leader"> | undefined;
+  readonly status: () => Pick<NodeStatus, "leader" | "members"> | undefined;
   readonly superseded: (why: string) => void;
 }
 
@@ -52,17 +53,25 @@ export class LeaderlessWatch implements Disposable {
   }
 
   #log(others: Awaited<ReturnType<Founders["ask"]>>): void {
-    const { logger, superseded } = this.dependencies;
+    const { logger, superseded, status } = this.dependencies;
     const own = this.options.own();
     const found = judgeOthers(own, others);
     const why = supersededText(own, found);
     if (why !== undefined) return superseded(why);
     const { empty, silent, copies } = found;
-    logger.warn("there is no leader: a majority of the voters must run with their data", {
+    const voters = (status()?.members ?? []).filter(({ learner }) => !learner);
+    const unstarted = unstartedVoterProblem(
+      voters.map(({ id, name }) => ({
+        id: hexId(id),
+        isUnstarted: name === "",
+        answers: !others.some((other) => other.id === id && other.answer === undefined),
+      })),
+    );
+    logger.warn(unstarted?.text ?? "there is no leader: a majority of the voters must run with their data", {
       data: describeCopies([{ name: own.name, copy: own.copy }, ...copies]),
       ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
       ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
-      remedy: LOST_DISKS_REMEDY,
+      remedy: unstarted?.remedy ?? LOST_DISKS_REMEDY,
     });
   }
 }
