@@ -1,4 +1,5 @@
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { open, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
@@ -9,6 +10,14 @@ export function replaceFile(path: string, text: string): void {
   writeSynced(`${path}.new`, text);
   renameSync(`${path}.new`, path);
   syncDirectory(dirname(path));
+}
+
+/** Like {@link replaceFile}, but a hanging disk doesn't block the thread. The caller must not begin a second write before the end. */
+export async function replaceFileAsync(path: string, text: string): Promise<void> {
+  await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
+  await rename(`${path}.new`, path);
+  await using directory = await open(dirname(path), "r");
+  await directory.sync();
 }
 
 /** Makes new and deleted names in a directory durable. */

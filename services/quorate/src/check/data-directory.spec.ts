@@ -25,8 +25,8 @@ describe("checkDataDirectory", () => {
       .join();
   }
 
-  function isOf(name: string, cluster: string): void {
-    writeMember(data.dir, {
+  function isOf(name: string, cluster: string): Promise<void> {
+    return writeMember(data.dir, {
       name,
       cluster,
       memberId: 1n,
@@ -37,16 +37,16 @@ describe("checkDataDirectory", () => {
     });
   }
 
-  it("accepts a new directory, and the member's own", () => {
+  it("accepts a new directory, and the member's own", async () => {
     expect(checkDataDirectory(data)[0]?.text).toContain("will be made");
-    isOf("m1", "c");
+    await isOf("m1", "c");
     expect(checkDataDirectory(data)[0]?.text).toContain("is that of m1, which has run");
   });
 
-  it("refuses the directory of another member or another cluster", () => {
-    isOf("m2", "c");
+  it("refuses the directory of another member or another cluster", async () => {
+    await isOf("m2", "c");
     expect(errors()).toContain("belongs to the member m2");
-    isOf("m1", "other");
+    await isOf("m1", "other");
     expect(errors()).toContain("belongs to a member of the cluster other");
   });
 

@@ -1,8 +1,9 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
 import { isEncryptedUrl, type Logger, tlsOptionsOf } from "@quorate/process";
+import { replaceFileAsync } from "@quorate/storage";
 import { findNatsServer, natsServerInstallation } from "../dev/find-program";
 import type { BrokerRoutes } from "../peers/broker-routes";
 import { directRoutes, reasonInFiles } from "../peers/direct-routes";
@@ -17,7 +18,7 @@ import { autoTlsDirectoryOf, type MemberSettings } from "./service-options";
 import { StoredMemberError } from "./stored-member-error";
 
 /** The broker of a member, with its connections to the other members' brokers. */
-export type MemberBroker = Pick<BrokerProcess, "listening" | "stop">;
+export type MemberBroker = Pick<BrokerProcess, "listening" | "stop"> & Pick<BrokerRoutes, "connect">;
 
 export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
@@ -64,14 +65,20 @@ export async function startMemberBroker(
     },
   );
   broker.start();
+  let rewritten = Promise.resolve();
   routes.started({
     reload: () => broker.reload(),
     connectTo: (others) => {
-      writeFileSync(config, withRoutes(readFileSync(config, "utf8"), others));
-      broker.reload();
+      rewritten = rewritten
+        .then(async () => {
+          await replaceFileAsync(config, withRoutes(await readFile(config, "utf8"), others));
+          broker.reload();
+        })
+        .catch((error: unknown) => logger.warn("cannot tell the broker of other members", { error }));
     },
   });
   return {
+    connect: (peerUrls) => routes.connect(peerUrls),
     listening: async () => {
       await broker.listening();
       await entrance?.listen();
@@ -117,6 +124,6 @@ async function routesOf(
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const folder = join(settings.dataDir, "broker");
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  await mkdir(folder, { recursive: true, mode: 0o700 });
   return relayedRoutes(options, { advertised, others, folder }, { logger, revoked });
 }

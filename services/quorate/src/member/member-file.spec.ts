@@ -22,9 +22,9 @@ describe("member.json", () => {
   });
   afterEach(() => rmSync(dataDir, { recursive: true }));
 
-  it("returns the stored identity, and none before the first start", () => {
+  it("returns the stored identity, and none before the first start", async () => {
     expect(readMember(dataDir)).toBeUndefined();
-    writeMember(dataDir, MEMBER);
+    await writeMember(dataDir, MEMBER);
     expect(readMember(dataDir)).toEqual(MEMBER);
   });
 
@@ -32,8 +32,8 @@ describe("member.json", () => {
     ["half of it", (text: string) => text.slice(0, text.length / 2)],
     ["another id", (text: string) => text.replace("fffffffffffffff0", "somebody")],
     ["nothing", () => ""],
-  ])("with %s is reported as damaged, not as missing", (_what, damage) => {
-    writeMember(dataDir, MEMBER);
+  ])("with %s is reported as damaged, not as missing", async (_what, damage) => {
+    await writeMember(dataDir, MEMBER);
     const path = join(dataDir, "member.json");
     writeFileSync(path, damage(readFileSync(path, "utf8")));
     expect(() => readMember(dataDir)).toThrow(StoredMemberError);

@@ -1,7 +1,8 @@
-import { mkdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
-import { replaceFile } from "@quorate/storage";
+import { replaceFileAsync } from "@quorate/storage";
 import { StoredMemberError } from "./stored-member-error";
 
 /** The identity of a member. It is determined at the first start and stored in `member.json` of the data directory. */
@@ -45,10 +46,10 @@ export function readMember(dataDir: string): MemberIdentity | undefined {
 }
 
 /** Writes the file and syncs it. After a crash there is the old file or the new one, never half of it. */
-export function writeMember(dataDir: string, member: MemberIdentity): void {
-  mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+export async function writeMember(dataDir: string, member: MemberIdentity): Promise<void> {
+  await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const stored = { ...member, memberId: hexId(member.memberId), clusterId: hexId(member.clusterId) };
-  replaceFile(join(dataDir, MEMBER_FILE), `${JSON.stringify(stored, null, 2)}\n`);
+  await replaceFileAsync(join(dataDir, MEMBER_FILE), `${JSON.stringify(stored, null, 2)}\n`);
 }
 
 function idOf(text: unknown): bigint {

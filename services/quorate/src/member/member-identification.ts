@@ -85,7 +85,7 @@ export class MemberIdentification implements AsyncDisposable {
     if (this.#etcd !== undefined) return this.#takeOver(this.#etcd, stored!);
     const { agreement: _, ...admission } = await this.#admit();
     const identity = { name, cluster, hasRun: false, peers: [], ...admission };
-    writeMember(dataDir, identity);
+    await writeMember(dataDir, identity);
     return identity;
   }
 
@@ -122,7 +122,7 @@ export class MemberIdentification implements AsyncDisposable {
     );
     // The source has its data from now on, and must never begin without them.
     const identity = { ...given, hasRun: (await takeover.run()) === "source" };
-    writeMember(dataDir, identity);
+    await writeMember(dataDir, identity);
     return identity;
   }
 

@@ -6,10 +6,10 @@ import { writeMember } from "./member-file";
 import { localCredentials, memberLogin } from "./member-login";
 
 describe("the login of a member on this machine", () => {
-  it("is found in its data directory", () => {
+  it("is found in its data directory", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "member-login-"));
     expect(memberLogin(dataDir)).toBeUndefined();
-    writeMember(dataDir, {
+    await writeMember(dataDir, {
       ...{ name: "m1", memberId: 1n, clusterId: 2n, cluster: "prod", origin: "founder", hasRun: true },
       peers: [],
     });

@@ -1,3 +1,4 @@
+import { systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { memberDirectWay, startTracing, type Logger, type Tracer } from "@quorate/process";
@@ -7,7 +8,7 @@ import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
 import { openPeerUrls, peerUrlsWithoutCertificates } from "../peers/peer-options";
 import { directHosts } from "./direct-hosts";
-import { startMemberBroker } from "./member-broker";
+import { startMemberBroker, type MemberBroker } from "./member-broker";
 import { writeMember, type MemberIdentity } from "./member-file";
 import { MemberIdentification } from "./member-identification";
 import type { MemberOptions } from "./member-options";
@@ -20,11 +21,10 @@ import {
 } from "./service-options";
 import { applicationUrls, natsWeaknesses } from "./nats-access";
 import type { NatsPorts } from "./nats-port";
+import { PeerKeeper } from "./peer-keeper";
 import type { ServiceNotices } from "./service-notices";
 import { publishedCheck } from "./published-check";
 import { voteCheck } from "./vote-check";
-
-const PEERS_CHECK_MS = 10_000;
 
 /** Dependencies of all services in this process. */
 interface SharedDependencies {
@@ -42,6 +42,8 @@ export interface MemberProcessDependencies {
 /** Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as its child. */
 export class MemberProcess {
   readonly #logger: Logger;
+  /** `undefined` with `--nats-url`. */
+  #broker: MemberBroker | undefined;
   #direct: DirectConnections | undefined;
   readonly #settings: MemberSettings;
   readonly #identification: MemberIdentification;
@@ -62,12 +64,12 @@ export class MemberProcess {
    */
   async start(): Promise<NodeProcess> {
     const stored = this.#identification.stored();
-    const broker = this.options.natsUrl === undefined ? await this.#startBroker(stored) : undefined;
+    if (this.options.natsUrl === undefined) this.#broker = await this.#startBroker(stored);
     const identity = await this.#identification.identify(stored);
-    return this.#createNode(identity, broker);
+    return this.#createNode(identity);
   }
 
-  async #startBroker(stored: MemberIdentity | undefined): Promise<StoppableService> {
+  async #startBroker(stored: MemberIdentity | undefined): Promise<MemberBroker> {
     const settings = this.#settings;
     const urls = openPeerUrls(this.options);
     if (urls.length > 0)
@@ -91,7 +93,7 @@ export class MemberProcess {
     return broker;
   }
 
-  #createNode(identity: MemberIdentity, broker: StoppableService | undefined): NodeProcess {
+  #createNode(identity: MemberIdentity): NodeProcess {
     const { name } = this.options;
     const tracing = startTracing({ service: "quorate", instance: name }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
@@ -110,7 +112,7 @@ export class MemberProcess {
       shortWay,
       above: (node) =>
         this.#startClientServices(identity, node, { tracer: tracing.tracer, shortWay, failed }),
-      ...(broker !== undefined && { below: broker }),
+      ...(this.#broker !== undefined && { below: this.#broker }),
     });
     return member;
   }
@@ -122,17 +124,19 @@ export class MemberProcess {
   ): Promise<StoppableService> {
     await using stack = new AsyncDisposableStack();
     const { memberId } = identity;
-    let current: MemberIdentity = { ...identity, hasRun: true };
-    writeMember(this.#settings.dataDir, current);
+    const store = (changed: MemberIdentity): Promise<void> => writeMember(this.#settings.dataDir, changed);
+    const running = { ...identity, hasRun: true };
+    await store(running);
     await this.#identification[Symbol.asyncDispose](); // from now on the raft-node answers
-    const peersCheck = setInterval(() => {
-      const others = node.status().members.filter(({ id }) => id !== memberId);
-      const peers = others.flatMap(({ peerUrls }) => peerUrls).filter((url) => /^(?:http|unix)s?:/.test(url));
-      if (peers.join() === current.peers.join()) return;
-      current = { ...current, peers };
-      writeMember(this.#settings.dataDir, current);
-    }, PEERS_CHECK_MS);
-    stack.defer(() => clearInterval(peersCheck));
+    stack.use(
+      new PeerKeeper(running, {
+        members: () => node.status().members,
+        connect: (peerUrls) => this.#broker?.connect(peerUrls),
+        store,
+        clock: systemClock,
+        logger: this.#logger,
+      }),
+    );
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),

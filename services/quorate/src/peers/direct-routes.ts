@@ -2,8 +2,8 @@ import { resolve } from "node:path";
 import { isEncryptedUrl, TlsFilesError, TlsFileWatch } from "@quorate/process";
 import type { BrokerTls } from "../member/broker-config";
 import { whyBrokerCannotRead } from "./broker-readable";
-import type { BrokerRoutes, RoutesDependencies, RoutesOptions } from "./broker-routes";
-import { encryptsPlainUrls, type PeerOptions } from "./peer-options";
+import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
+import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
 import { PEER_FLAGS } from "./peer-tls";
 
 const CHECK_MS = 1000;
@@ -18,10 +18,13 @@ export function directRoutes(
 ): BrokerRoutes {
   const [peerUrl = ""] = options.listenPeerUrls;
   const tls = isEncryptedUrl(peerUrl) || encryptsPlainUrls(options) ? brokerTls(options) : undefined;
+  let running: RunningBroker | undefined;
+  let peers = others;
   let timer: NodeJS.Timeout | undefined;
   return {
     plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
     started: (broker) => {
+      running = broker;
       if (tls === undefined) return;
       const files = { ...tls, flags: PEER_FLAGS };
       const watch = new TlsFileWatch(files, () => performance.now());
@@ -37,6 +40,15 @@ export function directRoutes(
         }
       }, CHECK_MS);
       timer.unref();
+    },
+    connect: (peerUrls) => {
+      // A URL that needs a relay counts from the next start.
+      const added = peerUrls
+        .filter((url) => !peers.includes(url) && !advertised.includes(url))
+        .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
+      if (added.length === 0) return;
+      peers = [...peers, ...added];
+      running?.connectTo(peers);
     },
     close: () => clearInterval(timer),
   };

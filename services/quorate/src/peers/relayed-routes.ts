@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isEncryptedUrl, socketPathOf } from "@quorate/process";
 import { freePort } from "../dev/ports";
@@ -32,15 +32,17 @@ export async function relayedRoutes(
   const brokerPort = await freePort("127.0.0.1", 0);
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
   let broker: RunningBroker | undefined;
-  const heardOf = (address: string): void => {
+  const connect = (peerUrl: string): void => {
+    const address = addressOf(peerUrl);
     if (broker === undefined || known.has(address) || known.size > PEERS_MAX) return;
     known.add(address);
-    const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
-    void exits.open(`${scheme}://${address}`).then((url) => {
+    void exits.open(peerUrl).then((url) => {
       peers.push(url);
       broker?.connectTo(peers);
     });
   };
+  const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
+  const heardOf = (address: string): void => connect(`${scheme}://${address}`);
   const entrance = new PeerEntrance(
     { brokerPort, tls: peerTlsOf(options) },
     { loopback, logger, heardOf, revoked },
@@ -52,8 +54,8 @@ export async function relayedRoutes(
   await entrance.listen(options.listenPeerUrls);
   const peers = await Promise.all(others.map((url) => exits.open(url)));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
-  writeFileSync(cert, loopback.cert, { mode: 0o600 });
-  writeFileSync(key, loopback.key, { mode: 0o600 });
+  await writeFile(cert, loopback.cert, { mode: 0o600 });
+  await writeFile(key, loopback.key, { mode: 0o600 });
   return {
     plan: {
       peerUrl: `https://127.0.0.1:${brokerPort}`,
@@ -65,6 +67,7 @@ export async function relayedRoutes(
     started: (running) => {
       broker = running;
     },
+    connect: (peerUrls) => peerUrls.forEach(connect),
     close: () => {
       entrance.close();
       exits.close();

@@ -20,7 +20,7 @@ export interface Layout {
   /** The members whose data are restored, each with its folder in the data directory. */
   readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
   /** Writes the other files of the data directory, after the members' data. */
-  finish(directory: string): void;
+  finish(directory: string): void | Promise<void>;
   /** The command that starts the restored member, for the user. */
   readonly next: string;
 }
@@ -77,7 +77,7 @@ function memberLayout(flags: RestoreFlags): Layout {
         hasRun: true,
         peers,
       } as const;
-      writeMember(directory, identity);
+      return writeMember(directory, identity);
     },
     next: startOf(name, flags.dataDir, advertised),
   };

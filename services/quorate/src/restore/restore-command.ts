@@ -94,7 +94,7 @@ async function restore(given: RestoreFlags): Promise<void> {
         shown = rows;
       },
     });
-    layout.finish(directory);
+    await layout.finish(directory);
     return restored;
   });
   progress.end();
