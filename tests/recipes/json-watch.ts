@@ -17,7 +17,7 @@ interface Message {
 const SILENCE_MS = 3000;
 
 /**
- * Watches in JSON with a plain NATS connection, by the rules in `docs/using/recipes/README.md`.
+ * Watches in JSON with a plain NATS connection, by the rules in `docs/using/nats.md`.
  *
  * @param started Called with the first revision of the watch.
  */
