@@ -10,15 +10,15 @@ const all = projects();
 const levelOf = (name) => LAYERS.indexOf(all.find((project) => project.name === name).layer);
 
 /** What runs only in tests and benchmarks, wherever it stands. */
-const testFiles = ["**/*.spec.ts", "**/*.bench.ts", "**/*.contract.ts", "**/testing/**/*.ts"];
+const testFiles = ["**/*.spec.ts", "**/benchmarks/**/*.ts", "**/testing/**/*.ts"];
 
 /** Returns the projects that the source of a project may import: those of its package.json that aren't in a layer above it. */
 function sourceMayImport({ name, layer, uses, testsUse, isBundled }) {
   if (layer === "testing") return uses;
   // A bundled package carries the projects that it uses, so npm must not install them with it.
   return (isBundled ? [...uses, ...testsUse] : uses).filter((used) => {
-    // Only `quorate` puts services together.
-    const isOtherService = LAYERS[levelOf(used)] === "service" && name !== "quorate";
+    // Only the member and the command line put services together.
+    const isOtherService = LAYERS[levelOf(used)] === "service" && !["member", "quorate"].includes(name);
     return levelOf(used) >= 0 && levelOf(used) <= levelOf(name) && !isOtherService;
   });
 }
@@ -34,8 +34,8 @@ const onlyImports = (allowed, own) => [
       { group: [`@quorate/${own}`], message: "Inside a project, import the file itself." },
       { group: ["@quorate/*/*"], message: "Import a package through its index." },
       {
-        // What a project has for its own tests may serve another's.
-        regex: "^\\.\\./.*/src/(?!testing/)",
+        // What a project has in `testing/` may serve another's tests.
+        regex: "^(\\.\\./)+[\\w/-]+/src/",
         message: "Import another project by its package name.",
       },
     ],
@@ -53,7 +53,7 @@ const boundaries = all
         rules: { "no-restricted-imports": onlyImports(sourceMayImport(project), name) },
       },
       {
-        files: testFiles.map((pattern) => `${folder}/src/${pattern}`),
+        files: testFiles.map((pattern) => `${folder}/${pattern}`),
         rules: { "no-restricted-imports": onlyImports([...uses, ...testsUse], name) },
       },
     ];

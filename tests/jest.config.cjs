@@ -25,7 +25,7 @@ const common = {
   },
   transformIgnorePatterns: ["/node_modules/(?!(commander)/)", "/libs/wire/gen/"],
   moduleNameMapper: {
-    "^@quorate/(raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,
+    "^@quorate/(member|raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,
     "^@quorate/([^/]+)$": `${root}/libs/$1/src/index.ts`,
   },
   modulePathIgnorePatterns: ["/dist/"],
@@ -41,7 +41,12 @@ function projectOf(displayName, folder) {
   const specs = existsSync(join(root, folder)) ? readdirSync(join(root, folder), { recursive: true }) : [];
   const testMatch = specs
     .map((name) => `${folder}/${name}`)
-    .filter((path) => path.endsWith(".spec.ts") && (tier === undefined || tierOf(path) === tier))
+    .filter(
+      (path) =>
+        path.endsWith(".spec.ts") &&
+        !path.includes("/node_modules/") &&
+        (tier === undefined || tierOf(path) === tier),
+    )
     .map((path) => `<rootDir>/${path}`);
   if (testMatch.length === 0) return [];
   return [
@@ -72,9 +77,7 @@ module.exports = {
     reporters: ["default", join(__dirname, "skips-reporter.cjs")],
   }),
   projects: [
-    ...["libs", "services"]
-      .flatMap(foldersIn)
-      .flatMap((folder) => projectOf(folder.split("/")[1], `${folder}/src`)),
+    ...["libs", "services"].flatMap(foldersIn).flatMap((folder) => projectOf(folder.split("/")[1], folder)),
     ...foldersIn("tests").flatMap((folder) => projectOf(folder, folder)),
   ],
 };

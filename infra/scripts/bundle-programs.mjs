@@ -5,6 +5,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { LICENCES_FILE, packageLicences, packagesIn } from "../release/licences.mjs";
+import { projects } from "./projects.mjs";
 
 export const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 
@@ -22,14 +23,15 @@ function threadsOf(service) {
   return Object.fromEntries(THREADS_OF[service].map((name) => [name, `services/${service}/src/${name}.ts`]));
 }
 
+const FOLDERS = new Map(projects().map(({ name, folder }) => [name, folder]));
+
 /** Resolves our packages to their sources: esbuild can't leave out unused parts of the CommonJS modules that tsc makes. */
 const sources = {
   name: "sources",
   setup: ({ onResolve }) =>
     onResolve({ filter: /^@quorate\/[\w-]+$/ }, ({ path }) => {
       const name = path.slice("@quorate/".length);
-      const group = PROGRAMS.includes(name) ? "services" : "libs";
-      return { path: join(root, group, name, "src/index.ts"), sideEffects: false };
+      return { path: join(root, FOLDERS.get(name), "src/index.ts"), sideEffects: false };
     }),
 };
 

@@ -1,5 +1,5 @@
 // The page docs/reference/etcd-flags.md, from the table that a member reads flags by.
-import { ETCD_COMMAND_FLAGS, ETCD_FLAGS } from "../../services/quorate/dist/member/etcd-flag-table.js";
+import { ETCD_COMMAND_FLAGS, ETCD_FLAGS } from "../../services/member/dist/options/etcd-flag-table.js";
 
 /** @param tools `table(head, rows)` makes a table, and `cell(text)` turns plain text into Markdown. */
 export function etcdFlagsPage({ generated, table, cell }) {

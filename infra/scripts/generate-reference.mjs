@@ -13,7 +13,7 @@ import {
   MetricRegistry,
   probePages,
   registerProcessMetrics,
-} from "../../libs/process/dist/index.js";
+} from "../../libs/service/dist/index.js";
 import { declaredRpcs } from "../../libs/wire/dist/index.js";
 import { AgentMetrics } from "../../services/backup-agent/dist/agent-metrics.js";
 import { parseAgentOptions } from "../../services/backup-agent/dist/options.js";
@@ -27,9 +27,7 @@ import {
 } from "../../services/kv-gateway/dist/metrics/inspection-metrics.js";
 import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
 import { parseGatewayOptions } from "../../services/kv-gateway/dist/options.js";
-import { memberId } from "../../services/kv-gateway/dist/testing/bench.js";
-import { testGateway } from "../../services/kv-gateway/dist/testing/test-gateway.js";
-import { parseMemberOptions } from "../../services/quorate/dist/member/member-options.js";
+import { parseMemberOptions } from "../../services/member/dist/options/member-options.js";
 import { PeerTraffic } from "../../services/raft-node/dist/consensus/peer-traffic.js";
 import { waitHistograms } from "../../services/raft-node/dist/inspection/request-waits.js";
 import { registerNodeMetrics } from "../../services/raft-node/dist/metrics/node-metrics.js";
@@ -39,6 +37,11 @@ import { parseNodeOptions } from "../../services/raft-node/dist/options.js";
 import { parseFanoutOptions } from "../../services/watch-fanout/dist/options.js";
 import { clientLibraryPage } from "./client-library-page.mjs";
 import { etcdFlagsPage } from "./etcd-flags-page.mjs";
+import "./resolve-sources.mjs";
+
+// These load only once the hook above is in place.
+const { memberId } = await import("../../tests/dist/services/kv-gateway/testing/bench.js");
+const { testGateway } = await import("../../tests/dist/services/kv-gateway/testing/test-gateway.js");
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 const GENERATED = "<!-- Generated from the code by `npm run docs`: edit the descriptions there. -->";

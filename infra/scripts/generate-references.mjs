@@ -4,10 +4,21 @@ import { dirname, join, relative } from "node:path";
 import { projects, root } from "./projects.mjs";
 
 const all = projects();
+const products = all.filter(({ layer }) => layer !== "tests");
+const [libsTests, servicesTests] = [{ folder: "libs" }, { folder: "services" }];
 writeReferences("infra/tsconfig.build.json", all);
-for (const { folder, uses, testsUse } of all) {
-  const used = all.filter(({ name }) => uses.includes(name) || testsUse.includes(name));
-  writeReferences(`${folder}/tsconfig.json`, used);
+writeReferences(
+  "libs/tsconfig.json",
+  products.filter(({ folder }) => folder.startsWith("libs/")),
+);
+writeReferences("services/tsconfig.json", [libsTests, ...products]);
+writeReferences("tests/tsconfig.json", [libsTests, servicesTests, ...products]);
+for (const { folder, uses, testsUse, isBundled } of products) {
+  const names = isBundled ? [...uses, ...testsUse] : uses;
+  writeReferences(
+    `${folder}/tsconfig.json`,
+    all.filter(({ name }) => names.includes(name)),
+  );
 }
 
 function writeReferences(file, used) {

@@ -1,19 +1,25 @@
-// Preloaded for compiled tests that import a service's sources (`../../services/X/src/Y`): tsc keeps such a path as
+// Preloaded for compiled tests and benchmarks, which import files of other projects by their source paths. tsc keeps such a path as
 // written, and from tests/dist it leads nowhere, so each is led to what was compiled from it.
 import { registerHooks } from "node:module";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
+import { root } from "./projects.mjs";
 
-const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
-const SERVICE_SOURCE = /^(?:\.\.\/)+services\/([\w-]+)\/src\/(.+)$/;
+const compiledTests = join(root, "tests/dist");
+
+/** Paths are relative to the workspace. */
+function compiledFrom(source) {
+  const [, project, path] = /^((?:libs|services)\/[\w-]+)\/src\/(.+)$/.exec(source) ?? [];
+  if (project !== undefined) return join(root, project, "dist", path);
+  return join(compiledTests, source.replace(/^tests\//, ""));
+}
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
-    const source = SERVICE_SOURCE.exec(specifier);
-    if (source === null || !context.parentURL?.includes("/tests/dist/"))
+    if (!specifier.startsWith("../") || !context.parentURL?.includes("/tests/dist/"))
       return nextResolve(specifier, context);
-    const [, service, path] = source;
-    const compiled = join(root, "services", service, "dist", `${path}.js`);
-    return nextResolve(compiled, context);
+    const parent = relative(compiledTests, fileURLToPath(context.parentURL));
+    const parentSource = /^(?:libs|services)\//.test(parent) ? parent : `tests/${parent}`;
+    return nextResolve(compiledFrom(join(dirname(parentSource), specifier)), context);
   },
 });

@@ -2,11 +2,11 @@ import { spawn, type ChildProcess } from "node:child_process";
 import dns from "node:dns";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { PageServer, pageServerOptions, SILENT_LOGGER } from "@quorate/process";
+import { PageServer, pageServerOptions, SILENT_LOGGER } from "@quorate/service";
 
-import { checkCertificate } from "../../services/quorate/src/check/certificates";
-import { whyBrokerCannotRead } from "../../services/quorate/src/peers/broker-readable";
-import { PEER_FLAGS } from "../../services/quorate/src/peers/peer-tls";
+import { checkCertificate } from "../../services/member/src/check/certificates";
+import { whyBrokerCannotRead } from "../../libs/broker/src/peers/broker-readable";
+import { PEER_FLAGS } from "../../libs/broker/src/peers/peer-tls";
 import { killAndWait } from "../harness/child-process";
 import { etcdProgram } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";

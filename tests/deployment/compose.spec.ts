@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { InformationRequest, type Environment } from "@quorate/process";
+import { InformationRequest, type Environment } from "@quorate/service";
 import { parseAgentOptions } from "../../services/backup-agent/src/options";
 import { parseGatewayOptions } from "../../services/kv-gateway/src/options";
-import { parseMemberOptions } from "../../services/quorate/src/member/member-options";
+import { parseMemberOptions } from "../../services/member/src/options/member-options";
 import { parseNodeOptions } from "../../services/raft-node/src/options";
 import { parseFanoutOptions } from "../../services/watch-fanout/src/options";
 import { COMPOSE_FOLDER, readComposeFile, type ComposeService } from "./compose-file";

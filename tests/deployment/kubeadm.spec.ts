@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { testCertificate, testKey } from "@quorate/testing";
 import { parse } from "yaml";
 
-import { parseMemberOptions } from "../../services/quorate/src/member/member-options";
+import { parseMemberOptions } from "../../services/member/src/options/member-options";
 import { CapturedOutput, killAndWait, run } from "../harness/child-process";
 import { findProgram } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";

@@ -20,7 +20,7 @@ describe("what a release brings along", () => {
   it("has the same versions in every place that names them", async () => {
     const { stdout } = await evaluate('console.log(SHIPPED.node, SHIPPED["nats-server"])');
     const [node, nats] = stdout.trim().split(" ");
-    expect(read("services/quorate/src/check/versions.ts")).toContain(
+    expect(read("services/member/src/check/versions.ts")).toContain(
       `node: "${node}", "nats-server": "${nats}"`,
     );
     expect(read("docs/operating/install.md")).toContain(`Node ${node} and \`nats-server\` ${nats}`);

@@ -2,11 +2,11 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { EXIT, parseNodeOptions } from "@quorate/raft-node";
-import { STATELESS_EXIT } from "@quorate/process";
+import { STATELESS_EXIT } from "@quorate/service";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 
 import { parseAgentOptions } from "../../services/backup-agent/src/options";
-import { parseMemberOptions } from "../../services/quorate/src/member/member-options";
+import { parseMemberOptions } from "../../services/member/src/options/member-options";
 import { run } from "../harness/child-process";
 import { findProgram } from "../harness/etcd-server";
 import { repositoryRoot } from "../harness/repository";

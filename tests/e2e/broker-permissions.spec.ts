@@ -2,7 +2,7 @@ import { prefix, QuorateClient } from "@quorate/client";
 import type { MemberId, Term } from "@quorate/raft";
 import { encodeLeaderNotice, parseClusterName, Subjects } from "@quorate/wire";
 
-import { SUBJECT_SAMPLES } from "../../libs/wire/src/testing/subject-samples";
+import { SUBJECT_SAMPLES } from "../../libs/wire/testing/subject-samples";
 import { BrokerProbe, textOf, type Attempt } from "../harness/broker-probe";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";

@@ -1,8 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
-import type { Trouble } from "../../libs/backup/src/testing/troubled-proxy";
-import { startTroubledProxy } from "../../libs/backup/src/testing/troubled-proxy";
+import { type Trouble, startTroubledProxy } from "../../libs/backup/testing/troubled-proxy";
 import { run, type Finished } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { findProgram } from "../harness/etcd-server";

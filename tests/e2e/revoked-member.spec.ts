@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { utf8 } from "@quorate/base";
-import { issueRevocations, type CertificatePair } from "@quorate/process";
+import { issueRevocations, type CertificatePair } from "@quorate/tls";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";

@@ -2,10 +2,10 @@ import { writeFileSync } from "node:fs";
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
-import { HANDSHAKE_MS, issueRevocations, type CertificatePair } from "@quorate/process";
+import { HANDSHAKE_MS, issueRevocations, type CertificatePair } from "@quorate/tls";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 
-import { MEMBER_OPTIONS } from "../../services/quorate/src/member/member-option-definitions";
+import { MEMBER_OPTIONS } from "../../services/member/src/options/member-option-definitions";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";

@@ -1,5 +1,5 @@
 import { writeFileSync } from "node:fs";
-import { issueCertificate, type CertificatePair, type CertificateRequest } from "@quorate/process";
+import { issueCertificate, type CertificatePair, type CertificateRequest } from "@quorate/tls";
 
 const DAY_MS = 86_400_000;
 

@@ -2,7 +2,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
-import { brokerCredentialsPath } from "../../services/quorate/src/member/broker-files";
+import { brokerCredentialsPath } from "../../services/member/src/folder/broker-files";
 import { run, type Finished } from "../harness/child-process";
 import { diskFaultsEnvironment } from "../harness/disk-faults";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
-import { selfSignedCertificate } from "@quorate/process";
+import { selfSignedCertificate } from "@quorate/tls";
 import { startNatsServer } from "@quorate/testing";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
 import { eventually } from "../harness/eventually";

@@ -10,7 +10,7 @@ import {
   SAMPLE_MEMBER,
   SAMPLE_QUEUES,
   SUBJECT_SAMPLES,
-} from "../../libs/wire/src/testing/subject-samples";
+} from "../../libs/wire/testing/subject-samples";
 import { BrokerProbe, PLAIN, textOf, type Attempt } from "../harness/broker-probe";
 import { run } from "../harness/child-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";

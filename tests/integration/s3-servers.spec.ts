@@ -2,11 +2,11 @@ import { randomBytes } from "node:crypto";
 
 import { BackupRepository, openBlobStore, S3BlobStore, type BlobStore } from "@quorate/backup";
 
-import { contentOf, describeBlobStore, pieces } from "../../libs/backup/src/blobs/blob-store.contract";
+import { contentOf, describeBlobStore, pieces } from "../../libs/backup/testing/blob-store.contract";
 import { s3Place } from "../../libs/backup/src/blobs/open-blob-store";
 import { PART_BYTES } from "../../libs/backup/src/blobs/s3-blob-store";
-import { endOf, headOf } from "../../libs/backup/src/testing/sample-backups";
-import { startTroubledProxy } from "../../libs/backup/src/testing/troubled-proxy";
+import { endOf, headOf } from "../../libs/backup/testing/sample-backups";
+import { startTroubledProxy } from "../../libs/backup/testing/troubled-proxy";
 import { findProgram } from "../harness/etcd-server";
 import {
   MINIO,

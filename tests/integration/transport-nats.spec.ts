@@ -1,12 +1,8 @@
 import { systemClock, textOf, utf8 } from "@quorate/base";
 import { freePort, startNatsServer, type NatsServer, type NatsServerOptions } from "@quorate/testing";
-import {
-  transportContract,
-  type RequestResult,
-  type Transport,
-  type TransportStatus,
-} from "@quorate/transport";
+import { type RequestResult, type Transport, type TransportStatus } from "@quorate/transport";
 import { NatsTransport, type NatsTransportOptions, type TransportNotice } from "@quorate/transport-nats";
+import { transportContract } from "../../libs/transport/testing/transport.contract";
 import { eventually } from "../harness/eventually";
 
 const MEGABYTE = 1024 * 1024;

@@ -2,7 +2,7 @@ import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { Command, CommittedEntry } from "@quorate/state-machine";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   decodeMaintenanceRequest,
@@ -11,8 +11,8 @@ import {
   parseClusterName,
   Subjects,
 } from "@quorate/wire";
-import { putRequest } from "../../libs/mvcc/src/testing/requests";
-import { StateFixture } from "../../libs/state-machine/src/testing/state-fixture";
+import { putRequest } from "../../libs/mvcc/testing/requests";
+import { StateFixture } from "../../libs/state-machine/testing/state-fixture";
 import type { NodeView } from "../../services/raft-node/src/consensus/raft-actor";
 import { HashCheck } from "../../services/raft-node/src/integrity/hash-check";
 import { judgeHashes, type HashVerdict } from "../../services/raft-node/src/integrity/hash-verdict";

@@ -1,5 +1,5 @@
-import { at, LoneMember, member, term } from "../../libs/raft/src/testing/lone-member";
-import { idAt, logOf } from "../../libs/raft/src/testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../libs/raft/testing/lone-member";
+import { idAt, logOf } from "../../libs/raft/testing/log-fixtures";
 import { RAFT_DEFAULTS } from "../../libs/raft/src/options";
 import { linesWith, RaftScene } from "./raft-scene";
 

@@ -1,13 +1,13 @@
 import { utf8 } from "@quorate/base";
 import { etcdserverpb, v3lockpb, wireId } from "@quorate/wire";
-import { LoneMember } from "../../libs/raft/src/testing/lone-member";
+import { LoneMember } from "../../libs/raft/testing/lone-member";
 import { NewestRevision } from "../../services/kv-gateway/src/routing/newest-revision";
 import { Proposer } from "../../services/kv-gateway/src/routing/proposer";
 import { ReadTargets } from "../../services/kv-gateway/src/routing/read-targets";
 import { LINEARIZABLE_READ, Reader } from "../../services/kv-gateway/src/routing/reader";
-import { Bench, memberId } from "../../services/kv-gateway/src/testing/bench";
-import { RecipeBench, type Asked } from "../../services/kv-gateway/src/testing/recipe-bench";
-import { refuse, responseAt, type ScriptedNode } from "../../services/kv-gateway/src/testing/scripted-node";
+import { Bench, memberId } from "../../services/kv-gateway/testing/bench";
+import { RecipeBench, type Asked } from "../../services/kv-gateway/testing/recipe-bench";
+import { refuse, responseAt, type ScriptedNode } from "../../services/kv-gateway/testing/scripted-node";
 
 /** A gateway's proposer and three nodes. The first one leads term 5. */
 function start() {

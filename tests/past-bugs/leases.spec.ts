@@ -3,9 +3,9 @@ import type { LogIndex, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import type { LeaseQuery } from "@quorate/wire";
 import { Lessor } from "../../libs/lease/src/lessor";
-import { deleteRequest, lease, putRequest } from "../../libs/mvcc/src/testing/requests";
-import { StateFixture } from "../../libs/state-machine/src/testing/state-fixture";
-import { LEASE, LessorBench, TERM, ttlOf } from "../../services/raft-node/src/testing/lessor-bench";
+import { deleteRequest, lease, putRequest } from "../../libs/mvcc/testing/requests";
+import { StateFixture } from "../../libs/state-machine/testing/state-fixture";
+import { LEASE, LessorBench, TERM, ttlOf } from "../../services/raft-node/testing/lessor-bench";
 
 const keepAlive: LeaseQuery = { kind: "keep-alive", id: LEASE };
 const grant = (id: number, ttlSeconds = 600): Command => ({

@@ -1,5 +1,5 @@
-import { append, idAt, logOf } from "../../libs/raft/src/testing/log-fixtures";
-import { at, LoneMember, member, term } from "../../libs/raft/src/testing/lone-member";
+import { append, idAt, logOf } from "../../libs/raft/testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../libs/raft/testing/lone-member";
 import { changeMembership } from "../../libs/state-machine/src/membership/change-membership";
 import {
   UNFOUNDED,

@@ -7,9 +7,9 @@ import {
   putRequest,
   rangeRequest,
   txnRequest,
-} from "../../libs/mvcc/src/testing/requests";
+} from "../../libs/mvcc/testing/requests";
 import { StateMachine } from "../../libs/state-machine/src/state-machine";
-import { StateFixture } from "../../libs/state-machine/src/testing/state-fixture";
+import { StateFixture } from "../../libs/state-machine/testing/state-fixture";
 
 const put = (key: string, value = "v"): Command => ({ kind: "put", request: putRequest(key, value) });
 const del = (key: string): Command => ({ kind: "delete-range", request: deleteRequest(key) });

@@ -1,5 +1,5 @@
 import { parseCommand } from "@quorate/testing";
-import { InteractionEnvironment } from "../../libs/raft/src/testing/interaction-environment";
+import { InteractionEnvironment } from "../../libs/raft/testing/interaction-environment";
 
 /** Raft cores that are controlled by the commands of `libs/raft/src/testdata`. */
 export class RaftScene {

@@ -1,5 +1,5 @@
 import { RAFT_DEFAULTS } from "../../libs/raft/src/options";
-import { at, LoneMember, member, term } from "../../libs/raft/src/testing/lone-member";
+import { at, LoneMember, member, term } from "../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scene";
 
 const answer = (now: number, round: number) =>

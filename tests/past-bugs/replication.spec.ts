@@ -1,5 +1,5 @@
-import { at, LoneMember, term } from "../../libs/raft/src/testing/lone-member";
-import { append, idAt, logOf } from "../../libs/raft/src/testing/log-fixtures";
+import { at, LoneMember, term } from "../../libs/raft/testing/lone-member";
+import { append, idAt, logOf } from "../../libs/raft/testing/log-fixtures";
 import { linesWith, RaftScene } from "./raft-scene";
 
 const appended = (one: LoneMember) => one.sent("append-response").map(({ message }) => message.outcome);

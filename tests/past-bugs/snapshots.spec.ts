@@ -1,8 +1,8 @@
 import type { Configuration, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemorySnapshotStorage, MemoryStatePlace } from "@quorate/storage";
-import { logOf } from "../../libs/raft/src/testing/log-fixtures";
-import { at, LoneMember, member, term } from "../../libs/raft/src/testing/lone-member";
+import { logOf } from "../../libs/raft/testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scene";
 
 const THREE: Configuration = { incoming: [1, 2, 3].map(member), outgoing: [], learners: [] };

@@ -10,7 +10,7 @@ import {
   StorageWriteError,
   type LogStorage,
 } from "@quorate/storage";
-import { logOf } from "../../libs/raft/src/testing/log-fixtures";
+import { logOf } from "../../libs/raft/testing/log-fixtures";
 import {
   LogWriterActor,
   type LogWriterReport,

@@ -8,7 +8,7 @@ import {
   revision,
   stream,
   watcher,
-} from "../../libs/watch/src/testing/hub-bench";
+} from "../../libs/watch/testing/hub-bench";
 
 const progress = { kind: "progress", watchers: [] } as const;
 

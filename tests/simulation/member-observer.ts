@@ -1,6 +1,6 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Entry } from "@quorate/raft";
-import type { LogFacts, Logger } from "@quorate/process";
+import type { LogFacts, Logger } from "@quorate/service";
 import { decodeRawCommandBatch } from "@quorate/wire";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/apply/applier-actor";
 import type { LogWriterMessage } from "../../services/raft-node/src/consensus/log-writer-actor";

@@ -1,5 +1,6 @@
 import type { Prng, VirtualTime } from "@quorate/base";
-import { newTokenProvider, NO_TRACER } from "@quorate/process";
+import { newTokenProvider } from "@quorate/tokens";
+import { NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";

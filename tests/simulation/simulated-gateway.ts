@@ -1,6 +1,6 @@
 import { tmpdir } from "node:os";
 import { seededPrng, type VirtualTime } from "@quorate/base";
-import { NO_TRACER } from "@quorate/process";
+import { NO_TRACER } from "@quorate/service";
 import type { LeaseId } from "@quorate/lease";
 import type { Transport } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead, Subjects } from "@quorate/wire";

@@ -1,6 +1,6 @@
 import type { Actor, ActorRef, Prng } from "@quorate/base";
 import { RAFT_DEFAULTS } from "@quorate/raft";
-import { NO_TRACER } from "@quorate/process";
+import { NO_TRACER } from "@quorate/service";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import {

@@ -1,6 +1,6 @@
 import type { Revision } from "@quorate/mvcc";
 import type { Prng, VirtualTime } from "@quorate/base";
-import { NO_TRACER } from "@quorate/process";
+import { NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../services/kv-gateway/src/routing/leader-tracker";

@@ -2,7 +2,7 @@ import { MemoryBlobStore } from "./blobs/memory-blob-store";
 import { BackupCatalog } from "./backup-catalog";
 import { BackupRepository } from "./backup-repository";
 import type { Manifest } from "./manifest";
-import { endOf, headOf, NOON } from "./testing/sample-backups";
+import { endOf, headOf, NOON } from "../testing/sample-backups";
 
 /** A store that counts its reads, and a catalog of it. */
 class Scene {

@@ -5,7 +5,7 @@ import { BackupRepository } from "./backup-repository";
 import { CHUNK_BYTES_MAX } from "./data-file";
 import { BackupDamagedError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
-import { endOf, headOf, NOON } from "./testing/sample-backups";
+import { endOf, headOf, NOON } from "../testing/sample-backups";
 
 const KEY = new BackupKey(Buffer.alloc(32, 1));
 const OTHER_KEY = new BackupKey(Buffer.alloc(32, 2));

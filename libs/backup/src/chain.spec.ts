@@ -2,7 +2,7 @@ import { clockJumps, inOrder } from "./backup-order";
 import { chainOf, chainTo } from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
-import { manifestOf, NOON } from "./testing/sample-backups";
+import { manifestOf, NOON } from "../testing/sample-backups";
 
 const minutes = (count: number): number => NOON + count * 60_000;
 const full = manifestOf({ revision: 100, compactRevision: 40, createdAt: minutes(0), random: "0000000a" });

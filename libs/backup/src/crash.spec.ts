@@ -6,7 +6,7 @@ import { DirectoryBlobStore } from "./blobs/directory-blob-store";
 import { BackupRepository } from "./backup-repository";
 import { chainOf } from "./chain";
 import type { Manifest } from "./manifest";
-import { endOf, headOf, NOON } from "./testing/sample-backups";
+import { endOf, headOf, NOON } from "../testing/sample-backups";
 
 /** Simulates a process that dies after some file system calls. Later calls don't happen, including those that clean up. */
 const life = { steps: Infinity };

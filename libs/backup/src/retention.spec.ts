@@ -2,7 +2,7 @@ import fc from "fast-check";
 import type { Manifest } from "./manifest";
 import { inOrder } from "./backup-order";
 import { planRetention, type RetentionPlan, type RetentionPolicy } from "./retention";
-import { manifestOf, NOON } from "./testing/sample-backups";
+import { manifestOf, NOON } from "../testing/sample-backups";
 
 const NONE: RetentionPolicy = { last: 0, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
 const HOUR = 60 * 60 * 1000;

@@ -7,3 +7,7 @@ export function hasErrorCode(error: unknown, codes: readonly unknown[]): boolean
   const { code, cause } = error as { readonly code?: unknown; readonly cause?: unknown };
   return codes.includes(code) || hasErrorCode(cause, codes);
 }
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

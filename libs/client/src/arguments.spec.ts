@@ -1,7 +1,7 @@
 import { QuorateError } from "./errors";
 import { between, everyKey, exactly, prefix, startingAt } from "./key-range";
 import type { QuorateClient } from "./quorate-client";
-import { RecipeBench } from "./testing/recipe-bench";
+import { RecipeBench } from "../testing/recipe-bench";
 import { compare, operation } from "./transaction";
 
 // What TypeScript can't catch: data without types, and programs in JavaScript.

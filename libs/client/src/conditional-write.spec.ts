@@ -1,5 +1,5 @@
 import { KeyConflictError } from "./errors";
-import { RecipeBench } from "./testing/recipe-bench";
+import { RecipeBench } from "../testing/recipe-bench";
 
 describe("a conditional write", () => {
   const bench = new RecipeBench();

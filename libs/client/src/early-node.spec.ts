@@ -5,7 +5,7 @@ import { systemClock } from "@quorate/base";
 import { startNatsServer } from "@quorate/testing";
 import { NatsTransport } from "@quorate/transport-nats";
 import { parseClusterName, Subjects } from "@quorate/wire";
-import { MemoryCluster } from "./testing/memory-cluster";
+import { MemoryCluster } from "../testing/memory-cluster";
 
 /** Takes away what Node 20.0 doesn't have. `Symbol` is replaced, because its properties can't be deleted. */
 const EARLY_NODE = `

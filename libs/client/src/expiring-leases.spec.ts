@@ -1,4 +1,4 @@
-import { RecipeBench } from "./testing/recipe-bench";
+import { RecipeBench } from "../testing/recipe-bench";
 
 describe("a key with a time to live", () => {
   it("lives that long after its last write, and up to a tenth longer", async () => {

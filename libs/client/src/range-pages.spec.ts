@@ -1,5 +1,5 @@
 import { everyKey, prefix } from "./key-range";
-import { RecipeBench } from "./testing/recipe-bench";
+import { RecipeBench } from "../testing/recipe-bench";
 
 describe("the list of a range", () => {
   it("has every key of one revision once, also while others write", async () => {

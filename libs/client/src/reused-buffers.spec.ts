@@ -4,7 +4,7 @@ import type { QuorateClient } from "./quorate-client";
 import { keyValueOf } from "./results";
 import { prefix } from "./key-range";
 import { compare, operation, type Operation } from "./transaction";
-import { RecipeBench } from "./testing/recipe-bench";
+import { RecipeBench } from "../testing/recipe-bench";
 
 type Call = (client: QuorateClient, key: Bytes, value: Bytes) => Promise<unknown>;
 

@@ -1,6 +1,6 @@
 import { isDeletionTooLarge, isTxnTooLarge, type AnswerLimits } from "./answer-bytes";
-import { MvccFixture } from "./testing/mvcc-fixture";
-import { deleteRequest, putRequest, rangeRequest, txnRequest } from "./testing/requests";
+import { MvccFixture } from "../testing/mvcc-fixture";
+import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../testing/requests";
 import { choosePath } from "./txn";
 import type { DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "./types";
 

@@ -3,8 +3,8 @@ import { ByteWriter } from "./byte-writer";
 import { readEvents } from "./event-log";
 import { decodeEventRow, encodeEvent, eventRow } from "./event-row";
 import { range } from "./range";
-import { MvccFixture, shown } from "./testing/mvcc-fixture";
-import { deleteRequest, putRequest, rangeRequest, revision } from "./testing/requests";
+import { MvccFixture, shown } from "../testing/mvcc-fixture";
+import { deleteRequest, putRequest, rangeRequest, revision } from "../testing/requests";
 import { LARGE_VALUES_IN_EVENTS } from "./value-layout";
 
 const zero = Uint8Array.of(0);

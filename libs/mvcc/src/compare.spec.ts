@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import { holds } from "./compare";
-import { MvccFixture } from "./testing/mvcc-fixture";
-import { compareOf, lease, putRequest } from "./testing/requests";
+import { MvccFixture } from "../testing/mvcc-fixture";
+import { compareOf, lease, putRequest } from "../testing/requests";
 import type { Compare, CompareTarget } from "./types";
 
 type Result = Compare["result"];

@@ -2,8 +2,8 @@ import { utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import { CountedView, type CountedViewOptions } from "./counted-view";
 import { range, rangeSlice } from "./range";
-import { MvccFixture, type Write } from "./testing/mvcc-fixture";
-import { deleteRequest, putRequest, rangeRequest, revision } from "./testing/requests";
+import { MvccFixture, type Write } from "../testing/mvcc-fixture";
+import { deleteRequest, putRequest, rangeRequest, revision } from "../testing/requests";
 import type { RangeRequest, Revision } from "./types";
 import type { ReadView } from "./view";
 

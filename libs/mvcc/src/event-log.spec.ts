@@ -1,7 +1,7 @@
 import { textOf } from "@quorate/base";
 import { previousKeyValue, previousKeyValues, readEvents } from "./event-log";
-import { MvccFixture } from "./testing/mvcc-fixture";
-import { deleteRequest, putRequest, revision } from "./testing/requests";
+import { MvccFixture } from "../testing/mvcc-fixture";
+import { deleteRequest, putRequest, revision } from "../testing/requests";
 import type { Event } from "./types";
 
 function transcript(events: Iterable<Event>): string[] {

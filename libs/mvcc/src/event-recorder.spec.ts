@@ -1,7 +1,7 @@
 import { textOf, utf8 } from "@quorate/base";
 import { EventRecorder } from "./event-recorder";
 import { decodeEventRow, EventFormatError, eventRow, eventRowKey, tombstone } from "./event-row";
-import { lease, revision } from "./testing/requests";
+import { lease, revision } from "../testing/requests";
 import type { Event } from "./types";
 
 const SUPERSEDING: Event = {

@@ -13,7 +13,7 @@ import {
 } from "./history-row";
 import { encodeLatest } from "./latest-row";
 import { versionInHistory } from "./stored-version";
-import { lease, revision } from "./testing/requests";
+import { lease, revision } from "../testing/requests";
 
 const keys = fc.uint8Array({ maxLength: 6 }).chain((random) =>
   fc.constantFrom(

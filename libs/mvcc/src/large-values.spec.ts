@@ -10,7 +10,7 @@ import { range, rangeSlice } from "./range";
 import type { RangeBudget } from "./range-budget";
 import { SortedRange } from "./sorted-range";
 import { versionInLatest } from "./stored-version";
-import { MvccFixture } from "./testing/mvcc-fixture";
+import { MvccFixture } from "../testing/mvcc-fixture";
 import {
   bytes,
   compareOf,
@@ -19,7 +19,7 @@ import {
   putRequest,
   rangeRequest,
   revision,
-} from "./testing/requests";
+} from "../testing/requests";
 import { holds } from "./compare";
 import type { Event, KeyValue, RangeRequest } from "./types";
 import { LARGE_VALUES_IN_EVENTS } from "./value-layout";

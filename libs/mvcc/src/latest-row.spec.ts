@@ -1,7 +1,7 @@
 import { OWN_MEMORY, utf8 } from "@quorate/base";
 import { encodeLatest } from "./latest-row";
 import { versionInLatest } from "./stored-version";
-import { lease, revision } from "./testing/requests";
+import { lease, revision } from "../testing/requests";
 
 describe("a latest row", () => {
   it.each([0n, 1n, -1n, 2n ** 63n - 1n, -(2n ** 63n), 0x1_0000_0000n])("carries lease %d", (id) => {

@@ -1,8 +1,8 @@
 import { textOf } from "@quorate/base";
 import { range, rangeSlice } from "./range";
 import type { RangeBudget } from "./range-budget";
-import { MvccFixture, shown } from "./testing/mvcc-fixture";
-import { lease, putRequest, rangeRequest, revision } from "./testing/requests";
+import { MvccFixture, shown } from "../testing/mvcc-fixture";
+import { lease, putRequest, rangeRequest, revision } from "../testing/requests";
 import type { RangeRequest, RangeResponse } from "./types";
 
 const zero = Uint8Array.of(0);

@@ -1,8 +1,8 @@
 import { textOf } from "@quorate/base";
 import { RecentRows } from "./recent-rows";
 import { RowCache } from "./row-cache";
-import { MvccFixture } from "./testing/mvcc-fixture";
-import { bytes } from "./testing/requests";
+import { MvccFixture } from "../testing/mvcc-fixture";
+import { bytes } from "../testing/requests";
 
 describe("RecentRows", () => {
   it("asks the engine once for a row, and never for a written one", () => {

@@ -2,8 +2,8 @@ import { utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import { range } from "./range";
 import { ScannedRows } from "./scanned-rows";
-import { MvccFixture, shown, type Write } from "./testing/mvcc-fixture";
-import { deleteRequest, putRequest, rangeRequest } from "./testing/requests";
+import { MvccFixture, shown, type Write } from "../testing/mvcc-fixture";
+import { deleteRequest, putRequest, rangeRequest } from "../testing/requests";
 import type { ReadView, Row, ScanOptions } from "./view";
 
 const KEYS = 40;

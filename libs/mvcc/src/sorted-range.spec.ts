@@ -3,9 +3,9 @@ import * as fc from "fast-check";
 import { CountedView } from "./counted-view";
 import { rangeSlice } from "./range";
 import { SortedRange } from "./sorted-range";
-import { MvccFixture, shown } from "./testing/mvcc-fixture";
-import { NaiveStore } from "./testing/naive-store";
-import { deleteRequest, putRequest, rangeRequest, revision } from "./testing/requests";
+import { MvccFixture, shown } from "../testing/mvcc-fixture";
+import { NaiveStore } from "../testing/naive-store";
+import { deleteRequest, putRequest, rangeRequest, revision } from "../testing/requests";
 import type { RangeRequest } from "./types";
 
 const END = Uint8Array.of(0);

@@ -1,4 +1,4 @@
-import { compareOf, putRequest, rangeRequest, txnRequest } from "./testing/requests";
+import { compareOf, putRequest, rangeRequest, txnRequest } from "../testing/requests";
 import { isReadOnlyTxn, isSerializableTxn } from "./txn-kind";
 import type { RequestOp } from "./types";
 

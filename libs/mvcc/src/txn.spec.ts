@@ -1,6 +1,6 @@
 import { textOf } from "@quorate/base";
 import { checkTxn, choosePath, runTxn } from "./txn";
-import { MvccFixture } from "./testing/mvcc-fixture";
+import { MvccFixture } from "../testing/mvcc-fixture";
 import {
   compareOf,
   deleteRequest,
@@ -9,7 +9,7 @@ import {
   rangeRequest,
   revision,
   txnRequest,
-} from "./testing/requests";
+} from "../testing/requests";
 import type { RangeRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse, PutRequest } from "./types";
 import type { MvccError } from "./errors";
 

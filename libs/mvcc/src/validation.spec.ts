@@ -1,4 +1,4 @@
-import { deleteRequest, compareOf, lease, putRequest, rangeRequest, txnRequest } from "./testing/requests";
+import { deleteRequest, compareOf, lease, putRequest, rangeRequest, txnRequest } from "../testing/requests";
 import type { RequestOp, TxnRequest } from "./types";
 import { validateDeleteRange, validatePut, validateRange, validateTxn } from "./validation";
 

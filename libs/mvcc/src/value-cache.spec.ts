@@ -1,6 +1,6 @@
 import { textOf } from "@quorate/base";
-import { MvccFixture } from "./testing/mvcc-fixture";
-import { bytes } from "./testing/requests";
+import { MvccFixture } from "../testing/mvcc-fixture";
+import { bytes } from "../testing/requests";
 import { ValueCache } from "./value-cache";
 
 const ROW_BYTES = 10_000;

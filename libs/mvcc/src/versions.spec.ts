@@ -1,7 +1,7 @@
 import { textOf } from "@quorate/base";
 import { CurrentVersions, PastVersions, versionAt, type Versions } from "./versions";
-import { MvccFixture, shown } from "./testing/mvcc-fixture";
-import { bytes, deleteRequest, putRequest, revision } from "./testing/requests";
+import { MvccFixture, shown } from "../testing/mvcc-fixture";
+import { bytes, deleteRequest, putRequest, revision } from "../testing/requests";
 import { withoutLargeValue } from "./stored-version";
 import type { KeyValue } from "./types";
 

@@ -1,7 +1,7 @@
 import { textOf } from "@quorate/base";
 import { range } from "./range";
-import { MvccFixture, shown } from "./testing/mvcc-fixture";
-import { bytes, deleteRequest, lease, putRequest, rangeRequest, revision } from "./testing/requests";
+import { MvccFixture, shown } from "../testing/mvcc-fixture";
+import { bytes, deleteRequest, lease, putRequest, rangeRequest, revision } from "../testing/requests";
 import type { MvccColumn, WriteBatch } from "./view";
 import type { WriteSession } from "./write-session";
 

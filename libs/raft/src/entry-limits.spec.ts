@@ -1,6 +1,6 @@
 import { around } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "./options";
-import { LoneMember } from "./testing/lone-member";
+import { LoneMember } from "../testing/lone-member";
 import type { Entry } from "./types";
 
 const SMALL = 100;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { runTranscript, transcriptsIn } from "@quorate/testing";
-import { InteractionEnvironment } from "./testing/interaction-environment";
+import { InteractionEnvironment } from "../testing/interaction-environment";
 
 // Scenarios in testdata/*.txt. `UPDATE_TRANSCRIPTS=1` rewrites the expected output.
 describe("Raft transcripts", () => {

@@ -1,5 +1,5 @@
-import { append, logOf } from "./testing/log-fixtures";
-import { at, LoneMember, member, term } from "./testing/lone-member";
+import { append, logOf } from "../testing/log-fixtures";
+import { at, LoneMember, member, term } from "../testing/lone-member";
 
 const log = logOf([1, 1, 1, 1]);
 

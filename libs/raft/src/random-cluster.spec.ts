@@ -1,6 +1,6 @@
-import { OccurrenceCount, OCCURRENCES } from "./testing/random/occurrence";
-import { RandomCluster } from "./testing/random/random-cluster";
-import type { Rule } from "./testing/safety-checker";
+import { OccurrenceCount, OCCURRENCES } from "../testing/random/occurrence";
+import { RandomCluster } from "../testing/random/random-cluster";
+import type { Rule } from "../testing/safety-checker";
 
 /**
  * Runs one random cluster per seed, observed by a SafetyChecker. Each property of figure 3 of the Raft paper is a test

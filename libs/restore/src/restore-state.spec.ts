@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "@quorate/state-machine";
 import { encodeSnapshotRows } from "@quorate/wire";
-import { putRequest } from "../../mvcc/src/testing/requests";
-import { fullRows, incrementRows } from "../../state-machine/src/testing/backup-rows";
-import { StateFixture } from "../../state-machine/src/testing/state-fixture";
+import { putRequest } from "../../mvcc/testing/requests";
+import { fullRows, incrementRows } from "../../state-machine/testing/backup-rows";
+import { StateFixture } from "../../state-machine/testing/state-fixture";
 import { HashMismatchError, type RestoredBackup } from "./restore-state";
 import { scratchHash } from "./scratch-hash";
 

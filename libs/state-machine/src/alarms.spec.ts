@@ -8,8 +8,8 @@ import {
   rangeRequest,
   revision,
   txnRequest,
-} from "../../mvcc/src/testing/requests";
-import { StateFixture } from "./testing/state-fixture";
+} from "../../mvcc/testing/requests";
+import { StateFixture } from "../testing/state-fixture";
 import type { AlarmRequest, AlarmType, Command, CommandOutcome } from "./types";
 
 const LEASE = lease(7n);

@@ -1,7 +1,7 @@
 import type { MemberId } from "@quorate/raft";
-import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../mvcc/src/testing/requests";
+import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../mvcc/testing/requests";
 import { SINCE } from "./cluster-version";
-import { StateFixture } from "./testing/state-fixture";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome } from "./types";
 
 jest.mock("./answer-limits", () => ({ ANSWER_LIMITS: { answerBytesMax: 1000, keyValueBytesMax: 500 } }));

@@ -7,8 +7,8 @@ import {
   rangeRequest,
   revision,
   txnRequest,
-} from "../../mvcc/src/testing/requests";
-import { StateFixture } from "./testing/state-fixture";
+} from "../../mvcc/testing/requests";
+import { StateFixture } from "../testing/state-fixture";
 import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "./types";
 
 /** Every visit of a row, in memory or in the store, compares or names its key. So these calls count the work. */

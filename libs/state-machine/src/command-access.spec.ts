@@ -7,10 +7,10 @@ import {
   rangeRequest,
   revision,
   txnRequest,
-} from "../../mvcc/src/testing/requests";
+} from "../../mvcc/testing/requests";
 import type { AuthCommand, Caller } from "@quorate/auth";
 import type { CompareTarget, PutRequest, RequestOp, TxnRequest } from "@quorate/mvcc";
-import { StateFixture } from "./testing/state-fixture";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome, ReadCommand } from "./types";
 
 const caller = (user: string): Caller => ({ user, revision: undefined, since: undefined });

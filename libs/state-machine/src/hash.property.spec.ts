@@ -1,10 +1,10 @@
 import { compareBytes, crc32c, utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import type { Event, HashRun, Revision } from "@quorate/mvcc";
-import { commands as storeCommands, resolveRevisions } from "../../mvcc/src/testing/request-arbitraries";
-import { leaseCommands, resolveSequences } from "./testing/lease-arbitraries";
-import { NaiveState } from "./testing/naive-state";
-import { StateFixture } from "./testing/state-fixture";
+import { commands as storeCommands, resolveRevisions } from "../../mvcc/testing/request-arbitraries";
+import { leaseCommands, resolveSequences } from "../testing/lease-arbitraries";
+import { NaiveState } from "../testing/naive-state";
+import { StateFixture } from "../testing/state-fixture";
 import type { CommittedEntry } from "./types";
 
 const RUNS = Number(process.env["PROPERTY_RUNS"] ?? 500);

@@ -7,8 +7,8 @@ import {
   rangeRequest,
   revision,
   txnRequest,
-} from "../../mvcc/src/testing/requests";
-import { StateFixture } from "./testing/state-fixture";
+} from "../../mvcc/testing/requests";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command } from "./types";
 
 const ID = lease(5n);

@@ -1,10 +1,10 @@
 import type { Revision } from "@quorate/mvcc";
-import { deleteRequest, lease, putRequest, rangeRequest } from "../../mvcc/src/testing/requests";
+import { deleteRequest, lease, putRequest, rangeRequest } from "../../mvcc/testing/requests";
 import { LAST_REVISION } from "./last-revision";
 import { UNFOUNDED } from "./membership/membership";
 import { storeMembership } from "./membership/membership-row";
 import { storePosition } from "./meta-rows";
-import { StateFixture } from "./testing/state-fixture";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command } from "./types";
 
 const put = (key: string): Command => ({ kind: "put", request: putRequest(key, "v") });

@@ -1,5 +1,5 @@
-import { lease, putRequest } from "../../mvcc/src/testing/requests";
-import { StateFixture } from "./testing/state-fixture";
+import { lease, putRequest } from "../../mvcc/testing/requests";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command } from "./types";
 
 const ID = lease(5n);

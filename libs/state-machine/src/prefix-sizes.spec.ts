@@ -1,9 +1,9 @@
 import { binaryString, EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
 import type { PartSize, PrefixSizes } from "@quorate/mvcc";
 import fc from "fast-check";
-import { deleteRequest, putRequest, rangeRequest } from "../../mvcc/src/testing/requests";
-import { logs } from "./testing/log-arbitraries";
-import { StateFixture } from "./testing/state-fixture";
+import { deleteRequest, putRequest, rangeRequest } from "../../mvcc/testing/requests";
+import { logs } from "../testing/log-arbitraries";
+import { StateFixture } from "../testing/state-fixture";
 
 function measure(
   { machine }: StateFixture,

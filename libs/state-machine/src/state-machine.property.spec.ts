@@ -2,18 +2,18 @@ import * as fc from "fast-check";
 import type { LeaseRecord } from "@quorate/lease";
 import { hexOf, readUint64 } from "@quorate/base";
 import { VersionRows, type Event, type Revision, type VersionRow } from "@quorate/mvcc";
-import { rangeRequest } from "../../mvcc/src/testing/requests";
+import { rangeRequest } from "../../mvcc/testing/requests";
 import {
   commands as storeCommands,
   rangeRequests,
   readOnlyTxnRequests,
   resolveRevisions,
-} from "../../mvcc/src/testing/request-arbitraries";
-import { holdsValue, referredEventRow } from "../../mvcc/src/testing/value-rows";
-import { ALL_CLEAR, alarmCommands } from "./testing/alarm-arbitraries";
-import { leaseCommands, resolveSequences } from "./testing/lease-arbitraries";
-import { NaiveState } from "./testing/naive-state";
-import { StateFixture } from "./testing/state-fixture";
+} from "../../mvcc/testing/request-arbitraries";
+import { holdsValue, referredEventRow } from "../../mvcc/testing/value-rows";
+import { ALL_CLEAR, alarmCommands } from "../testing/alarm-arbitraries";
+import { leaseCommands, resolveSequences } from "../testing/lease-arbitraries";
+import { NaiveState } from "../testing/naive-state";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome, CommittedEntry, LeaseChange, ReadCommand } from "./types";
 
 /*

@@ -7,8 +7,8 @@ import {
   putRequest,
   rangeRequest,
   txnRequest,
-} from "../../mvcc/src/testing/requests";
-import { StateFixture } from "./testing/state-fixture";
+} from "../../mvcc/testing/requests";
+import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome } from "./types";
 
 const put = (key: string, value = "v"): Command => ({ kind: "put", request: putRequest(key, value) });

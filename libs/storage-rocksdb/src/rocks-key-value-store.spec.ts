@@ -1,9 +1,10 @@
 import { textOf, utf8 } from "@quorate/base";
-import { keyValueStoreContract, type KeyValueIterator } from "@quorate/storage";
+import { type KeyValueIterator } from "@quorate/storage";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as binding from "@nxtedition/rocksdb/binding";
+import { keyValueStoreContract } from "../../storage/testing/key-value-store.contract";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 
 // Makes it possible to replace a function of the module.

@@ -1,8 +1,9 @@
-import { LOG_COLUMNS, logStorageContract } from "@quorate/storage";
+import { LOG_COLUMNS } from "@quorate/storage";
 import type { MemberId } from "@quorate/raft";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { logStorageContract } from "../../storage/testing/log-storage.contract";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 import { RocksLogStorage } from "./rocks-log-storage";
 

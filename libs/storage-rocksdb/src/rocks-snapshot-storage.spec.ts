@@ -1,9 +1,10 @@
 import { utf8 } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
-import { snapshotStorageContract, StorageCorruptionError } from "@quorate/storage";
+import { StorageCorruptionError } from "@quorate/storage";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { snapshotStorageContract } from "../../storage/testing/snapshot-storage.contract";
 import { RocksSnapshotStorage } from "./rocks-snapshot-storage";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-rocks-snapshot-"));

@@ -15,9 +15,3 @@ export * from "./memory-log-storage";
 export * from "./memory-snapshot-storage";
 export * from "./slotted-anchor";
 export * from "./snapshot-storage";
-
-// For specs only. They use jest's globals, but not before they are called.
-export * from "./anchor.contract";
-export * from "./key-value-store.contract";
-export * from "./log-storage.contract";
-export * from "./snapshot-storage.contract";

@@ -1,4 +1,4 @@
-import { anchorContract } from "./anchor.contract";
+import { anchorContract } from "../testing/anchor.contract";
 import { MemoryAnchor, MemoryAnchorDisk } from "./memory-anchor";
 
 anchorContract("MemoryAnchor", async () => {

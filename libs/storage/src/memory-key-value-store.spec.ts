@@ -1,5 +1,5 @@
 import { textOf, utf8 } from "@quorate/base";
-import { keyValueStoreContract } from "./key-value-store.contract";
+import { keyValueStoreContract } from "../testing/key-value-store.contract";
 import { MemoryDisk } from "./memory-disk";
 import { MemoryKeyValueStore } from "./memory-key-value-store";
 

@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { ENTRY_COLUMNS } from "./entry-columns";
 import { identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "./log-rows";
-import { logStorageContract } from "./log-storage.contract";
+import { logStorageContract } from "../testing/log-storage.contract";
 import { MemoryKeyValueStore } from "./memory-key-value-store";
 import { MemoryLogDisk, MemoryLogStorage } from "./memory-log-storage";
 

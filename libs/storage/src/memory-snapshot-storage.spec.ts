@@ -1,5 +1,5 @@
 import { MemorySnapshotStorage, MemoryStatePlace } from "./memory-snapshot-storage";
-import { snapshotStorageContract } from "./snapshot-storage.contract";
+import { snapshotStorageContract } from "../testing/snapshot-storage.contract";
 
 snapshotStorageContract("MemorySnapshotStorage", async () => {
   const place = new MemoryStatePlace(["a", "b"] as const);

@@ -11,9 +11,13 @@ import {
 import type { Authenticator, TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
 import type { NatsTransportOptions } from "./options";
-import { readCertificates, TlsFilesError, type CertificateFiles } from "./tls/certificate-files";
-import { isForServer } from "./tls/host-names";
-import { secureContextOf } from "./tls/secure-context";
+import {
+  readCertificates,
+  TlsFilesError,
+  type CertificateFiles,
+  isForServer,
+  secureContextOf,
+} from "@quorate/tls";
 import { UserKey } from "./user-key";
 
 /**

@@ -7,14 +7,3 @@ export * from "./nats-transport";
 export * from "./notice";
 export type { BrokerNeeds } from "./needs";
 export type { NatsTransportOptions } from "./options";
-export {
-  certificatesIn,
-  readCertificates,
-  readTlsFile,
-  TlsFilesError,
-  type CertificateFiles,
-  type Certificates,
-  type TlsFlags,
-} from "./tls/certificate-files";
-export { isForHost, isForServer } from "./tls/host-names";
-export { secureContextOf } from "./tls/secure-context";

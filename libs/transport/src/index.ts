@@ -16,6 +16,4 @@ export * from "./subject";
 export { TAKES_PARTS, takesParts } from "./takes-parts";
 export * from "./transport";
 export * from "./transport-core";
-
-// Only for specs. Importing it is safe elsewhere, because it uses jest's globals only when called.
-export * from "./transport.contract";
+export { isEveryAddress, TcpChannels, type TcpChannelsOptions } from "./tcp/tcp-channels";

@@ -3,7 +3,7 @@ import { lastingPayload } from "./lasting-payload";
 import { MemoryNetwork } from "./memory-network";
 import { ProcessExchange } from "./process-exchange";
 import type { RequestResult, Transport } from "./transport";
-import { transportContract } from "./transport.contract";
+import { transportContract } from "../testing/transport.contract";
 
 transportContract("the in-memory network, all clients in one process", () => {
   const dependencies = { clock: systemClock, scheduler: systemScheduler, prng: seededPrng(7) };

@@ -9,7 +9,7 @@ import {
   revision,
   stream,
   watcher,
-} from "./testing/hub-bench";
+} from "../testing/hub-bench";
 
 describe("WatchHub", () => {
   it("sends a watcher new events of its keys, one item for each revision", () => {

@@ -14,7 +14,7 @@ import {
   SAMPLE_MEMBER,
   SAMPLE_QUEUES,
   SUBJECT_SAMPLES,
-} from "./testing/subject-samples";
+} from "../testing/subject-samples";
 
 const CLUSTER = SAMPLE_CLUSTER;
 

@@ -1,5 +1,5 @@
 import type { BackupKind } from "@quorate/backup";
-import { Histogram, type Counter, type MetricRegistry } from "@quorate/process";
+import { Histogram, type Counter, type MetricRegistry } from "@quorate/service";
 
 const DURATION_SECONDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600];
 

@@ -4,7 +4,7 @@ import { SERVICE_NAME, SERVICE_QUEUE, type Subjects } from "@quorate/wire";
 import * as z from "zod";
 import type { BackupRequest } from "./actors/backup-scheduler";
 import type { AgentStatus, BackupNotice } from "./agent-status";
-import { QUORATE_VERSION } from "@quorate/process";
+import { QUORATE_VERSION } from "@quorate/service";
 
 export interface AgentServerDependencies {
   readonly transport: Transport;

@@ -1,13 +1,13 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { BackupRepository, BlobStoreError, type Manifest, MemoryBlobStore } from "@quorate/backup";
-import { MetricRegistry, SILENT_LOGGER } from "@quorate/process";
+import { MetricRegistry, SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
-import { manifestOf, storedManifest } from "../../../libs/backup/src/testing/sample-backups";
+import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";
 import { BackupAgent, type AgentOptions } from "./agent";
 import type { AgentStatus, BackupNotice } from "./agent-status";
 import { cronSchedule } from "./cron-schedule";
-import { CLUSTER, HASH, ScriptedCluster, SUBJECTS } from "./testing/scripted-cluster";
+import { CLUSTER, HASH, ScriptedCluster, SUBJECTS } from "../testing/scripted-cluster";
 
 // zlib compresses in threads, in real time. Here it does so at once, so that only virtual time passes.
 jest.mock("node:zlib", () => {

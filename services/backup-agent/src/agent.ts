@@ -7,7 +7,7 @@ import {
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer } from "@quorate/base";
 import type { BackupFacts } from "@quorate/inspection";
-import { QUORATE_VERSION, type Logger, type MetricRegistry } from "@quorate/process";
+import { QUORATE_VERSION, type Logger, type MetricRegistry } from "@quorate/service";
 import { StateSource } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeStatusRequest, type NodeMember, type Subjects } from "@quorate/wire";

@@ -1,4 +1,4 @@
-import { runStateless } from "@quorate/process";
+import { runStateless } from "@quorate/service";
 import { parseAgentOptions } from "./options";
 import { startAgent } from "./wiring";
 

@@ -9,7 +9,7 @@ import {
   type RepositoryProgress,
 } from "@quorate/backup";
 import { StateSource } from "@quorate/state-source";
-import { QUORATE_VERSION, type Logger } from "@quorate/process";
+import { QUORATE_VERSION, type Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";

@@ -7,7 +7,7 @@ import {
   processName,
   SERVICE_OPTIONS,
   text,
-} from "@quorate/process";
+} from "@quorate/service";
 import { cronFault, NEVER } from "./cron-schedule";
 
 const KEPT_MAX = 100_000;

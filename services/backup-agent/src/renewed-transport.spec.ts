@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork, NotConnectedError, type RequestResult, type Transport } from "@quorate/transport";
 import { RenewedTransport } from "./renewed-transport";
 

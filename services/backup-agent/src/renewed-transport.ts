@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import {
   NotConnectedError,
   TransportClosedError,

@@ -12,7 +12,7 @@ import {
   StopNotice,
   type ProcessEnvironment,
   type RunningService,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { BackupAgent } from "./agent";

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { newTokenProvider, type TokenProvider, type Tracer } from "@quorate/process";
+import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
+import type { Tracer } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { RequestAudit } from "./audit/request-audit";

@@ -1,4 +1,4 @@
-import { runStateless } from "@quorate/process";
+import { runStateless } from "@quorate/service";
 import { parseGatewayOptions } from "./options";
 import { startGateway } from "./wiring";
 

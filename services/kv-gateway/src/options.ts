@@ -1,6 +1,6 @@
 import { tmpdir } from "node:os";
+import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 import {
-  checkTokenSettings,
   defineOptions,
   integer,
   listenUrl,
@@ -11,10 +11,9 @@ import {
   QUORATE_VERSION,
   SERVICE_OPTIONS,
   text,
-  TOKEN_SETTINGS,
   checkTlsSettings,
   TLS_SETTINGS,
-} from "@quorate/process";
+} from "@quorate/service";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
 import { AUDIT_SETTINGS, checkAuditSettings } from "./audit/audit-settings";
 import { AUTH_SETTINGS } from "./auth/auth-settings";

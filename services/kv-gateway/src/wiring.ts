@@ -4,14 +4,14 @@ import type { GatewaySecurity } from "@quorate/inspection";
 import { parseHexId, pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import {
   connectService,
-  drawTokenKey,
   ensureFree,
   type HealthCheck,
   type Logger,
   MetricRegistry,
   StopNotice,
   type Tracer,
-} from "@quorate/process";
+} from "@quorate/service";
+import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";

@@ -6,7 +6,7 @@ import {
   type ResponseHeader,
 } from "@quorate/client";
 import { renderFindings } from "./check/check-output";
-import { warning } from "./check/finding";
+import { warning } from "@quorate/member";
 import { CommandError } from "./command-error";
 import { renderLogLine } from "./dev/log-line";
 import { renderHistory } from "./kv/history-command";

@@ -19,7 +19,3 @@ export class CommandError extends Error {
 export function usageError(message: string | readonly string[]): CommandError {
   return new CommandError(message, 2);
 }
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { findProgram } from "./dev/find-program";
+import { findProgram } from "@quorate/broker";
 
 export interface CommandPlace {
   readonly env: NodeJS.ProcessEnv;

@@ -1,10 +1,10 @@
-import { printable } from "@quorate/base";
+import { printable, messageOf } from "@quorate/base";
 import { QuorateError } from "@quorate/client";
-import { CommandError, messageOf } from "./command-error";
+import { CommandError } from "./command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./kv/cluster-address";
 import { quorateProgram } from "./program";
-import { systemReason } from "./system-reason";
+import { systemReason } from "@quorate/service";
 import { givenWords } from "./word-bytes";
 
 /** The flags of the command that runs. */

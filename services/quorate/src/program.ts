@@ -1,4 +1,4 @@
-import { QUORATE_VERSION } from "@quorate/process";
+import { QUORATE_VERSION } from "@quorate/service";
 import { Command } from "commander";
 import { addExamples } from "./examples";
 import { explainUsageErrors } from "./usage-errors";

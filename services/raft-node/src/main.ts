@@ -1,4 +1,4 @@
-import { createLogger, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/process";
+import { createLogger, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/service";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
 

@@ -10,7 +10,7 @@ import {
   PageServer,
   pageServerOptions,
   type Tracing,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";

@@ -1,6 +1,6 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
-import { NO_TRACER } from "@quorate/process";
+import { NO_TRACER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   decodeProposeResponse,

@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { MachineFacts } from "@quorate/inspection";
 import type { MemberId, Term } from "@quorate/raft";
-import type { Tracer } from "@quorate/process";
+import type { Tracer } from "@quorate/service";
 import { lastingPayload, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
 import {
   decodeLeaseRequest,

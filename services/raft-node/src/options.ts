@@ -15,7 +15,7 @@ import {
   QUORATE_VERSION,
   text,
   type TlsSettings,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName, type ClusterName } from "@quorate/wire";

@@ -1,4 +1,4 @@
-import { integer, oneOf, text } from "@quorate/process";
+import { integer, oneOf, text } from "@quorate/service";
 
 /** Options for the size and the history of the store, to be spread into those of a process. */
 export const STORE_SETTINGS = {

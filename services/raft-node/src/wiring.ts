@@ -3,7 +3,7 @@ import { systemClock, systemScheduler } from "@quorate/base";
 import { RAFT_DEFAULTS } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { explainFence, fenceOf } from "@quorate/storage";
-import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer } from "@quorate/process";
+import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
 import { machineFacts } from "./inspection/machine-facts";

@@ -2,12 +2,11 @@ import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer } from "@q
 import {
   type Logger,
   QUORATE_VERSION,
-  tokenOf,
-  type TokenProvider,
   type TraceContext,
   traceContextOf,
   type Tracer,
-} from "@quorate/process";
+} from "@quorate/service";
+import { tokenOf, type TokenProvider } from "@quorate/tokens";
 import {
   hasWildcard,
   headerOf,

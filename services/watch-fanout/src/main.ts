@@ -1,4 +1,4 @@
-import { runStateless } from "@quorate/process";
+import { runStateless } from "@quorate/service";
 import { parseFanoutOptions } from "./options";
 import { startFanout } from "./wiring";
 

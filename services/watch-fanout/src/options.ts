@@ -1,6 +1,5 @@
 import {
   checkProbeOptions,
-  checkTokenSettings,
   defineOptions,
   integer,
   oneOf,
@@ -8,8 +7,8 @@ import {
   processName,
   QUORATE_VERSION,
   SERVICE_OPTIONS,
-  TOKEN_SETTINGS,
-} from "@quorate/process";
+} from "@quorate/service";
+import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 
 /** The options of `main.ts`: flags, or `QUORATE_…` in the environment. */
 export const parseFanoutOptions = defineOptions({

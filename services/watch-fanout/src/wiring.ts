@@ -5,12 +5,12 @@ import {
   connectService,
   instantCheck,
   type Logger,
-  newTokenProvider,
   PageServer,
   pageServerOptions,
   StopNotice,
   type Tracer,
-} from "@quorate/process";
+} from "@quorate/service";
+import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import type { SourceId } from "@quorate/watch";

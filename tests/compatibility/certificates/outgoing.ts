@@ -7,8 +7,8 @@ import { connect } from "nats";
 
 import { endpointSettings } from "../../../services/quorate/src/endpoints/endpoint-settings";
 import { GrpcConnection } from "../../../services/quorate/src/endpoints/grpc-connection";
-import { dialPeer } from "../../../services/quorate/src/peers/dial-peer";
-import { peerDialerOf } from "../../../services/quorate/src/peers/peer-tls";
+import { dialPeer } from "../../../libs/broker/src/peers/dial-peer";
+import { peerDialerOf } from "../../../libs/broker/src/peers/peer-tls";
 import { HOST, type FileTexts } from "./setups";
 
 /** Lets the test's own side use any key and signature. */

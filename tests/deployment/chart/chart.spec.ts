@@ -5,8 +5,8 @@ import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 
-import { parseInitialCluster, type Founder } from "../../../services/quorate/src/member/member-ids";
-import { parseMemberOptions } from "../../../services/quorate/src/member/member-options";
+import { parseInitialCluster, type Founder } from "../../../services/member/src/folder/member-ids";
+import { parseMemberOptions } from "../../../services/member/src/options/member-options";
 import { run } from "../../harness/child-process";
 import { findProgram } from "../../harness/etcd-server";
 import { temporaryFolder } from "../../harness/temporary-folder";

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { BackupDamagedError, BackupFormatError, backupId, decodeManifest } from "@quorate/backup";
 import { concatBytes, crc32, crc32c, InvariantError, textOf, utf8, writeUint32 } from "@quorate/base";
-import { DamagedDatabaseError, decodeLeaseRow, encodeLeaseRow } from "@quorate/bbolt";
-import { readRows, writtenDatabase } from "../../../libs/bbolt/src/testing/written-database";
+import { DamagedDatabaseError, decodeLeaseRow, encodeLeaseRow } from "@quorate/etcd-data";
+import { readRows, writtenDatabase } from "../../../libs/etcd-data/testing/written-database";
 import { explainFence, markOf } from "../../../libs/storage/src/fence/fence-mark";
 import { EventFormatError, type Event, type LeaseId, type Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";

@@ -7,7 +7,7 @@ import {
   Reassembler,
   subjectMatches,
 } from "@quorate/transport";
-import { traceIdsOf } from "@quorate/process";
+import { traceIdsOf } from "@quorate/service";
 import {
   ClusterNameError,
   EVENT_SUBJECT_CHARACTERS_MAX,

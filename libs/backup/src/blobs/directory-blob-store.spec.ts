@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { contentOf, describeBlobStore, listed, pieces } from "./blob-store.contract";
+import { contentOf, describeBlobStore, listed, pieces } from "../../testing/blob-store.contract";
 import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobExistsError, BlobStoreError } from "./errors";
 import { openBlobStore } from "./open-blob-store";

@@ -4,12 +4,12 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import S3rver from "s3rver";
-import { contentOf, describeBlobStore, listed, pieces } from "./blob-store.contract";
+import { contentOf, describeBlobStore, listed, pieces } from "../../testing/blob-store.contract";
 import type { BlobStore } from "./blob-store";
 import { BlobMissingError, BlobStoreError } from "./errors";
 import { openBlobStore, s3Place } from "./open-blob-store";
 import { PART_BYTES, S3BlobStore, type S3Limits } from "./s3-blob-store";
-import { startTroubledProxy, TROUBLES, type TroubledProxy } from "../testing/troubled-proxy";
+import { startTroubledProxy, TROUBLES, type TroubledProxy } from "../../testing/troubled-proxy";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-s3-"));
 /** The home has no files of the AWS tools. */

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { KeyConflictError } from "../errors";
 import { prefix } from "../key-range";
 import type { QuorateClient } from "../quorate-client";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 import { InvalidValueError } from "./invalid-value-error";
 
 const jobSchema = z.object({ state: z.enum(["new", "done"]), due: z.coerce.date().optional() });

@@ -7,7 +7,7 @@ import { connect as connectSuccessor } from "@nats-io/transport-node";
 import { connect } from "nats";
 import { everyKey, prefix } from "../key-range";
 import { QuorateClient } from "../quorate-client";
-import { MemoryCluster } from "../testing/memory-cluster";
+import { MemoryCluster } from "../../testing/memory-cluster";
 
 const PACKAGES = { nats: connect, "@nats-io/transport-node": connectSuccessor };
 

@@ -1,6 +1,6 @@
 import { everyKey, prefix } from "../key-range";
 import { QuorateError } from "../errors";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 import type { KeyHistory } from "./key-history";
 
 function linesOf({ versions }: KeyHistory): string[] {

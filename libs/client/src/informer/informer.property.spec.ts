@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, seededPrng, type Prng } from "@quorate/base";
-import type { ScriptedFanout } from "../testing/scripted-fanout";
-import { InformerBench } from "../testing/informer-bench";
+import type { ScriptedFanout } from "../../testing/scripted-fanout";
+import { InformerBench } from "../../testing/informer-bench";
 import type { Informer } from "./informer";
 import type { InformerEvent } from "./informer-event";
 

@@ -1,4 +1,4 @@
-import { InformerBench } from "../testing/informer-bench";
+import { InformerBench } from "../../testing/informer-bench";
 import { InformerFullError, type Informer } from "./informer";
 
 const contentOf = (informer: Informer<string>): Record<string, string> =>

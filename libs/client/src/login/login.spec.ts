@@ -9,7 +9,7 @@ import {
   type BatchAnswer,
 } from "@quorate/wire";
 import { QuorateClient, type ClientOptions } from "../quorate-client";
-import { ScriptedFanout } from "../testing/scripted-fanout";
+import { ScriptedFanout } from "../../testing/scripted-fanout";
 import { AccessError } from "./access-error";
 
 const DENIED = "etcdserver: permission denied";

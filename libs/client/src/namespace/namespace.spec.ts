@@ -1,6 +1,6 @@
 import { between, everyKey, exactly, prefix, startingAt } from "../key-range";
 import type { QuorateClient } from "../quorate-client";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 import { compare, operation } from "../transaction";
 
 /** A bench whose cluster also has keys around those of the namespace. */

@@ -1,5 +1,5 @@
 import type { KeyValue } from "../key-value";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 import { ClaimLostError } from "./claim";
 import type { Election } from "./election";
 

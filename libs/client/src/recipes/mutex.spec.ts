@@ -1,7 +1,7 @@
 import type { Clock, Timer, VirtualTime } from "@quorate/base";
 import { QuorateError } from "../errors";
 import { operation } from "../transaction";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 import { ClaimLostError } from "./claim";
 
 /** A clock whose timers stop when the process is "frozen", so that messages are handled before timers afterwards. */

@@ -1,6 +1,6 @@
 import { LeaseLostError } from "../lease";
 import { ClaimLostError } from "../recipes/claim";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 
 /** The keys but for the markers of writes. */
 function keysOf(bench: RecipeBench): string[] {

@@ -1,7 +1,7 @@
 import { randomInteger, seededPrng } from "@quorate/base";
 import { everyKey, prefix } from "../key-range";
 import type { QuorateClient } from "../quorate-client";
-import { RecipeBench } from "../testing/recipe-bench";
+import { RecipeBench } from "../../testing/recipe-bench";
 import type { Transaction } from "./transaction-scope";
 
 async function increment(tx: Transaction): Promise<number> {

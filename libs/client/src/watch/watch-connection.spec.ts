@@ -4,8 +4,8 @@ import { MemoryNetwork } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { KeySpace } from "../namespace/key-space";
-import type { ScriptedFanout } from "../testing/scripted-fanout";
-import { ScriptedStore } from "../testing/scripted-store";
+import type { ScriptedFanout } from "../../testing/scripted-fanout";
+import { ScriptedStore } from "../../testing/scripted-store";
 import { watchEvent } from "./watch";
 import { WatchConnection } from "./watch-connection";
 

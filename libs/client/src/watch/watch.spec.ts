@@ -4,7 +4,7 @@ import { MemoryNetwork } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { prefix } from "../key-range";
 import { QuorateClient } from "../quorate-client";
-import { ScriptedFanout } from "../testing/scripted-fanout";
+import { ScriptedFanout } from "../../testing/scripted-fanout";
 import { WatchCompactedError, type Watch } from "./watch";
 
 const subjects = new Subjects(parseClusterName("test"));

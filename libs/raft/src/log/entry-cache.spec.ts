@@ -1,6 +1,6 @@
 import { around } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "../options";
-import { logOf } from "../testing/log-fixtures";
+import { logOf } from "../../testing/log-fixtures";
 import type { Entry, LogIndex } from "../types";
 import { EntryCache } from "./entry-cache";
 import { entrySize } from "./entry-size";

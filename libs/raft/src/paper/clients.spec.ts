@@ -1,4 +1,4 @@
-import { LoneMember, term } from "../testing/lone-member";
+import { LoneMember, term } from "../../testing/lone-member";
 
 /** Raft paper, section 8 (and thesis §6.3, §6.4). */
 

@@ -1,5 +1,5 @@
-import { at, LoneMember, member, term } from "../testing/lone-member";
-import { append, idAt, logOf } from "../testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, logOf } from "../../testing/log-fixtures";
 
 /** Raft paper, sections 5.1 and 5.2, and the rules of figure 2 on terms, votes and roles. */
 

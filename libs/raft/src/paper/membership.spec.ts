@@ -1,7 +1,7 @@
 import { crcChainHash } from "../chain-hash";
-import { configurationData } from "../testing/configuration-data";
-import { at, LoneMember, member, term } from "../testing/lone-member";
-import { append, idAt, logOf } from "../testing/log-fixtures";
+import { configurationData } from "../../testing/configuration-data";
+import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, logOf } from "../../testing/log-fixtures";
 
 /**
  * Raft paper, section 6 (and thesis §4), with one departure that the README explains: a configuration takes effect

@@ -1,5 +1,5 @@
-import { at, LoneMember, member, term } from "../testing/lone-member";
-import { append, logOf } from "../testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { append, logOf } from "../../testing/log-fixtures";
 
 /** Raft paper, section 5.3, and the rules of figure 2 on logs, for leaders and followers. */
 

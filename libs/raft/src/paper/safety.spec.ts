@@ -1,6 +1,6 @@
 import type { Message } from "../message";
-import { at, LoneMember, member, term } from "../testing/lone-member";
-import { append, idAt, logOf } from "../testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { append, idAt, logOf } from "../../testing/log-fixtures";
 
 /**
  * Raft paper, sections 5.4 to 5.6. random-cluster.spec.ts checks the rules that need a whole cluster, one test for

@@ -1,5 +1,5 @@
-import { at, LoneMember, member, term } from "../testing/lone-member";
-import { append, logOf } from "../testing/log-fixtures";
+import { at, LoneMember, member, term } from "../../testing/lone-member";
+import { append, logOf } from "../../testing/log-fixtures";
 
 /** Raft paper, section 7 and figure 13. The data travel outside the core (see the README). */
 

@@ -4,7 +4,7 @@ import type { RaftEffect } from "../effect";
 import type { Message } from "../message";
 import { RAFT_DEFAULTS } from "../options";
 import { Raft } from "../raft";
-import { append, idAt, logOf } from "../testing/log-fixtures";
+import { append, idAt, logOf } from "../../testing/log-fixtures";
 import type { Entry, LogIndex, MemberId, Term } from "../types";
 
 const [self, leader, other] = [1n, 2n, 3n] as [MemberId, MemberId, MemberId];

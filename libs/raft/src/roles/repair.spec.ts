@@ -1,5 +1,5 @@
-import { append, idAt, logOf } from "../testing/log-fixtures";
-import { at, LoneMember, term } from "../testing/lone-member";
+import { append, idAt, logOf } from "../../testing/log-fixtures";
+import { at, LoneMember, term } from "../../testing/lone-member";
 
 const whole = logOf([1, 1, 2]);
 /** The log has terms [1,1]. It once had entry 3 of term 2, and the member may have acknowledged it. */

@@ -1,6 +1,6 @@
 import type { MemberId } from "@quorate/raft";
-import { putRequest } from "../../../mvcc/src/testing/requests";
-import { StateFixture } from "../testing/state-fixture";
+import { putRequest } from "../../../mvcc/testing/requests";
+import { StateFixture } from "../../testing/state-fixture";
 import { StateMachine } from "../state-machine";
 import type { Command } from "../types";
 import type { ClusterMember, MembershipChange } from "./membership";

@@ -12,8 +12,8 @@ import {
   type RepositoryProgress,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import type { Logger } from "@quorate/process";
 import { stateDigest } from "@quorate/state-source";
+import type { Logger } from "@quorate/service";
 import {
   SourceError,
   type ClusterView,

@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 import {
   chainOf,
   planRetention,
@@ -10,7 +11,7 @@ import {
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { scratchHash } from "@quorate/restore";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
@@ -349,8 +350,4 @@ export class BackupScheduler {
     logger.error("backup is late", { reason: lateness, lastSuccessAt: this.#successAt });
     publish("late", { lastSuccessAt: this.#successAt ?? null });
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -11,7 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import type { Clock, Timer } from "@quorate/base";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 
 export interface AuditFileOptions {
   /** The file that is written. Earlier ones are called `path.1`, `path.2` and so on, the newest first. */

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ListenError, listenOn } from "@quorate/process";
+import { ListenError, listenOn } from "@quorate/service";
 import { AuditLogError } from "./audit-log-error";
 
 /** A longer path can't be one of a unix socket on all systems. */

@@ -1,4 +1,4 @@
-import { integer, listOf, oneOf, text } from "@quorate/process";
+import { integer, listOf, oneOf, text } from "@quorate/service";
 import { DESCRIBED_OPERATIONS } from "./described-operations";
 
 /** Smaller files would be replaced all the time. */

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { Server } from "node:net";
 import { resolve } from "node:path";
 import { hexId, utf8, type Clock } from "@quorate/base";
-import type { Logger, MetricRegistry } from "@quorate/process";
+import type { Logger, MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { Gateway } from "../gateway";

@@ -1,5 +1,5 @@
 import { DecodeError, headerRevisionOf } from "@quorate/wire";
-import { traceIdsOf } from "@quorate/process";
+import { traceIdsOf } from "@quorate/service";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../operations/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../operations/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../operations/stream-method";

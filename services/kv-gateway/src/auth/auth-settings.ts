@@ -1,4 +1,5 @@
-import { integer, TOKEN_KIND_SETTING } from "@quorate/process";
+import { integer } from "@quorate/service";
+import { TOKEN_KIND_SETTING } from "@quorate/tokens";
 
 /** The settings of logins that gateways and members share. */
 export const AUTH_SETTINGS = {

@@ -8,13 +8,13 @@ import {
 } from "@quorate/auth";
 import { EMPTY_BYTES, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, quorate, type NodeAnswer } from "@quorate/wire";
-import { ScriptedFanout } from "../../../../libs/client/src/testing/scripted-fanout";
+import { ScriptedFanout } from "../../../../libs/client/testing/scripted-fanout";
 import type { CallContext } from "../operations/api-method";
 import { apiMethods } from "../operations/methods";
 import { OPERATIONS } from "../operations/operations";
 import type { StreamSink } from "../operations/stream-method";
-import { refuse } from "../testing/scripted-node";
-import { testGateway } from "../testing/test-gateway";
+import { refuse } from "../../testing/scripted-node";
+import { testGateway } from "../../testing/test-gateway";
 import { guardedMethod } from "./guarded-method";
 import type { Permission } from "./permissions";
 

@@ -1,5 +1,5 @@
 import { WatchRights, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
-import { callerOfToken, type TokenProvider } from "@quorate/process";
+import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import type { CallContext, WatchableRanges } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { LeaderTracker } from "../routing/leader-tracker";

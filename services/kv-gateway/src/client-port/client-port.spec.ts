@@ -1,8 +1,8 @@
-import { ListenError } from "@quorate/process";
+import { ListenError } from "@quorate/service";
 import { connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { once } from "node:events";
-import { testPort } from "../testing/test-port";
+import { testPort } from "../../testing/test-port";
 import type { ClientPort, ClientPortOptions } from "./client-port";
 import { sniffProtocol } from "./protocol-sniffer";
 

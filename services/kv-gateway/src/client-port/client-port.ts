@@ -1,6 +1,7 @@
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { startTimer } from "@quorate/base";
-import { listenOn, TlsTermination, type Logger, type TlsOptions } from "@quorate/process";
+import { listenOn, type Logger } from "@quorate/service";
+import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { ConnectionLimits } from "../limits/connection-limits";
 import { sniffProtocol, type SniffedProtocol } from "./protocol-sniffer";
 import { refuseAtLimit } from "./refuse-at-limit";

@@ -5,10 +5,10 @@ import { connect } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "@quorate/base";
-import { answerText, ListenError, MetricRegistry, SILENT_LOGGER, type HttpHandler } from "@quorate/process";
+import { answerText, ListenError, MetricRegistry, SILENT_LOGGER, type HttpHandler } from "@quorate/service";
 import { testCertificate, testKey } from "@quorate/testing";
 import { CallMeters } from "../metrics/call-meters";
-import { VersionedClient } from "../testing/versioned-client";
+import { VersionedClient } from "../../testing/versioned-client";
 import { ClientPorts, type ClientPortsOptions } from "./client-ports";
 
 const ANY_PORT = "http://127.0.0.1:0";

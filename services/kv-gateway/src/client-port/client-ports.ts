@@ -4,12 +4,12 @@ import {
   withPort,
   type HttpHandler,
   type Logger,
-  type TlsOptions,
   tlsOptionsOf,
   tlsWarnings,
   type AutoTlsSettings,
   type TlsSettings,
-} from "@quorate/process";
+} from "@quorate/service";
+import type { TlsOptions } from "@quorate/tls";
 import type { GrpcServerDependencies, GrpcServerOptions } from "../grpc/server";
 import { accessControl, type AccessOptions, type ConnectionHandler } from "../http/access-control";
 import type { HttpApi } from "../http/http-api";

@@ -1,4 +1,4 @@
-import { isEncryptedUrl, isLocalUrl, type Logger, type TlsSettings } from "@quorate/process";
+import { isEncryptedUrl, isLocalUrl, type Logger, type TlsSettings } from "@quorate/service";
 import type { AuthView } from "../auth/auth-view";
 
 export interface OpenAddressesDependencies {

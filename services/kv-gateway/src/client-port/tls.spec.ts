@@ -10,9 +10,9 @@ import {
   TLS_SETTINGS,
   tlsWarnings,
   type TlsSettings,
-} from "@quorate/process";
+} from "@quorate/service";
 import { testCertificate, testKey } from "@quorate/testing";
-import { testPort } from "../testing/test-port";
+import { testPort } from "../../testing/test-port";
 import type { ClientPort } from "./client-port";
 
 const SETTINGS: TlsSettings = {

@@ -1,5 +1,5 @@
 import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
-import { tokenOf } from "@quorate/process";
+import { tokenOf } from "@quorate/tokens";
 import type { CallContext } from "../operations/api-method";
 import { invalidTimeoutText, timeoutMsOf } from "../operations/grpc-timeout";
 import { ACCEPTED_ENCODINGS } from "./messages";

@@ -1,10 +1,10 @@
 import { connect, type ClientHttp2Session } from "node:http2";
 import { VirtualTime } from "@quorate/base";
-import { MetricRegistry } from "@quorate/process";
+import { MetricRegistry } from "@quorate/service";
 import type { ClientPort } from "../client-port/client-port";
 import { IncompleteRequests } from "../limits/incomplete-requests";
 import { CallMeters } from "../metrics/call-meters";
-import { testPort } from "../testing/test-port";
+import { testPort } from "../../testing/test-port";
 import { GrpcServer } from "./server";
 import { framed } from "./messages";
 

@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { ChunkPool, VirtualTime } from "@quorate/base";
 import { Http2Connection } from "@quorate/http2";
-import { HTTP2_PREFACE, http2Frame, requestHeaders } from "../testing/http2-frames";
+import { HTTP2_PREFACE, http2Frame, requestHeaders } from "../../testing/http2-frames";
 import { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
 
 const PING = 6;

@@ -3,8 +3,8 @@ import { connect, constants, type ClientHttp2Session, type ClientHttp2Stream } f
 import { buffer } from "node:stream/consumers";
 import { lendMemory } from "@quorate/base";
 import type { ClientPort } from "../client-port/client-port";
-import { grpcServer } from "../testing/grpc-server";
-import { testPort } from "../testing/test-port";
+import { grpcServer } from "../../testing/grpc-server";
+import { testPort } from "../../testing/test-port";
 import { framed } from "./messages";
 import type { GrpcServer } from "./server";
 

@@ -1,11 +1,11 @@
 import { Client, credentials, Metadata, type ClientDuplexStream, type ServiceError } from "@grpc/grpc-js";
 import { systemClock, systemScheduler } from "@quorate/base";
 import { etcdserverpb } from "@quorate/wire";
-import { testGateway, type TestGateway } from "../testing/test-gateway";
+import { testGateway, type TestGateway } from "../../testing/test-gateway";
 import { KeepAliveStreams } from "../services/keep-alive-streams";
 import type { ClientPort } from "../client-port/client-port";
-import { testPort } from "../testing/test-port";
-import { grpcServer } from "../testing/grpc-server";
+import { testPort } from "../../testing/test-port";
+import { grpcServer } from "../../testing/grpc-server";
 import type { GrpcServer } from "./server";
 
 const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;

@@ -1,6 +1,6 @@
 import { TLSSocket } from "node:tls";
 import { constants, type IncomingHttpHeaders } from "node:http2";
-import { commonNameOf } from "@quorate/process";
+import { commonNameOf } from "@quorate/tls";
 import type { Duplex } from "node:stream";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../operations/client-origin";

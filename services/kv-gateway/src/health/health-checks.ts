@@ -6,7 +6,7 @@ import {
   type HealthCheck,
   type HealthVerdict,
   type StopNotice,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { etcdserverpb } from "@quorate/wire";
 import type { LeaderTracker } from "../routing/leader-tracker";

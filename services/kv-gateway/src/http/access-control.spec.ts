@@ -1,5 +1,5 @@
 import type { OutgoingHttpHeaders } from "node:http";
-import { answerText, type HttpRequest, type HttpResponse } from "@quorate/process";
+import { answerText, type HttpRequest, type HttpResponse } from "@quorate/service";
 import { accessControl, type AccessOptions } from "./access-control";
 
 const EVERYONE: AccessOptions = { corsOrigins: ["*"], hostWhitelist: ["*"] };

@@ -1,4 +1,4 @@
-import { answerText, type HttpRequest, type HttpResponse } from "@quorate/process";
+import { answerText, type HttpRequest, type HttpResponse } from "@quorate/service";
 
 /** Answers a request. @param isEncrypted Whether its connection uses TLS. */
 export type ConnectionHandler = (request: HttpRequest, response: HttpResponse, isEncrypted: boolean) => void;

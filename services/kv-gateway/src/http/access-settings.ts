@@ -1,4 +1,4 @@
-import { listOf, oneOf, text } from "@quorate/process";
+import { listOf, oneOf, text } from "@quorate/service";
 
 /** Options for what HTTP serves to whom, to be spread into those of a process. */
 export const ACCESS_SETTINGS = {

@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import { utf8 } from "@quorate/base";
-import { answerJson, CORS_HEADERS, type HttpResponse } from "@quorate/process";
+import { answerJson, CORS_HEADERS, type HttpResponse } from "@quorate/service";
 import type { ClientStatus } from "../grpc/status";
 
 /** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */

@@ -1,4 +1,4 @@
-import { pageHandler, pathOf, type HttpHandler, type HttpResponse } from "@quorate/process";
+import { pageHandler, pathOf, type HttpHandler, type HttpResponse } from "@quorate/service";
 import { GrpcCode } from "../grpc/status";
 import { answerError, httpStatusOf } from "./answer";
 

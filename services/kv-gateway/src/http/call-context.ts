@@ -1,4 +1,5 @@
-import { tokenOf, type HttpRequest } from "@quorate/process";
+import { tokenOf } from "@quorate/tokens";
+import type { HttpRequest } from "@quorate/service";
 import type { CallContext } from "../operations/api-method";
 import { addressOf } from "../operations/client-origin";
 import { invalidTimeoutText, timeoutMsOf } from "../operations/grpc-timeout";

@@ -6,7 +6,7 @@ import {
   pageHandler,
   probePages,
   type StopNotice,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
 import type { MemberId } from "../routing/leader-view";

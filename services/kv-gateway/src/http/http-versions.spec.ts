@@ -1,13 +1,13 @@
-import { tlsOptionsOf } from "@quorate/process";
+import { tlsOptionsOf } from "@quorate/service";
 import { once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { testCertificate, testKey } from "@quorate/testing";
 import { utf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/wire";
 import { framed } from "../grpc/messages";
-import { FakeStreams } from "../testing/fake-stream";
-import { TestHttpApi } from "../testing/test-http-api";
-import { VersionedClient, type HttpVersion } from "../testing/versioned-client";
+import { FakeStreams } from "../../testing/fake-stream";
+import { TestHttpApi } from "../../testing/test-http-api";
+import { VersionedClient, type HttpVersion } from "../../testing/versioned-client";
 
 const TLS = tlsOptionsOf({
   certFile: testCertificate("server"),

@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@quorate/wire";
-import { FakeStreams } from "../testing/fake-stream";
-import { postText } from "../testing/http-client";
-import { INCOMPLETE_BYTES_MAX, SHORT_LIMITS, TestHttpApi } from "../testing/test-http-api";
+import { FakeStreams } from "../../testing/fake-stream";
+import { postText } from "../../testing/http-client";
+import { INCOMPLETE_BYTES_MAX, SHORT_LIMITS, TestHttpApi } from "../../testing/test-http-api";
 
 const put = JSON.stringify({ key: "aw==", value: "dg==", nonsense: { is: ["ignored"] } });
 const error = (code: number, message: unknown) => ({ error: message, code, message, details: [] });

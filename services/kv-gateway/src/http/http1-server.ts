@@ -2,7 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { startTimer } from "@quorate/base";
-import { createHttp1Server } from "@quorate/process";
+import { createHttp1Server } from "@quorate/service";
 import type { ClientLimit, LimitListener } from "../limits/limit-counters";
 import type { ConnectionHandler } from "./access-control";
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
-import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/process";
+import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/service";
 
 /** The bundled code of libs/page. */
 export interface PageCode {

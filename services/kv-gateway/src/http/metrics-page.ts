@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { answer, type HttpHandler, METRICS_CONTENT_TYPE } from "@quorate/process";
+import { answer, type HttpHandler, METRICS_CONTENT_TYPE } from "@quorate/service";
 import type { GatewayMetrics } from "../metrics/gateway-metrics";
 
 /** `/metrics`, for Prometheus. @param more Returns further metrics. */

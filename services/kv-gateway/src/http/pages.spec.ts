@@ -1,4 +1,4 @@
-import { TestHttpApi } from "../testing/test-http-api";
+import { TestHttpApi } from "../../testing/test-http-api";
 
 const put = JSON.stringify({ key: "aw==" });
 

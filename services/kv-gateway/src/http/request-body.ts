@@ -1,4 +1,4 @@
-import type { HttpRequest } from "@quorate/process";
+import type { HttpRequest } from "@quorate/service";
 import type { IncompleteRequest, IncompleteRequests } from "../limits/incomplete-requests";
 
 export interface BodyLimits {

@@ -1,5 +1,5 @@
 import { declaredRpcs, type DeclaredRpc } from "@quorate/wire";
-import type { HttpHandler } from "@quorate/process";
+import type { HttpHandler } from "@quorate/service";
 import { statusOf } from "../grpc/status";
 import type { ApiMethods } from "../operations/methods";
 import { definite } from "../operations/request-failure";

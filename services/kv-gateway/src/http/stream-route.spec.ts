@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@quorate/wire";
 import { definite } from "../operations/request-failure";
-import { FakeStreams } from "../testing/fake-stream";
-import { postText } from "../testing/http-client";
-import { TestHttpApi } from "../testing/test-http-api";
+import { FakeStreams } from "../../testing/fake-stream";
+import { postText } from "../../testing/http-client";
+import { TestHttpApi } from "../../testing/test-http-api";
 
 describe("a stream over HTTP/JSON", () => {
   let api: TestHttpApi;

@@ -1,5 +1,5 @@
 import { type Instant, utf8 } from "@quorate/base";
-import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/process";
+import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/service";
 import { messageFromJson, messageToJson, parseJson, rpcSchemaOf, type RpcSchema } from "@quorate/wire";
 import type { CallContext } from "../operations/api-method";
 import { definite, type RequestFailure } from "../operations/request-failure";

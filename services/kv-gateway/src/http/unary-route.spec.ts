@@ -1,9 +1,9 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { utf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/wire";
-import { postText } from "../testing/http-client";
-import { largeDeletion, responseAt } from "../testing/scripted-node";
-import { TestHttpApi } from "../testing/test-http-api";
+import { postText } from "../../testing/http-client";
+import { largeDeletion, responseAt } from "../../testing/scripted-node";
+import { TestHttpApi } from "../../testing/test-http-api";
 
 const put = JSON.stringify({ key: "aw==", value: "dg==", nonsense: { is: ["ignored"] } });
 const error = (code: number, message: unknown) => ({ error: message, code, message, details: [] });

@@ -1,4 +1,4 @@
-import { answerJson, type HttpHandler, type HttpResponse } from "@quorate/process";
+import { answerJson, type HttpHandler, type HttpResponse } from "@quorate/service";
 import { rpcSchemaOf } from "@quorate/wire";
 import type { ApiMethod, CallContext } from "../operations/api-method";
 import { limited } from "../operations/limited-method";

@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { answerJson, type HttpHandler } from "@quorate/process";
+import { answerJson, type HttpHandler } from "@quorate/service";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../version";
 
 const VERSIONS = utf8(

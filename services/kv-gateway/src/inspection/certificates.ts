@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { maxOf, minOf, type Clock } from "@quorate/base";
 import type { GatewayFacts } from "@quorate/inspection";
-import { certificatesIn } from "@quorate/process";
+import { certificatesIn } from "@quorate/service";
 
 /** Paths by the flag that names them. */
 export type CertificateFiles = Readonly<Record<string, string | undefined>>;

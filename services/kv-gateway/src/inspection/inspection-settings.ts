@@ -1,4 +1,4 @@
-import { integer, listenUrl, listOf, oneOf } from "@quorate/process";
+import { integer, listenUrl, listOf, oneOf } from "@quorate/service";
 
 /** Options for the page and for the load by prefix, to be spread into those of a process. */
 export const INSPECTION_SETTINGS = {

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { systemClock as clock } from "@quorate/base";
 import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
-import { MetricRegistry } from "@quorate/process";
+import { MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { withoutCertificates } from "../client-port/open-addresses";
 import type { Gateway } from "../gateway";

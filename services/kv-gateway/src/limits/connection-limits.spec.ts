@@ -5,7 +5,7 @@ import { connect as connectTls } from "node:tls";
 import { VirtualTime } from "@quorate/base";
 import { testCertificate, testKey } from "@quorate/testing";
 import type { ClientPort, ClientPortOptions } from "../client-port/client-port";
-import { testPort } from "../testing/test-port";
+import { testPort } from "../../testing/test-port";
 import { ConnectionLimits } from "./connection-limits";
 
 const LOCALHOST = "127.0.0.1";

@@ -1,4 +1,4 @@
-import { integer } from "@quorate/process";
+import { integer } from "@quorate/service";
 
 /** The largest value that HTTP/2 can announce. */
 const STREAMS_LIMIT = 2 ** 32 - 1;

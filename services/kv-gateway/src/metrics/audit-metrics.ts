@@ -1,4 +1,4 @@
-import type { MetricRegistry } from "@quorate/process";
+import type { MetricRegistry } from "@quorate/service";
 import type { AuditLog } from "../audit/audit-log";
 
 /** The metrics of a gateway with an audit log. */

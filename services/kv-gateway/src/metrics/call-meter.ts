@@ -5,7 +5,7 @@ import {
   type Histogram,
   type Labels,
   type MetricRegistry,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { ApiMethod } from "../operations/api-method";
 import { GrpcCode, statusOf } from "../grpc/status";
 

@@ -1,4 +1,4 @@
-import type { Labels } from "@quorate/process";
+import type { Labels } from "@quorate/service";
 import { rpcSchemaOf, type RpcSchema } from "@quorate/wire";
 import { CallMeter, type CallMeterDependencies } from "./call-meter";
 import { MessageMeter, type MessageCounters } from "./message-meter";

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
-import { MetricRegistry } from "@quorate/process";
-import { memberId } from "../testing/bench";
-import { testGateway } from "../testing/test-gateway";
+import { MetricRegistry } from "@quorate/service";
+import { memberId } from "../../testing/bench";
+import { testGateway } from "../../testing/test-gateway";
 import { GatewayMetrics } from "./gateway-metrics";
 
 const ANSWER_MS = 1000;

@@ -4,7 +4,7 @@ import {
   registerMemberMetrics,
   registerProcessMetrics,
   type Sample,
-} from "@quorate/process";
+} from "@quorate/service";
 import type { NodeStatus } from "@quorate/wire";
 import type { MemberId } from "../routing/leader-view";
 import type { Gateway } from "../gateway";

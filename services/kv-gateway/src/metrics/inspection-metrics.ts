@@ -1,4 +1,4 @@
-import type { MetricRegistry, Sample } from "@quorate/process";
+import type { MetricRegistry, Sample } from "@quorate/service";
 import type { ActivityMeter } from "../inspection/activity-meter";
 import type { Certificates } from "../inspection/certificates";
 import type { UsageSampler } from "../inspection/usage-sampler";

@@ -1,4 +1,4 @@
-import { Counter } from "@quorate/process";
+import { Counter } from "@quorate/service";
 import type { StreamSink } from "../operations/stream-method";
 import { AnswerParts } from "../routing/answer-parts";
 import { SharedResponses } from "../services/shared-responses";

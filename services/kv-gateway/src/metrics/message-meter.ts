@@ -1,4 +1,4 @@
-import type { Counter } from "@quorate/process";
+import type { Counter } from "@quorate/service";
 import type { ApiMethod } from "../operations/api-method";
 import type { StreamMethod } from "../operations/stream-method";
 

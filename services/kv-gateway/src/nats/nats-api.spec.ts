@@ -1,8 +1,8 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
 import { decodeBatchResponse, encodeBatchRequest, etcdserverpb, type ApiService } from "@quorate/wire";
-import { acceptAll, largeDeletion, responseAt } from "../testing/scripted-node";
-import { testGateway, type TestGateway } from "../testing/test-gateway";
+import { acceptAll, largeDeletion, responseAt } from "../../testing/scripted-node";
+import { testGateway, type TestGateway } from "../../testing/test-gateway";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";
 

@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/process";
+import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../routing/routed-call";
 import type { AnswerBudget } from "../services/answer-budget";

@@ -1,10 +1,10 @@
 import { VirtualTime } from "@quorate/base";
-import { NO_TRACER } from "@quorate/process";
+import { NO_TRACER } from "@quorate/service";
 import { v3lockpb } from "@quorate/wire";
 import { AnswerBudget } from "../services/answer-budget";
 import { ApiCalls } from "../operations/api-calls";
 import type { Abandonable } from "../operations/api-method";
-import { testGateway } from "../testing/test-gateway";
+import { testGateway } from "../../testing/test-gateway";
 import { RecipeCalls } from "./recipe-calls";
 import { RecipeStore } from "./recipe-store";
 

@@ -9,7 +9,7 @@ import {
   type AnswerPartRequest,
 } from "@quorate/wire";
 import { definite } from "../operations/request-failure";
-import { memberId } from "../testing/bench";
+import { memberId } from "../../testing/bench";
 import { AnswerParts, type NextPart } from "./answer-parts";
 
 const PARTS = 10;

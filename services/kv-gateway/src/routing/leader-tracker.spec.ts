@@ -1,5 +1,5 @@
-import { Bench, memberId } from "../testing/bench";
-import type { ScriptedNode } from "../testing/scripted-node";
+import { Bench, memberId } from "../../testing/bench";
+import type { ScriptedNode } from "../../testing/scripted-node";
 import { LeaderTracker } from "./leader-tracker";
 
 function threeNodes(bench: Bench): [ScriptedNode, ScriptedNode, ScriptedNode] {

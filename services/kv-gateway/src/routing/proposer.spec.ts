@@ -1,7 +1,7 @@
 import { NewestRevision } from "./newest-revision";
 import { etcdserverpb } from "@quorate/wire";
-import { Bench, memberId } from "../testing/bench";
-import { acceptAll, refuse, responseAt, type ScriptedNode } from "../testing/scripted-node";
+import { Bench, memberId } from "../../testing/bench";
+import { acceptAll, refuse, responseAt, type ScriptedNode } from "../../testing/scripted-node";
 import { Proposer, type ProposerOptions } from "./proposer";
 
 const OPTIONS: ProposerOptions = {

@@ -1,5 +1,5 @@
 import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Scheduler } from "@quorate/base";
-import { traceHeaders } from "@quorate/process";
+import { traceHeaders } from "@quorate/service";
 import type { RequestResult, Subscription, Transport } from "@quorate/transport";
 import {
   decodeProposeResponse,

@@ -1,6 +1,6 @@
 import { NewestRevision } from "./newest-revision";
-import { Bench, memberId } from "../testing/bench";
-import { refuse, responseAt, ScriptedNode } from "../testing/scripted-node";
+import { Bench, memberId } from "../../testing/bench";
+import { refuse, responseAt, ScriptedNode } from "../../testing/scripted-node";
 import { ReadTargets, type ReadTargetsOptions } from "./read-targets";
 import { LINEARIZABLE_READ, Reader, SERIALIZABLE_READ, type ReaderOptions } from "./reader";
 

@@ -1,5 +1,5 @@
 import { keepMemory, type ActorRef, type Clock, type Scheduler, type Timer } from "@quorate/base";
-import { traceHeaders } from "@quorate/process";
+import { traceHeaders } from "@quorate/service";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
   decodeLeaseResponse,

@@ -1,5 +1,5 @@
 import type { Caller } from "@quorate/auth";
-import type { TraceContext } from "@quorate/process";
+import type { TraceContext } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import type { AnswerParts } from "./answer-parts";

@@ -1,5 +1,5 @@
 import type { Clock, Scheduler } from "@quorate/base";
-import type { Tracer } from "@quorate/process";
+import type { Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
 import { LeaderRequests } from "./leader-requests";

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import { decodeCommand, etcdserverpb } from "@quorate/wire";
 import type { CallOutcome } from "../routing/routed-call";
-import { testGateway, type TestGateway } from "../testing/test-gateway";
+import { testGateway, type TestGateway } from "../../testing/test-gateway";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const { ACTIVATE, DEACTIVATE } = etcdserverpb.AlarmRequest.AlarmAction;

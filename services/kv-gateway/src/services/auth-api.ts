@@ -1,5 +1,5 @@
 import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
-import type { TokenProvider } from "@quorate/process";
+import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
 import { SINCE } from "@quorate/state-machine";
 import {

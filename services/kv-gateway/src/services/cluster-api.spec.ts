@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, VirtualTime } from "@quorate/base";
 import { etcdserverpb, messageToJson } from "@quorate/wire";
 import type { CallOutcome } from "../routing/routed-call";
-import { testGateway } from "../testing/test-gateway";
+import { testGateway } from "../../testing/test-gateway";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 

@@ -4,8 +4,8 @@ import { saturatingNumber, v3electionpb, wireId } from "@quorate/wire";
 import type { CallContext } from "../operations/api-method";
 import type { StreamCall } from "../operations/stream-method";
 import { grpcStatusOf } from "../grpc/status";
-import { DRAWN_LEASE } from "../testing/test-gateway";
-import { RecipeBench, type Asked } from "../testing/recipe-bench";
+import { DRAWN_LEASE } from "../../testing/test-gateway";
+import { RecipeBench, type Asked } from "../../testing/recipe-bench";
 
 const pb = v3electionpb;
 type LeaderKey = v3electionpb.LeaderKey.$Properties;

@@ -1,8 +1,8 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/process";
+import { NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import { etcdserverpb } from "@quorate/wire";
 import type { CallOutcome } from "../routing/routed-call";
-import { testGateway } from "../testing/test-gateway";
+import { testGateway } from "../../testing/test-gateway";
 import { PROPOSAL_OVERHEAD_BYTES } from "../operations/api-calls";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };

@@ -1,8 +1,8 @@
 import { VirtualTime } from "@quorate/base";
 import { decodeCommand, etcdserverpb } from "@quorate/wire";
 import type { CallOutcome } from "../routing/routed-call";
-import { acceptAll, refuse, responseAt } from "../testing/scripted-node";
-import { DRAWN_LEASE, testGateway, type TestGateway } from "../testing/test-gateway";
+import { acceptAll, refuse, responseAt } from "../../testing/scripted-node";
+import { DRAWN_LEASE, testGateway, type TestGateway } from "../../testing/test-gateway";
 import type { ApiMethod } from "../operations/api-method";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };

@@ -2,8 +2,8 @@ import { textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/wire";
 import type { CallContext } from "../operations/api-method";
-import { RecipeBench, type Asked } from "../testing/recipe-bench";
-import { refuse } from "../testing/scripted-node";
+import { RecipeBench, type Asked } from "../../testing/recipe-bench";
+import { refuse } from "../../testing/scripted-node";
 
 const { LockRequest, LockResponse, UnlockRequest, UnlockResponse } = v3lockpb;
 

@@ -2,9 +2,9 @@ import { VirtualTime } from "@quorate/base";
 import { etcdserverpb, type NodeAnswer } from "@quorate/wire";
 import type { CallOutcome } from "../routing/routed-call";
 import type { GatewayOptions } from "../gateway";
-import { memberId } from "../testing/bench";
-import { refuse, responseAt } from "../testing/scripted-node";
-import { testGateway } from "../testing/test-gateway";
+import { memberId } from "../../testing/bench";
+import { refuse, responseAt } from "../../testing/scripted-node";
+import { testGateway } from "../../testing/test-gateway";
 import type { ApiMethod } from "../operations/api-method";
 
 const REQUEST = etcdserverpb.HashKVRequest.encode({ revision: 5 }).finish();

@@ -4,9 +4,9 @@ import type { MemberId, Term } from "../routing/leader-view";
 import type { CallOutcome } from "../routing/routed-call";
 import type { GatewayOptions } from "../gateway";
 import { statusOf } from "../grpc/status";
-import { memberId } from "../testing/bench";
-import { refuse, type ScriptedNode } from "../testing/scripted-node";
-import { DRAWN_BEFORE, testGateway, type TestGateway } from "../testing/test-gateway";
+import { memberId } from "../../testing/bench";
+import { refuse, type ScriptedNode } from "../../testing/scripted-node";
+import { DRAWN_BEFORE, testGateway, type TestGateway } from "../../testing/test-gateway";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const URLS = ["http://10.0.0.4:2380"];

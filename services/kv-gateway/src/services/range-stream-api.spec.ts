@@ -1,7 +1,7 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, saturatingNumber } from "@quorate/wire";
-import { CURRENT, SlicedStore } from "../testing/sliced-store";
-import { testGateway } from "../testing/test-gateway";
+import { CURRENT, SlicedStore } from "../../testing/sliced-store";
+import { testGateway } from "../../testing/test-gateway";
 import { startRangeStream, type ChunkSink } from "./range-stream-api";
 import type { RequestFailure } from "../operations/request-failure";
 

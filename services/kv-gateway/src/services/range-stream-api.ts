@@ -1,5 +1,5 @@
 import { validateRange, type RangeRequest } from "@quorate/mvcc";
-import type { Span } from "@quorate/process";
+import type { Span } from "@quorate/service";
 import { DecodeError, decodeRangeRequest, encodeRangeChunk } from "@quorate/wire";
 import type { Abandonable, CallContext } from "../operations/api-method";
 import type { KvApi } from "./kv-api";

@@ -3,16 +3,16 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { concatBytes, systemClock, systemScheduler, utf8 } from "@quorate/base";
-import { DatabaseReader, EtcdBucket, readAtOf } from "@quorate/bbolt";
+import { DatabaseReader, EtcdBucket, readAtOf } from "@quorate/etcd-data";
 import { decodeBackupRequest, encodeSnapshotGone, etcdserverpb, type BackupRequest } from "@quorate/wire";
-import { putRequest } from "../../../../libs/mvcc/src/testing/requests";
-import { StateFixture } from "../../../../libs/state-machine/src/testing/state-fixture";
+import { putRequest } from "../../../../libs/mvcc/testing/requests";
+import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import type { MemberId } from "../routing/leader-view";
 import type { RequestFailure } from "../operations/request-failure";
 import type { StreamCall } from "../operations/stream-method";
-import { memberId } from "../testing/bench";
-import { chunksOf } from "../testing/encoded-state";
-import { testGateway } from "../testing/test-gateway";
+import { memberId } from "../../testing/bench";
+import { chunksOf } from "../../testing/encoded-state";
+import { testGateway } from "../../testing/test-gateway";
 
 const KEYS = 500;
 /** The tests write real files, which may be slow. */

@@ -2,8 +2,8 @@ import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, saturatingNumber } from "@quorate/wire";
 import fc from "fast-check";
 import type { CallOutcome } from "../routing/routed-call";
-import { CURRENT, SlicedStore } from "../testing/sliced-store";
-import { testGateway } from "../testing/test-gateway";
+import { CURRENT, SlicedStore } from "../../testing/sliced-store";
+import { testGateway } from "../../testing/test-gateway";
 
 type Request = etcdserverpb.RangeRequest.$Properties;
 

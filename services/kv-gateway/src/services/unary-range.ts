@@ -1,6 +1,6 @@
 import { equalBytes } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
-import type { TraceContext } from "@quorate/process";
+import type { TraceContext } from "@quorate/service";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../routing/routed-call";
 import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "./answer-budget";

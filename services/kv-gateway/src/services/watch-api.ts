@@ -1,6 +1,6 @@
 import { WatchConnection } from "@quorate/client";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
-import { parseTraceContext, type Tracer } from "@quorate/process";
+import { parseTraceContext, type Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { SeenRevision, StreamId } from "@quorate/watch";
 import type { AnswerAs, Subjects } from "@quorate/wire";

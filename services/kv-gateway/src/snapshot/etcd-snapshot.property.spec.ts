@@ -7,7 +7,9 @@ import {
   EtcdMeta,
   readAtOf,
   revisionOfKey,
-} from "@quorate/bbolt";
+  EtcdSnapshot,
+  SpoolFile,
+} from "@quorate/etcd-data";
 import { NO_LEASE, type KeyValue, type Revision } from "@quorate/mvcc";
 import type { Command } from "@quorate/state-machine";
 import { decodeMessage, mvccpb, signedId } from "@quorate/wire";
@@ -15,13 +17,11 @@ import * as fc from "fast-check";
 import {
   commands as storeCommands,
   resolveRevisions,
-} from "../../../../libs/mvcc/src/testing/request-arbitraries";
-import { rangeRequest } from "../../../../libs/mvcc/src/testing/requests";
-import { leaseCommands } from "../../../../libs/state-machine/src/testing/lease-arbitraries";
-import { StateFixture } from "../../../../libs/state-machine/src/testing/state-fixture";
-import { sectionsOf } from "../testing/encoded-state";
-import { EtcdSnapshot } from "./etcd-snapshot";
-import { SpoolFile } from "./spool-file";
+} from "../../../../libs/mvcc/testing/request-arbitraries";
+import { rangeRequest } from "../../../../libs/mvcc/testing/requests";
+import { leaseCommands } from "../../../../libs/state-machine/testing/lease-arbitraries";
+import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
+import { sectionsOf } from "../../testing/encoded-state";
 
 const RUNS = Number(process.env["PROPERTY_RUNS"] ?? 100);
 

@@ -7,8 +7,7 @@ import type { MemberId } from "../routing/leader-view";
 import type { NodeQueries } from "../routing/node-queries";
 import { definite, type RequestFailure } from "../operations/request-failure";
 import type { StreamSink } from "../operations/stream-method";
-import { EtcdSnapshot } from "./etcd-snapshot";
-import { SpoolFile } from "./spool-file";
+import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
 
 export interface SnapshotStreamOptions {
   /** The directory for the temporary file. */

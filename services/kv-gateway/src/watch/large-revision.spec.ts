@@ -2,9 +2,9 @@ import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { HistoryChunk, HistoryQuery, WatchEvent } from "@quorate/watch";
 import { etcdserverpb, mvccpb } from "@quorate/wire";
-import { ScriptedFanout } from "../../../../libs/client/src/testing/scripted-fanout";
+import { ScriptedFanout } from "../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../operations/request-failure";
-import { testGateway } from "../testing/test-gateway";
+import { testGateway } from "../../testing/test-gateway";
 import type { WatchSink, WatchStream } from "./watch-stream";
 
 const LARGE = 11 as Revision;

@@ -1,11 +1,11 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, type WatchRequest } from "@quorate/wire";
-import { ScriptedFanout } from "../../../../libs/client/src/testing/scripted-fanout";
+import { ScriptedFanout } from "../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../operations/request-failure";
 import type { SharedResponses } from "../services/shared-responses";
-import { acceptAll } from "../testing/scripted-node";
-import { testGateway } from "../testing/test-gateway";
+import { acceptAll } from "../../testing/scripted-node";
+import { testGateway } from "../../testing/test-gateway";
 import type { WatchStream } from "./watch-stream";
 
 type Create = Extract<WatchRequest, { kind: "create" }>;

@@ -1,7 +1,7 @@
 import { assertNever, Deque, type Clock, type Timer } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client";
 import { isEmptyRange, type Revision } from "@quorate/mvcc";
-import { traceHeaders, type Span } from "@quorate/process";
+import { traceHeaders, type Span } from "@quorate/service";
 import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
 import {
   encodeWatchId,

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { keyText } from "@quorate/inspection";
 import { type AuditQuery } from "@quorate/kv-gateway";
-import { parseDurationMs } from "@quorate/process";
+import { parseDurationMs } from "@quorate/service";
 import { Command, Option } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
 import { wordBytes } from "../word-bytes";

@@ -1,5 +1,5 @@
 import { parseAgentOptions, startAgent } from "@quorate/backup-agent";
-import { runStateless } from "@quorate/process";
+import { runStateless } from "@quorate/service";
 import { Command } from "commander";
 import { clusterAddressOf } from "../kv/connection";
 

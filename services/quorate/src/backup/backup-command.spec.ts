@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupRepository, DirectoryBlobStore } from "@quorate/backup";
-import { endOf, headOf } from "../../../../libs/backup/src/testing/sample-backups";
+import { endOf, headOf } from "../../../../libs/backup/testing/sample-backups";
 import { backupCommand } from "./backup-command";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-backup-command-"));

@@ -16,7 +16,7 @@ import {
   type BackupNotice,
 } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
 import { CommandError, usageError } from "../command-error";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";

@@ -5,8 +5,7 @@ import { BrokerAccessError, loginOf } from "@quorate/transport-nats";
 import { parseClusterName, Subjects, type BrokerRole, type ClusterName } from "@quorate/wire";
 import { Command } from "commander";
 import { CommandError, usageError } from "../command-error";
-import { brokerUsersText, type BrokerLogin } from "./broker-users";
-import { keepOrWriteCredentials } from "./credential-files";
+import { brokerUsersText, type BrokerLogin, keepOrWriteCredentials } from "@quorate/broker";
 
 interface Flags {
   readonly cluster: string;

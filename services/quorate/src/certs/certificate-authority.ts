@@ -7,7 +7,7 @@ import {
   replaceFile,
   type CertificatePair,
   type CertificateRequest,
-} from "@quorate/process";
+} from "@quorate/tls";
 import { CommandError } from "../command-error";
 
 const DAY_MS = 86_400_000;

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readRevocations, readTlsFiles } from "@quorate/process";
+import { readRevocations, readTlsFiles } from "@quorate/tls";
 import { CommandError } from "../command-error";
 import { CertificateFolder, type Owner } from "./certificate-folder";
 import { plannedOwners } from "./certs-command";

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { readRevocations, replaceFile, type CertificateRequest } from "@quorate/process";
+import { readRevocations, replaceFile, type CertificateRequest } from "@quorate/tls";
 import { CommandError } from "../command-error";
 import { CertificateAuthority } from "./certificate-authority";
 

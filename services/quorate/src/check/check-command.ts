@@ -1,15 +1,23 @@
-import { ConfigurationError, InformationRequest } from "@quorate/process";
+import { ConfigurationError, InformationRequest } from "@quorate/service";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseNodeOptions } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 import { Command } from "commander";
 import { usageError } from "../command-error";
-import { parseMemberOptions } from "../member/member-options";
-import { natsWeaknesses } from "../member/nats-access";
+import {
+  parseMemberOptions,
+  natsWeaknesses,
+  planOfFanout,
+  planOfGateway,
+  planOfMember,
+  planOfNode,
+  type CheckPlan,
+  ok,
+  warning,
+  type Finding,
+  runChecks,
+} from "@quorate/member";
 import { exitCodeOf, renderFindings } from "./check-output";
-import { planOfFanout, planOfGateway, planOfMember, planOfNode, type CheckPlan } from "./check-plan";
-import { ok, warning, type Finding } from "./finding";
-import { runChecks } from "./run-checks";
 
 const SYNC_MS = 1000;
 

@@ -1,6 +1,6 @@
 import { printable } from "@quorate/base";
 import { jsonLine, table } from "../kv/output-format";
-import type { Finding } from "./finding";
+import type { Finding } from "@quorate/member";
 
 /** Returns 1 if the process could not start; warnings don't count. */
 export function exitCodeOf(findings: readonly Finding[]): 0 | 1 {

@@ -3,8 +3,9 @@ import { chmodSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { messageOf } from "@quorate/base";
 import type { Credentials } from "@quorate/client";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 
 /** A request of another command to a running supervisor. */
 export interface ControlRequest {

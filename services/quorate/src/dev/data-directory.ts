@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { namesIn } from "@quorate/process";
+import { namesIn, systemReason } from "@quorate/service";
 import { CommandError } from "../command-error";
-import { systemReason } from "../system-reason";
 import {
   checkChanges,
   newTopology,

@@ -1,15 +1,13 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { SILENT_LOGGER } from "@quorate/process";
+import { messageOf } from "@quorate/base";
+import { SILENT_LOGGER } from "@quorate/service";
 import { loginOf } from "@quorate/transport-nats";
 import { ANONYMOUS_USER, PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
-import { quoted, REFUSED_PREFIX } from "../broker/broker-users";
-import { keepOrWriteCredentials } from "../broker/credential-files";
-import { CommandError, messageOf } from "../command-error";
-import { NatsEntrance } from "../member/nats-entrance";
-import { localNatsUrl } from "../member/nats-port";
+import { quoted, REFUSED_PREFIX, keepOrWriteCredentials, NatsEntrance, freePort } from "@quorate/broker";
+import { CommandError } from "../command-error";
+import { localNatsUrl } from "@quorate/member";
 import { brokerConfigPath, serviceCredentialsPath } from "./cluster-file";
-import { freePort } from "./ports";
 
 export interface DevBrokerOptions {
   readonly cluster: string;

@@ -1,18 +1,25 @@
 import { dirname, resolve } from "node:path";
-import { maxOf, systemClock } from "@quorate/base";
-import { CommandError, messageOf, usageError } from "../command-error";
+import { maxOf, systemClock, messageOf } from "@quorate/base";
+import { CommandError, usageError } from "../command-error";
 import { readClusterFile } from "./cluster-file";
 import { controlPath, isSupervisorRunning } from "./control";
-import { NATS_PORTS } from "../member/nats-port";
+import { NATS_PORTS } from "@quorate/member";
 import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
 import { prepareDevBroker } from "./dev-broker";
 import { parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
-import { findNatsServer, findProgram, natsServerInstallation } from "./find-program";
+import {
+  findNatsServer,
+  findProgram,
+  natsServerInstallation,
+  accepts,
+  addressOf,
+  HeldPorts,
+} from "@quorate/broker";
 import { commandFor } from "./hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
-import { accepts, addressOf, checkClientUrls, HeldPorts } from "./ports";
+import { checkClientUrls } from "./client-urls";
 import { planProcesses, type ProcessPlan } from "./process-plan";
 import { summary } from "./summary";
 import { Supervisor } from "./supervisor";

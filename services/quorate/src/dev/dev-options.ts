@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { parseDurationMs } from "@quorate/process";
+import { parseDurationMs } from "@quorate/service";
 import { usageError } from "../command-error";
 import { DATA_DIR_DEFAULT } from "./cluster-file";
 

@@ -1,11 +1,10 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import type { Clock, Timer } from "@quorate/base";
-import { brokerEnvironment } from "../broker/broker-environment";
+import { brokerEnvironment, RestartPolicy } from "@quorate/broker";
 import { CommandError } from "../command-error";
 import type { ClusterProcess, ProcessStatus } from "./cluster-file";
 import type { ProcessLog } from "./process-log";
 import type { ProcessPlan } from "./process-plan";
-import { RestartPolicy } from "./restart-policy";
 
 export interface ManagedProcessDependencies {
   readonly log: ProcessLog;

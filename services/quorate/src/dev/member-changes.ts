@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { hexId, parseHexId, pause } from "@quorate/base";
+import { hexId, parseHexId, pause, messageOf } from "@quorate/base";
 import { QuorateClient, QuorateError, type Credentials, type Member } from "@quorate/client";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 import { readTopology, writeTopology } from "./data-directory";
 import { commandFor } from "./hints";
 import { nextName, presentMembers, withMember, withoutMember } from "./topology";

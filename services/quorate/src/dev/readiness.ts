@@ -1,7 +1,7 @@
-import { pause } from "@quorate/base";
+import { pause, messageOf } from "@quorate/base";
 import { AccessError, QuorateClient, QuorateError } from "@quorate/client";
-import { CommandError, messageOf } from "../command-error";
-import { accepts, addressOf } from "./ports";
+import { CommandError } from "../command-error";
+import { accepts, addressOf } from "@quorate/broker";
 
 export interface ReadinessOptions {
   readonly cluster: string;

@@ -1,4 +1,4 @@
-import { voterCountAdvice } from "@quorate/process";
+import { voterCountAdvice } from "@quorate/service";
 import Table from "cli-table3";
 import type { ClusterProcess } from "./cluster-file";
 import { commandFor, shownPath } from "./hints";

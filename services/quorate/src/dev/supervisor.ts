@@ -1,5 +1,5 @@
-import { pause, type Clock } from "@quorate/base";
-import { CommandError, messageOf } from "../command-error";
+import { pause, type Clock, messageOf } from "@quorate/base";
+import { CommandError } from "../command-error";
 import { withProgress } from "../progress-notice";
 import { writeClusterFile, type ClusterProcess } from "./cluster-file";
 import { serveControl, type ControlRequest, type ControlResponse } from "./control";
@@ -7,7 +7,7 @@ import { markInitialized } from "./data-directory";
 import { commandFor } from "./hints";
 import { ManagedProcess } from "./managed-process";
 import { addMember, removeMember } from "./member-changes";
-import { accepts, addressOf } from "./ports";
+import { accepts, addressOf } from "@quorate/broker";
 import { ProcessLog } from "./process-log";
 import type { ProcessPlan } from "./process-plan";
 import { waitUntilReady } from "./readiness";

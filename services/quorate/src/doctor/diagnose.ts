@@ -12,8 +12,8 @@ import {
   type BackupFacts,
   type MemberOverview,
 } from "@quorate/inspection";
-import type { Advice } from "@quorate/process";
-import { ok, warning, type Finding } from "../check/finding";
+import type { Advice } from "@quorate/service";
+import { ok, warning, type Finding } from "@quorate/member";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {

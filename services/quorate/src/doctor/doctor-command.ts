@@ -1,12 +1,11 @@
-import { hexId } from "@quorate/base";
+import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type Member, type QuorateClient } from "@quorate/client";
 import { machineProblems, problemsOf, type Overview } from "@quorate/inspection";
 import type { Command } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
-import { checkClocks } from "../check/clocks";
+import { checkClocks, failure, type Finding } from "@quorate/member";
 import { exitCodeOf, renderFindings } from "../check/check-output";
-import { failure, type Finding } from "../check/finding";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
 import { clusterAdvice, NO_LEADER } from "../kv/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../kv/cluster-command";

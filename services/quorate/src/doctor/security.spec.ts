@@ -1,5 +1,5 @@
 import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
-import { SHIPPED_VERSIONS } from "../check/versions";
+import { SHIPPED_VERSIONS } from "@quorate/member";
 import { securityFindings, type SecurityFacts } from "./security";
 
 const CLOSED: GatewaySecurity = {

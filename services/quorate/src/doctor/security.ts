@@ -1,7 +1,6 @@
 import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
-import { isLocalUrl, type Advice } from "@quorate/process";
-import { ok, warning, type Finding } from "../check/finding";
-import { oldProgramAdvice } from "../check/versions";
+import { isLocalUrl, type Advice } from "@quorate/service";
+import { ok, warning, type Finding, oldProgramAdvice } from "@quorate/member";
 
 export interface SecurityFacts {
   /** `undefined`: the cluster doesn't tell. */

@@ -1,7 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { connect } from "node:tls";
-import { validityFinding } from "../check/certificates";
-import { ok, type Finding } from "../check/finding";
+import { validityFinding, ok, type Finding } from "@quorate/member";
 
 const ANSWER_MS = 2000;
 

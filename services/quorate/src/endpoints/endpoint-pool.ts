@@ -1,4 +1,5 @@
-import { CommandError, messageOf } from "../command-error";
+import { messageOf } from "@quorate/base";
+import { CommandError } from "../command-error";
 import type { EndpointAddress } from "./endpoint-address";
 import type { EndpointSettings } from "./endpoint-settings";
 import { GrpcConnection } from "./grpc-connection";

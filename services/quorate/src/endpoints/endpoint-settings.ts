@@ -1,6 +1,7 @@
-import { TlsDialer, TlsFilesError, type TlsDialerOptions } from "@quorate/process";
+import { TlsDialer, type TlsDialerOptions } from "@quorate/tls";
+import { TlsFilesError } from "@quorate/service";
 import { usageError } from "../command-error";
-import { goBoolean, goDurationMs } from "../member/go-values";
+import { goBoolean, goDurationMs } from "@quorate/member";
 import { parseEndpoints, type EndpointAddress } from "./endpoint-address";
 import type { EndpointFlags } from "./endpoint-flags";
 

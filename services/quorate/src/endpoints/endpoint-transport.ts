@@ -1,8 +1,7 @@
-import { EMPTY_BYTES } from "@quorate/base";
+import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import type { EndpointConnection, RequestLogin, WatchListener, WatchStream } from "@quorate/client";
 import type { RequestOptions, RequestResult } from "@quorate/transport";
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer } from "@quorate/wire";
-import { messageOf } from "../command-error";
 import { BATCHED, METHODS } from "./endpoint-operations";
 import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch } from "./endpoint-watch";

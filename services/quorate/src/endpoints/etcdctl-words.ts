@@ -1,4 +1,4 @@
-import { goBoolean } from "../member/go-values";
+import { goBoolean } from "@quorate/member";
 
 /** etcdctl's flags that may stand before the command. True: the next word is the value, unless it follows "=". */
 const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([

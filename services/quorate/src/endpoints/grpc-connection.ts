@@ -1,7 +1,6 @@
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectSocket, type Socket } from "node:net";
-import { startTimer } from "@quorate/base";
-import { messageOf } from "../command-error";
+import { startTimer, messageOf } from "@quorate/base";
 import type { EndpointAddress } from "./endpoint-address";
 import type { EndpointSettings } from "./endpoint-settings";
 import { framed, MessageReader } from "./message-reader";

@@ -2,7 +2,7 @@ import { open, rename, rm, type FileHandle } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { CommandError } from "../command-error";
-import { systemReason } from "../system-reason";
+import { systemReason } from "@quorate/service";
 
 export interface Output {
   write(text: string): Promise<void>;

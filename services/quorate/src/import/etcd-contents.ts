@@ -6,10 +6,10 @@ import {
   revisionOfKey,
   type DatabaseReader,
   type EtcdLease,
-} from "@quorate/bbolt";
+  etcdAuthRows,
+} from "@quorate/etcd-data";
 import { decodeEtcdAuth, decodeMessage, mvccpb, signedId } from "@quorate/wire";
 import type { ExportedUsers } from "../export/export-format";
-import { etcdAuthRows } from "./etcd-auth-rows";
 import type { CurrentKey, ImportSource } from "./import-source";
 
 /**

@@ -13,7 +13,7 @@ import {
 } from "../export/export-format";
 import { contentsOf } from "./file-contents";
 import type { ImportSource } from "./import-source";
-import { InputFile } from "./input-file";
+import { InputFile } from "@quorate/etcd-data";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-export-"));
 afterAll(() => rmSync(folder, { recursive: true }));

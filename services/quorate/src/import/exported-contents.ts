@@ -13,7 +13,7 @@ import {
 } from "../export/export-format";
 import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
 import type { CurrentKey, ImportedLease, ImportSource } from "./import-source";
-import type { InputFile } from "./input-file";
+import type { InputFile } from "@quorate/etcd-data";
 
 /** TTL for a lease that ended during the export. It is short, because the lease's keys must end here too. */
 const ENDED_LEASE_TTL_SECONDS = 60;

@@ -1,12 +1,11 @@
 import { editedText, FILE_HEAD_BYTES, fileKindOf } from "@quorate/base";
-import { DamagedDatabaseError, DatabaseReader, isDatabase } from "@quorate/bbolt";
+import { DamagedDatabaseError, DatabaseReader, isDatabase, type InputFile } from "@quorate/etcd-data";
 import { DecodeError } from "@quorate/wire";
 import { CommandError } from "../command-error";
 import { EtcdContents } from "./etcd-contents";
 import { ExportedContents } from "./exported-contents";
 import { linesOf } from "./file-lines";
 import type { ImportSource } from "./import-source";
-import type { InputFile } from "./input-file";
 import { checkSnapshotDigest } from "./snapshot-digest";
 import { TypedContents } from "./typed-contents";
 

@@ -1,8 +1,8 @@
-import { textEncodingOf } from "@quorate/base";
+import { textEncodingOf, messageOf } from "@quorate/base";
 import { ZodError } from "zod";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 import { EXPORT_LINE_BYTES_MAX } from "../export/export-format";
-import type { InputFile } from "./input-file";
+import type { InputFile } from "@quorate/etcd-data";
 
 const READ_BYTES = 1024 * 1024;
 /** A CR at the end of what was read may be half of a CRLF. */

@@ -7,7 +7,8 @@ import { parseOutputFormat, renderCounts, textLine } from "../kv/output-format";
 import { contentsOf } from "./file-contents";
 import type { CurrentKey, ImportSource } from "./import-source";
 import { ImportTarget } from "./import-target";
-import { InputFile } from "./input-file";
+import { systemReason } from "@quorate/service";
+import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "./progress-line";
 import { forEachConcurrently } from "./retries";
@@ -43,7 +44,7 @@ export function importCommand(): Command {
     )
     .action(async (path: string, flags: ImportFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      using file = new InputFile(path);
+      using file = openInput(path);
       const contents = contentsOf(file, { checkHash: flags.skipHashCheck !== true });
       await withClient(flags, (client) => importContents(contents, client, flags));
       const { keyCount: keys, revision } = contents;
@@ -110,4 +111,12 @@ function* batchesOf(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]
     bytes += size;
   }
   if (batch.length > 0) yield batch;
+}
+
+function openInput(path: string): InputFile {
+  try {
+    return new InputFile(path);
+  } catch (cause) {
+    throw new CommandError(`Cannot read ${path}: ${systemReason(cause)}.`, 1, { cause });
+  }
 }

@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { hexOf } from "@quorate/base";
-import { hasSnapshotDigest, SNAPSHOT_DIGEST_BYTES } from "@quorate/bbolt";
+import { hasSnapshotDigest, SNAPSHOT_DIGEST_BYTES, type InputFile } from "@quorate/etcd-data";
 import { CommandError } from "../command-error";
-import type { InputFile } from "./input-file";
 
 const READ_BYTES = 1024 * 1024;
 

@@ -3,7 +3,7 @@ import { CommandError } from "../command-error";
 import { decodeTypedKey } from "../export/export-format";
 import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
 import type { CurrentKey, ImportSource } from "./import-source";
-import type { InputFile } from "./input-file";
+import type { InputFile } from "@quorate/etcd-data";
 
 /** Reads a file with `{"key": …, "value": …}` on each line, in any order. It has no header and no hash. */
 export class TypedContents implements ImportSource {

@@ -1,7 +1,7 @@
 import type { Member, MemberStatus, QuorateClient } from "@quorate/client";
 import { majorityProblem } from "@quorate/inspection";
-import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/process";
 import { independentBrokers } from "@quorate/transport-nats";
+import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/service";
 import type { ReachedCluster } from "./connection";
 
 const BROKER_ANSWER_MS = 1000;

@@ -11,7 +11,7 @@ import {
 import { EndpointPool } from "../endpoints/endpoint-pool";
 import { durationMsOf, endpointSettings, withEtcdctlVariables } from "../endpoints/endpoint-settings";
 import { EndpointTransport } from "../endpoints/endpoint-transport";
-import { localCredentials, memberLogin, type MemberUser } from "../member/member-login";
+import { localCredentials, memberLogin, type MemberUser } from "@quorate/member";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
 import { credentialsOf } from "./credentials";
 import { DeniedRequest } from "./denied-request";

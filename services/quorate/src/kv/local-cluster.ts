@@ -1,7 +1,7 @@
 import { askBroker } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../command-error";
 import { commandName } from "../command-name";
-import { localNatsUrl, NATS_PORTS } from "../member/nats-port";
+import { localNatsUrl, NATS_PORTS } from "@quorate/member";
 import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 

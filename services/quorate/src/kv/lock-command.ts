@@ -1,6 +1,7 @@
+import { messageOf } from "@quorate/base";
 import { exactly, type HeldLock, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 import { wordBytes } from "../word-bytes";
 import { clusterCommand, ttlSecondsOf, type OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { CommandError } from "../command-error";
-import { systemReason } from "../system-reason";
+import { systemReason } from "@quorate/service";
 import { exitCodeOf } from "./interruption";
 
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;

@@ -10,7 +10,7 @@ import {
   type WatchEvent,
 } from "@quorate/client";
 import type { Command } from "commander";
-import { goBoolean } from "../member/go-values";
+import { goBoolean } from "@quorate/member";
 import type { OutputFormat } from "./output-format";
 
 export interface HexFlags {

@@ -7,7 +7,7 @@ import {
   type TransactionPlan,
 } from "@quorate/client";
 import { CommandError, usageError } from "../command-error";
-import { goBoolean } from "../member/go-values";
+import { goBoolean } from "@quorate/member";
 import { wordBytes } from "../word-bytes";
 import { leaseIdOf } from "./cluster-command";
 import { putOptions, type PutFlags } from "./put-flags";

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
+import { messageOf } from "@quorate/base";
 import { BrokerAccessError } from "@quorate/transport-nats";
-import { CommandError, messageOf } from "../command-error";
+import { CommandError } from "../command-error";
 import { DATA_DIR_DEFAULT, readClusterFile } from "../dev/cluster-file";
 import { commandFor, shownPath } from "../dev/hints";
 import type { ClusterAddress } from "./cluster-address";

@@ -12,7 +12,7 @@ export function memberRunCommand(): Command {
     .argument("[flags...]")
     .action(async (argv: readonly string[]) => {
       // Loaded only here, because the other commands don't need the services.
-      const { runMember } = await import("./run-member.js");
+      const { runMember } = await import("./server.js");
       await runMember(argv, process.env);
     });
 }

@@ -1,15 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
-import { hexId, parseHexId } from "@quorate/base";
+import { hexId, parseHexId, messageOf } from "@quorate/base";
 import type { RestoredMember } from "@quorate/raft-node";
 import { parseClusterName } from "@quorate/wire";
-import { messageOf, usageError } from "../command-error";
+import { usageError } from "../command-error";
 import { commandName, programRoot } from "../command-name";
 import { writeTopology } from "../dev/data-directory";
 import { commandFor } from "../dev/hints";
 import { CLUSTER_DEFAULT, MEMBERS_DEFAULT, newTopology } from "../dev/topology";
-import { writeMember } from "../member/member-file";
-import { foundedClusterId, founderId, parseInitialCluster } from "../member/member-ids";
+import { writeMember, foundedClusterId, founderId, parseInitialCluster } from "@quorate/member";
 import { countOf, type RestoreFlags } from "./restore-flags";
 
 /** The contents of a restored data directory. */

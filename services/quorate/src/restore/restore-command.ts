@@ -4,7 +4,7 @@ import type { RestorePoint } from "@quorate/backup";
 import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
 import { CommandError } from "../command-error";
-import { systemReason } from "../system-reason";
+import { systemReason } from "@quorate/service";
 import { ProgressLine } from "../import/progress-line";
 import { formerMembers } from "./former-members";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";

@@ -1,7 +1,7 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
 import { membersOf, votersOf, type MemberId } from "@quorate/raft";
 import { SINCE, type Alarm, type ApplyReport } from "@quorate/state-machine";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import { encodeApplyReport, encodeCommandBatch, type IntegrityNote } from "@quorate/wire";
 import type { NodeView } from "../consensus/raft-actor";
 import type { AnswerFailedReport } from "../answers/answer-failure";

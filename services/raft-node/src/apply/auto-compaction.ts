@@ -1,4 +1,4 @@
-import { parseDurationMs } from "@quorate/process";
+import { parseDurationMs } from "@quorate/service";
 import type { Revision } from "@quorate/mvcc";
 
 export type AutoCompactionMode = "periodic" | "revision";

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Role, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { decodeCommandBatch, encodeProposeResponse, type NodeAnswer } from "@quorate/wire";
 import { compactionSchedule, type AutoCompaction } from "./auto-compaction";
 import { Ticker } from "../consensus/ticker";

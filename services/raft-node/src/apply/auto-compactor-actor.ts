@@ -1,6 +1,6 @@
 import type { Actor, ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import { decodeProposeResponse, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
 import { compactionSchedule, type AutoCompaction, type CompactionSchedule } from "./auto-compaction";
 import type { NodeView } from "../consensus/raft-actor";

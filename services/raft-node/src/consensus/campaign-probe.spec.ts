@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { CampaignProbe } from "./campaign-probe";
 import type { RaftMessage } from "./raft-messages";
 

@@ -11,7 +11,7 @@ import {
 } from "@quorate/raft";
 import { SINCE, type ClusterMember, type Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
-import type { Logger, TraceContext, Tracer } from "@quorate/process";
+import type { Logger, TraceContext, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
 import { listMembers } from "../answers/results";

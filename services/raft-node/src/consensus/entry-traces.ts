@@ -1,4 +1,4 @@
-import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/process";
+import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import type { EntryId, Message } from "@quorate/raft";
 import type { Headers } from "@quorate/transport";
 

@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   encodePeerEnvelope,

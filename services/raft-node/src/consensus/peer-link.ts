@@ -1,7 +1,7 @@
 import { type ActorRef, hexId } from "@quorate/base";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
 import { CLUSTER_VERSION_FIRST } from "@quorate/state-machine";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   decodePeerEnvelope,

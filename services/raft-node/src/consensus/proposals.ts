@@ -1,5 +1,5 @@
 import type { EntryId, LogIndex, MemberId, RefusalReason, Term } from "@quorate/raft";
-import type { TraceContext } from "@quorate/process";
+import type { TraceContext } from "@quorate/service";
 import {
   encodeProposeResponse,
   type AnswerAs,

@@ -10,7 +10,7 @@ import type {
   Term,
 } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
-import type { TraceContext } from "@quorate/process";
+import type { TraceContext } from "@quorate/service";
 import { DiskStall } from "./disk-stall";
 import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "../membership/membership-changes";

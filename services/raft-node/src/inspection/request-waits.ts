@@ -1,5 +1,5 @@
 import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
-import type { TraceContext } from "@quorate/process";
+import type { TraceContext } from "@quorate/service";
 import type { LogIndex } from "@quorate/raft";
 import type { Headers } from "@quorate/transport";
 import { MEMBER_STEPS, waitHeaders, type MemberStep, type MemberWaits } from "@quorate/wire";

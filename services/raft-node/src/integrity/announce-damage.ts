@@ -1,5 +1,5 @@
 import type { LogStart } from "@quorate/storage";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
 import { connectToBroker } from "../startup/connect-to-broker";
 import type { NodeOptions } from "../options";

@@ -1,7 +1,7 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import {
   encodeAlarmRequest,
   encodeCommandBatch,

@@ -2,7 +2,7 @@ import type { LeaseId } from "@quorate/lease";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { Command, LeaseChange } from "@quorate/state-machine";
 import { encodeProposeResponse, etcdserverpb, type LeaseQuery } from "@quorate/wire";
-import { LEASE, LessorBench as Bench, SELF, TERM, TTL_MS, ttlOf } from "../testing/lessor-bench";
+import { LEASE, LessorBench as Bench, SELF, TERM, TTL_MS, ttlOf } from "../../testing/lessor-bench";
 
 const keepAlive: LeaseQuery = { kind: "keep-alive", id: LEASE };
 const ended: LeaseChange = { kind: "ended", id: LEASE, sequence: 4 };

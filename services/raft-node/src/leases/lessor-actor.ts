@@ -2,7 +2,7 @@ import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@qu
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
-import type { Tracer } from "@quorate/process";
+import type { Tracer } from "@quorate/service";
 import {
   decodeProposeResponse,
   encodeCommandBatch,

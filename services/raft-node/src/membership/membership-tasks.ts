@@ -1,7 +1,7 @@
 import type { ActorRef } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
 import type { NodeView } from "../consensus/raft-actor";

@@ -1,4 +1,4 @@
-import type { MetricRegistry, Sample } from "@quorate/process";
+import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../consensus/peer-traffic";
 import { diskOf } from "../inspection/machine-facts";

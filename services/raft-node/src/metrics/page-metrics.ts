@@ -1,4 +1,4 @@
-import { MetricRegistry, registerMemberMetrics } from "@quorate/process";
+import { MetricRegistry, registerMemberMetrics } from "@quorate/service";
 import type { RunningNode } from "../wiring";
 
 /**

@@ -1,5 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
-import { MetricRegistry } from "@quorate/process";
+import { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";

@@ -1,5 +1,5 @@
 import { Histogram, ROUND_TRIP_SECONDS, type Clock, type Timer } from "@quorate/base";
-import type { MetricRegistry } from "@quorate/process";
+import type { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";

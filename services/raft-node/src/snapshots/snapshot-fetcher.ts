@@ -1,6 +1,6 @@
 import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
 import type { MemberId, RaftEffect } from "@quorate/raft";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
   DecodeError,

@@ -1,6 +1,6 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { BackupServer } from "./backup-server";

@@ -2,7 +2,7 @@ import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemorySnapshotStorage, MemoryStatePlace } from "@quorate/storage";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   decodeSnapshotChunk,

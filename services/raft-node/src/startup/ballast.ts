@@ -3,7 +3,7 @@ import { existsSync, rmSync, statfsSync, statSync, truncateSync } from "node:fs"
 import { open, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pause, type Clock, type Timer } from "@quorate/base";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 
 /** The file's name in the data directory. */
 export const BALLAST_FILE = "ballast";

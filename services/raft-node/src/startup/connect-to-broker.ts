@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import { connectService, type ServiceConnection } from "@quorate/process";
+import { connectService, type ServiceConnection } from "@quorate/service";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
 import type { NodeOptions } from "../options";

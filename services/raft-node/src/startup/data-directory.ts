@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { namesIn } from "@quorate/process";
+import { namesIn } from "@quorate/service";
 import type { Configuration } from "@quorate/raft";
 import { StorageIdentityError, type LogFoundation } from "@quorate/storage";
 import { prepareFounding, readFoundingRecord } from "./founding/founding-record";

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { pause, systemClock } from "@quorate/base";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects, type NodeStatus } from "@quorate/wire";

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
 import type { EntryId } from "@quorate/raft";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { LogStart } from "@quorate/storage";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { LateReads } from "../answers/late-reads";

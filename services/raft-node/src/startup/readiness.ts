@@ -1,4 +1,4 @@
-import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/process";
+import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { DecodeError, decodeNodeStatus, type NodeStatus, type Subjects } from "@quorate/wire";

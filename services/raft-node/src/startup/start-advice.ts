@@ -5,7 +5,7 @@ import {
   freeSpaceAdvice,
   voterCountAdvice,
   type Advice,
-} from "@quorate/process";
+} from "@quorate/service";
 import { independentBrokers } from "@quorate/transport-nats";
 import type { NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";

@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { lendMemory } from "@quorate/base";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { LogStart } from "@quorate/storage";
 import type { DatabaseShare } from "@quorate/storage-rocksdb";
 import { REUSED_BYTES_MIN } from "../answers/answer-memory";

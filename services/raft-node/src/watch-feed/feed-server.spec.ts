@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { NO_TRACER } from "@quorate/process";
+import { NO_TRACER } from "@quorate/service";
 import type { MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "@quorate/transport";
 import {

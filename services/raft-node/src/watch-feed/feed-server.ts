@@ -1,7 +1,7 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
-import { traceContextOf, traceHeaders, type Span, type TraceContext, type Tracer } from "@quorate/process";
+import { traceContextOf, traceHeaders, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   DecodeError,

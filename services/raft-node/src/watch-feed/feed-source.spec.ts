@@ -8,7 +8,7 @@ import {
   encodeHistoryRequest,
   type FeedBatchMessage,
 } from "@quorate/wire";
-import { StateFixture } from "../../../../libs/state-machine/src/testing/state-fixture";
+import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import type { AnswerFailedReport } from "../answers/answer-failure";
 import { FEED_BYTES_MAX, FeedSource } from "./feed-source";
 import { KeptHistory } from "./kept-history";

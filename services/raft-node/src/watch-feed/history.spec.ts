@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { NO_LEASE, type Revision } from "@quorate/mvcc";
 import type { EventPosition } from "@quorate/watch";
 import { decodeHistoryResponse, mvccpb, type HistoryRequest, type HistoryResponse } from "@quorate/wire";
-import { StateFixture } from "../../../../libs/state-machine/src/testing/state-fixture";
+import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import { encodeHistory } from "./history";
 
 function put(key: string, value: string) {

@@ -8,7 +8,7 @@ import {
 } from "@quorate/auth";
 import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
-import { callerOfToken, type TokenProvider } from "@quorate/process";
+import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import { ACCESS_STATUS, type AuthStamp, type FeedPosition } from "@quorate/wire";
 
 /** The sender of a watch that no gateway has checked. */

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { WatchHub, type WatchEvent } from "@quorate/watch";
 import { mvccpb, parseClusterName, Subjects } from "@quorate/wire";
 import { EVENT_STREAM, EventPublisher } from "./event-publisher";

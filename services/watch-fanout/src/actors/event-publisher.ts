@@ -1,6 +1,6 @@
 import { assertNever } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
 import { eventMessageOf, type Subjects } from "@quorate/wire";

@@ -8,7 +8,8 @@ import {
 } from "@quorate/auth";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { createLogger, newTokenProvider, NO_TRACER } from "@quorate/process";
+import { createLogger, NO_TRACER } from "@quorate/service";
+import { newTokenProvider } from "@quorate/tokens";
 import type { SourceId, StreamId, WatchCommand, WatcherNumber } from "@quorate/watch";
 import { decodeWatchDelivery, mvccpb, parseClusterName, Subjects, type FeedPosition } from "@quorate/wire";
 import { readJsonRequest } from "../json/json-request";

@@ -1,6 +1,7 @@
 import { type Actor, assertNever } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { TokenProvider, TraceContext, Tracer } from "@quorate/process";
+import type { TokenProvider } from "@quorate/tokens";
+import type { TraceContext, Tracer } from "@quorate/service";
 import {
   WatchHub,
   type HistoryQuery,

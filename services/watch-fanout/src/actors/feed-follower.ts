@@ -1,5 +1,5 @@
 import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
-import { traceContextOf, type Logger, type TraceContext } from "@quorate/process";
+import { traceContextOf, type Logger, type TraceContext } from "@quorate/service";
 import {
   lastingPayload,
   type InboundMessage,

@@ -1,6 +1,6 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { traceHeaders, type TraceContext } from "@quorate/process";
+import { traceHeaders, type TraceContext } from "@quorate/service";
 import { lastingPayload, type RequestResult, type Transport } from "@quorate/transport";
 import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
 import {

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import type { Logger, TraceContext } from "@quorate/process";
+import type { Logger, TraceContext } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { SourceId, StreamId, WatchCommand, WatchDelivery, WatchHub } from "@quorate/watch";
 import {

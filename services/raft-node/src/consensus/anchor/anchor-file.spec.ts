@@ -1,8 +1,9 @@
-import { anchorContract, SlottedAnchor } from "@quorate/storage";
+import { SlottedAnchor } from "@quorate/storage";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { anchorContract } from "../../../../../libs/storage/testing/anchor.contract";
 import { AnchorFile } from "./anchor-file";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-anchor-"));

@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { type LogIndex, type MemberId, type Term } from "@quorate/raft";
 import { SlottedAnchor, type AnchorRecord, type LogIdentity, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { SILENT_LOGGER } from "@quorate/process";
+import { SILENT_LOGGER } from "@quorate/service";
 import { parseClusterName } from "@quorate/wire";
 import { AnchorFile } from "../../consensus/anchor/anchor-file";
 import { ANCHOR_FILE, LOG_DIRECTORY } from "../data-directory";
 import { openAppliedState } from "../../snapshots/open-applied-state";
 import { anchorFindings, decideStart, type StartDecision } from "../start-up";
 import { forceNewCluster } from "./force-new-cluster";
-import { survivorEntries } from "../../testing/survivor-entries";
+import { survivorEntries } from "../../../testing/survivor-entries";
 import { planNewCluster } from "./plan-new-cluster";
 
 const SELF = 2n as MemberId;

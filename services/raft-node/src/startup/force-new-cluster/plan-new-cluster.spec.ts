@@ -3,7 +3,7 @@ import type { AppliedPosition } from "@quorate/state-machine";
 import { MemoryLogDisk, MemoryLogStorage, type LogIdentity } from "@quorate/storage";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { seededPrng } from "@quorate/base";
-import { survivorEntries } from "../../testing/survivor-entries";
+import { survivorEntries } from "../../../testing/survivor-entries";
 import { planNewCluster, type NewClusterRequest } from "./plan-new-cluster";
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;

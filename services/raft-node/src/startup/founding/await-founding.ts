@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import { decideFounding, type FoundingDecision, type FoundingSituation } from "./decide-founding";
 import type { Founders } from "./founders";
 import { describeCopies, LOST_DISKS_REMEDY } from "./founding-texts";

@@ -1,7 +1,7 @@
 import { hexId, type Clock, type Timer } from "@quorate/base";
 import { unstartedVoterProblem } from "@quorate/inspection";
-import type { Logger } from "@quorate/process";
 import type { NodeStatus } from "@quorate/wire";
+import type { Logger } from "@quorate/service";
 import type { Founders } from "./founders";
 import { describeCopies, LOST_DISKS_REMEDY } from "./founding-texts";
 import { judgeOthers, supersededText, type OwnCluster } from "./judge-others";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import { UNFOUNDED } from "@quorate/state-machine";
-import { SILENT_LOGGER, type Logger } from "@quorate/process";
+import { SILENT_LOGGER, type Logger } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import { encodeLeaderNotice, parseClusterName, Subjects, type NodeStatus } from "@quorate/wire";
 import { encodeAnswer } from "./founder-answer";

@@ -1,7 +1,7 @@
 import { hexId, type Clock } from "@quorate/base";
 import type { AppliedPosition, Membership } from "@quorate/state-machine";
 import { StorageIdentityError, type LogStart } from "@quorate/storage";
-import type { Logger } from "@quorate/process";
+import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, Subjects } from "@quorate/wire";
 import type { NodeOptions } from "../../options";

@@ -1,0 +1,119 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { connect, createServer, type AddressInfo, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { systemClock } from "@quorate/base";
+import { SILENT_LOGGER } from "@quorate/service";
+import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
+import { brokerAccess, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
+import { parseClusterName } from "@quorate/wire";
+import { brokerUsersText } from "../config/broker-users";
+import { writeNewCredentials } from "../config/credential-files";
+import { freePort } from "../net/ports";
+import { NatsEntrance, withLogin } from "./nats-entrance";
+
+const cluster = parseClusterName("c");
+const tls = {
+  files: { cert: testCertificate("server"), key: testKey("server") },
+  clientCertificates: false,
+  minVersion: "TLSv1.2",
+  maxVersion: "TLSv1.3",
+} as const;
+
+describe("NatsEntrance", () => {
+  let folder: string;
+  let broker: NatsServer;
+  let entrance: NatsEntrance;
+  let url: string;
+  let brokerCredentials: string;
+
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), "quorate-entrance-"));
+    brokerCredentials = join(folder, "admin.nkey");
+    const publicKey = writeNewCredentials(brokerCredentials);
+    url = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
+    const port = await freePort("127.0.0.1", 0);
+    entrance = new NatsEntrance(
+      { url, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
+      { logger: SILENT_LOGGER },
+    );
+    const logins = [{ name: "admin", roles: ["admin"], publicKey }] as const;
+    const users = { cluster, logins, allowsAnonymous: true, anonymousPassword: entrance.password };
+    broker = await startNatsServer({ port, config: brokerUsersText(users) });
+    await entrance.listen();
+  });
+
+  afterAll(async () => {
+    entrance.close();
+    await broker.stop();
+    rmSync(folder, { recursive: true });
+  });
+
+  /** Connects, and speaks with the broker. */
+  async function talk(settings: BrokerSettings): Promise<void> {
+    const { login: _, ...access } = brokerAccess(settings);
+    await using transport = await NatsTransport.connect({ ...access, name: "test" }, { clock: systemClock });
+    await transport.flush();
+  }
+
+  it("connects applications with TLS to the broker, with credentials and without", async () => {
+    const settings = { natsUrl: [url], brokerTrustedCaFile: testCertificate("authority") };
+    await talk(settings);
+    await talk({ ...settings, brokerCredentials });
+  });
+
+  it("leaves no way around TLS for programs without credentials", async () => {
+    await expect(talk({ natsUrl: [broker.url] })).rejects.toThrow(/Authorization Violation/i);
+    await talk({ natsUrl: [broker.url], brokerCredentials });
+  });
+
+  it("tells clients why the broker refuses them", async () => {
+    const wrong = join(folder, "wrong.nkey");
+    writeNewCredentials(wrong);
+    const settings = { natsUrl: [url], brokerTrustedCaFile: testCertificate("authority") };
+    await expect(talk({ ...settings, brokerCredentials: wrong })).rejects.toThrow(/Authorization Violation/i);
+  });
+
+  it("disconnects clients while the broker is not there", async () => {
+    const gone = await freePort("127.0.0.1", 0);
+    const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
+    const alone = new NatsEntrance(
+      { url: other, brokerUrl: `nats://127.0.0.1:${gone}`, tls, sharesInboxes: false },
+      { logger: SILENT_LOGGER },
+    );
+    await alone.listen();
+    const client = connect({ host: "127.0.0.1", port: Number(other.split(":").at(-1)) });
+    await new Promise((resolve) => void client.on("error", () => undefined).once("close", resolve));
+    alone.close();
+  });
+
+  it("disconnects clients of a broker that never ends its first line", async () => {
+    const endless: Server = createServer((socket) => {
+      socket.on("error", () => undefined).write(Buffer.alloc(128 * 1024, "x"));
+    });
+    await new Promise<void>((resolve) => endless.listen(0, "127.0.0.1", resolve));
+    const { port } = endless.address() as AddressInfo;
+    const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
+    const alone = new NatsEntrance(
+      { url: other, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
+      { logger: SILENT_LOGGER },
+    );
+    await alone.listen();
+    const client = connect({ host: "127.0.0.1", port: Number(other.split(":").at(-1)) });
+    await new Promise((resolve) => void client.on("error", () => undefined).once("close", resolve));
+    alone.close();
+    endless.close();
+  });
+});
+
+describe("withLogin", () => {
+  it.each([
+    ['CONNECT {"verbose":false}\r\n', 'CONNECT {"verbose":false,"user":"anonymous","pass":"secret"}\r\n'],
+    ['CONNECT {"nkey":"U1","sig":"x"}\r\n', 'CONNECT {"nkey":"U1","sig":"x"}\r\n'],
+    ['CONNECT {"user":"app","pass":"p"}\r\n', 'CONNECT {"user":"app","pass":"p"}\r\n'],
+    ["CONNECT {half\r\n", "CONNECT {half\r\n"],
+    ["PING\r\n", "PING\r\n"],
+  ])("turns %j into %j", (line, expected) => {
+    expect(withLogin(line, "secret")).toBe(expected);
+  });
+});

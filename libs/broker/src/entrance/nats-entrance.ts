@@ -1,0 +1,142 @@
+import { randomBytes } from "node:crypto";
+import { connect, createServer, type Server, type Socket } from "node:net";
+import { listenOn, parseListenUrl, type Logger } from "@quorate/service";
+import { TlsTermination, type TlsOptions } from "@quorate/tls";
+import { ANONYMOUS_USER } from "@quorate/wire";
+import { reachableUrls } from "../net/default-host";
+import { InboxGuard, type InboxGuardOptions } from "./inbox-guard";
+import { readLine } from "./read-line";
+
+export interface NatsEntranceOptions extends InboxGuardOptions {
+  /** Where applications connect: `tls://HOST:PORT` or `nats://HOST:PORT`. */
+  readonly url: string;
+  /** Address of this member's broker, on the loopback address. */
+  readonly brokerUrl: string;
+  /** For `tls://`. */
+  readonly tls: TlsOptions | undefined;
+}
+
+/** The first lines of both sides are longer in no client or broker. A login with a JWT has some KiB. */
+const LINE_BYTES_MAX = 64 * 1024;
+
+/**
+ * Accepts applications, and connects them with this member's broker. nats-server itself can't keep clients without a secret apart. It
+ * knows neither lists of revoked certificates nor allowed names, and would encrypt the member's own connections, too.
+ */
+export class NatsEntrance {
+  /** Lets clients without credentials in. Other programs of this machine don't know it, so they can't go around this entrance. */
+  readonly password = randomBytes(24).toString("base64url");
+  readonly #server: Server;
+  readonly #termination: TlsTermination | undefined;
+  /** The connection to the broker for each client, by the client's address, until the end of its handshake. */
+  readonly #waiting = new Map<string, Socket>();
+
+  /** @throws {TlsFilesError} */
+  constructor(
+    private readonly options: NatsEntranceOptions,
+    { logger, revoked }: { readonly logger: Logger; readonly revoked?: () => void },
+  ) {
+    this.#termination =
+      options.tls &&
+      new TlsTermination(options.tls, {
+        revoked,
+        now: () => performance.now(),
+        opened: (client) => void this.#join(client),
+        logger: logger.child({ natsUrl: options.url }),
+      });
+    this.#server = createServer({ noDelay: true }, (client) => void this.#greet(client));
+  }
+
+  /** The address for applications that learn it from another member's broker. */
+  get advertisedUrl(): string {
+    return reachableUrls([this.options.url])[0]!;
+  }
+
+  /** @throws {ListenError} The address can't be used. */
+  async listen(): Promise<void> {
+    await listenOn(this.#server, this.options.url);
+  }
+
+  /** Accepts no more connections. The broker ends those that exist. */
+  close(): void {
+    this.#server.close();
+  }
+
+  /** In NATS, the broker speaks first and without TLS. Its nonce belongs to one connection, so that must exist already. */
+  async #greet(client: Socket): Promise<void> {
+    const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
+    const address = addressOf(client);
+    client
+      .on("error", () => client.destroy())
+      .once("close", () => {
+        this.#waiting.delete(address);
+        broker.destroySoon();
+      });
+    broker
+      .on("error", () => broker.destroy())
+      .once("close", () => {
+        if (this.#waiting.delete(address)) client.destroy();
+      });
+    const greeting = await readLine(broker, LINE_BYTES_MAX);
+    if (greeting === undefined || client.destroyed) return void client.destroy();
+    this.#waiting.set(address, broker);
+    client.write(this.#greeting(greeting), () => {
+      if (this.#termination === undefined) void this.#join(client);
+      else this.#termination.take(client);
+    });
+  }
+
+  async #join(client: Socket): Promise<void> {
+    const broker = this.#waiting.get(addressOf(client));
+    if (broker === undefined) return void client.destroy();
+    this.#waiting.delete(addressOf(client));
+    client.on("error", () => client.destroy());
+    // The broker may have told the client why it closes the connection.
+    broker.once("close", () => client.destroySoon());
+    broker.pipe(client);
+    const given = await readLine(client, LINE_BYTES_MAX);
+    if (given === undefined) return void client.destroy();
+    const login = withLogin(given, this.password);
+    broker.write(login);
+    // A client with a secret has an inbox of its own, which the broker guards.
+    if (!login.includes(this.password)) return void client.pipe(broker);
+    const guard = new InboxGuard(this.options).on("error", () => client.destroy());
+    client.pipe(guard).pipe(broker);
+  }
+
+  /** Nobody needs credentials here, but whoever has some signs the nonce. */
+  #greeting(greeting: string): string {
+    const { tls } = this.options;
+    return changed(greeting, "INFO", ({ auth_required: _, ...info }) => ({
+      ...info,
+      ...(tls && { tls_required: true, tls_verify: tls.clientCertificates }),
+    }));
+  }
+}
+
+/** Adds a user to the login of a client that has no credentials. */
+export function withLogin(line: string, password: string): string {
+  return changed(line, "CONNECT", (login) =>
+    ["user", "auth_token", "nkey", "jwt"].some((name) => Boolean(login[name]))
+      ? login
+      : { ...login, user: ANONYMOUS_USER, pass: password },
+  );
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Changes the JSON of a protocol line. The broker refuses other lines itself. */
+function changed(line: string, verb: string, change: (fields: Fields) => Fields): string {
+  const [, json] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
+  if (json === undefined) return line;
+  try {
+    return `${verb} ${JSON.stringify(change(JSON.parse(json) as Fields))}\r\n`;
+  } catch {
+    return line;
+  }
+}
+
+/** The same before and after the handshake, and no two clients have it at the same time. */
+function addressOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress}:${remotePort}`;
+}

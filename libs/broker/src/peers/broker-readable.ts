@@ -1,0 +1,28 @@
+import { readFileSync } from "node:fs";
+import { certificatesIn } from "@quorate/service";
+import { readTlsFiles, type TlsFiles } from "@quorate/tls";
+
+/** Go skips a block that doesn't begin a line, as after a byte order mark, and knows no trust settings. */
+const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
+const KEY_TYPES = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521r1"]);
+
+/**
+ * Returns why nats-server can't use files that this process can use.
+ *
+ * @throws {TlsFilesError} This process can't use them either.
+ */
+export function whyBrokerCannotRead(files: TlsFiles): string | undefined {
+  const { cert = "", ca = [] } = readTlsFiles(files);
+  const odd = [files.cert, files.key, files.trustedCa].find(
+    (path) => path !== undefined && UNREADABLE_PEM.test(readFileSync(path, "latin1")),
+  );
+  if (odd !== undefined)
+    return `nats-server can't read ${odd}: it has a byte order mark, or is not plain PEM`;
+  const certificates = certificatesIn(Buffer.from([cert, ...ca].join("")));
+  const { asymmetricKeyType, asymmetricKeyDetails } = certificates[0]!.publicKey;
+  const keyType = asymmetricKeyDetails?.namedCurve ?? String(asymmetricKeyType);
+  if (!KEY_TYPES.has(keyType)) return `nats-server knows no keys of the type ${keyType}`;
+  if (certificates.some(({ serialNumber }) => serialNumber.startsWith("-")))
+    return "nats-server refuses certificates with a negative serial number";
+  return undefined;
+}

@@ -1,0 +1,94 @@
+import { resolve } from "node:path";
+import { isEncryptedUrl, TlsFilesError } from "@quorate/service";
+import { TlsFileWatch } from "@quorate/tls";
+import type { BrokerTls } from "../config/broker-config";
+import { whyBrokerCannotRead } from "./broker-readable";
+import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
+import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
+import { PEER_FLAGS } from "./peer-tls";
+
+const CHECK_MS = 1000;
+/** A broker always accepts them. It demands a list that isn't empty. */
+const SUITES_OF_13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
+
+/** The broker itself listens at the peer URL. It reads its certificates again when they have changed. */
+export function directRoutes(
+  options: PeerOptions,
+  { advertised, others }: RoutesOptions,
+  { logger }: RoutesDependencies,
+): BrokerRoutes {
+  const [peerUrl = ""] = options.listenPeerUrls;
+  const tls = isEncryptedUrl(peerUrl) || encryptsPlainUrls(options) ? brokerTls(options) : undefined;
+  let running: RunningBroker | undefined;
+  let peers = others;
+  let timer: NodeJS.Timeout | undefined;
+  return {
+    plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
+    started: (broker) => {
+      running = broker;
+      if (tls === undefined) return;
+      const files = { ...tls, flags: PEER_FLAGS };
+      const watch = new TlsFileWatch(files, () => performance.now());
+      timer = setInterval(() => {
+        try {
+          if (watch.changed() === undefined) return;
+          const reason = whyBrokerCannotRead(files);
+          if (reason !== undefined) throw new TlsFilesError(reason);
+          logger.info("the certificates of the peer URL were replaced, and count for new connections");
+          broker.reload();
+        } catch (error) {
+          logger.warn("cannot use the replaced certificates of the peer URL yet", { error });
+        }
+      }, CHECK_MS);
+      timer.unref();
+    },
+    connect: (peerUrls) => {
+      // A URL that needs a relay counts from the next start.
+      const added = peerUrls
+        .filter((url) => !peers.includes(url) && !advertised.includes(url))
+        .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
+      if (added.length === 0) return;
+      peers = [...peers, ...added];
+      running?.connectTo(peers);
+    },
+    close: () => clearInterval(timer),
+  };
+}
+
+/**
+ * Returns why the files demand a relay, although the options don't.
+ *
+ * @throws {TlsFilesError} A file can't be used.
+ */
+export function reasonInFiles(options: PeerOptions): string | undefined {
+  if (!encryptsPlainUrls(options)) return undefined;
+  const reason = whyBrokerCannotRead({ ...brokerTls(options), flags: PEER_FLAGS });
+  // A relay encrypts no http:// URL.
+  if (reason !== undefined && !options.listenPeerUrls.some(isEncryptedUrl))
+    throw new TlsFilesError(`${reason}. Correct the file, or use https:// peer URLs`, {
+      flag: PEER_FLAGS.cert,
+    });
+  return reason;
+}
+
+/** @throws {TypeError} A file is missing: `reasonForRelay` and the checks of the options prevent that. */
+export function brokerTls(options: PeerOptions): BrokerTls {
+  const { peerCertFile: cert, peerKeyFile: key, peerTrustedCaFile: trustedCa } = options;
+  if (cert === undefined || key === undefined || trustedCa === undefined)
+    throw new TypeError("a broker needs a certificate, its key and a CA");
+  const { cipherSuites: suites, tlsMinVersion } = options;
+  return {
+    ...{ cert: resolve(cert), key: resolve(key), trustedCa: resolve(trustedCa) },
+    // Without a suite for TLS 1.2, a broker accepts only TLS 1.3.
+    ...(tlsMinVersion === "TLS1.3" && { cipherSuites: SUITES_OF_13 }),
+    ...(tlsMinVersion !== "TLS1.3" &&
+      suites && { cipherSuites: [...SUITES_OF_13, ...suites.flatMap(nameInNats)] }),
+  };
+}
+
+/** nats-server has Go's older names of two suites. It refuses some of the weak ones, which no broker chooses. */
+function nameInNats(suite: string): string[] {
+  return /^TLS_ECDHE_.*(?:_GCM_|_CHACHA20_)/.test(suite)
+    ? [suite.replace(/(_CHACHA20_POLY1305)_SHA256$/, "$1")]
+    : [];
+}

@@ -1,0 +1,129 @@
+import { crc32c } from "@quorate/base";
+import { DamagedLogError } from "../file/errors";
+import { MalformedMessageError, ProtoReader } from "./proto-reader";
+
+/*
+ * A file of etcd's log (WAL) is a sequence of frames, followed by zeros, because etcd allocates the whole file at first:
+ *
+ *    length   8 bytes, little endian. Bits 0 to 55: length of the record. If the highest bit is set, bits 56 to 58: length of the padding
+ *    record   walpb.Record: type, checksum, data
+ *    padding  up to a multiple of 8 bytes
+ *
+ * The checksum is a CRC-32C over the data of all records since the first file. Each file begins with a record that repeats the last
+ * checksum of the file before it.
+ */
+
+export type LogRecordKind = "metadata" | "entry" | "state" | "checksum" | "snapshot";
+
+export interface LogRecord {
+  readonly kind: LogRecordKind;
+  /** A view into the file. */
+  readonly data: Uint8Array;
+  /** Where `data` begins in the file. */
+  readonly offset: number;
+}
+
+const KINDS: readonly (LogRecordKind | undefined)[] = [
+  undefined,
+  "metadata",
+  "entry",
+  "state",
+  "checksum",
+  "snapshot",
+];
+const LENGTH_BYTES = 8;
+const SECTOR_BYTES = 512;
+
+export interface LogFileOptions {
+  /** For errors. */
+  readonly name: string;
+  /** Only the last file may end in a torn record: etcd synced everything before it. */
+  readonly isLast: boolean;
+  /** The checksum at the end of the file before it. `undefined`: this is the first file, whose checksum is taken as it is. */
+  readonly checksum: number | undefined;
+}
+
+/**
+ * Reads the records of one file. A torn record at the end of the last file ends it, as after a crash: etcd had not acknowledged it.
+ *
+ * @returns The checksum at the end of the file.
+ * @throws {DamagedLogError}
+ */
+export function* logRecords(
+  file: Uint8Array,
+  { name, isLast, checksum }: LogFileOptions,
+): Generator<LogRecord, number, undefined> {
+  const view = new DataView(file.buffer, file.byteOffset, file.byteLength);
+  const damaged = (at: number, what: string): DamagedLogError =>
+    new DamagedLogError(`${name}, byte ${at}`, what);
+  let current = checksum ?? 0;
+  let at = 0;
+  while (at + LENGTH_BYTES <= file.length) {
+    const low = view.getUint32(at, true);
+    const high = view.getUint32(at + 4, true);
+    if (low === 0 && high === 0) return current;
+    const length = (high & 0xff_ffff) * 2 ** 32 + low;
+    const padding = high >>> 31 === 1 ? (high >>> 24) & 0x7 : 0;
+    const from = at + LENGTH_BYTES;
+    const end = from + length + padding;
+    if (end > file.length) {
+      if (isLast) return current;
+      throw damaged(at, "the file ends in a record");
+    }
+    const isTorn = (): boolean => isLast && hasEmptySector(file, from, end);
+    const record = recordIn(file.subarray(from, from + length));
+    if (record === undefined) {
+      if (isTorn()) return current;
+      throw damaged(at, "a record is malformed");
+    }
+    const { kind, data } = record;
+    if (kind === "checksum") {
+      const expected = at === 0 ? checksum : current;
+      if (expected !== undefined && record.checksum !== expected)
+        throw damaged(at, "the file does not continue the one before it");
+      current = record.checksum;
+    } else {
+      const next = crc32c(data, current);
+      if (next !== record.checksum) {
+        if (isTorn()) return current;
+        throw damaged(at, "the checksum of a record is wrong");
+      }
+      current = next;
+      yield { kind, data, offset: data.byteOffset - file.byteOffset };
+    }
+    at = end;
+  }
+  return current;
+}
+
+function recordIn(
+  bytes: Uint8Array,
+): { readonly kind: LogRecordKind; readonly data: Uint8Array; readonly checksum: number } | undefined {
+  let [type, checksum, data] = [0, 0, bytes.subarray(0, 0)];
+  try {
+    const reader = new ProtoReader(bytes);
+    while (reader.next()) {
+      if (reader.field === 1) type = reader.number();
+      else if (reader.field === 2) checksum = reader.number();
+      else if (reader.field === 3) data = reader.view();
+    }
+  } catch (error) {
+    if (error instanceof MalformedMessageError) return undefined;
+    throw error;
+  }
+  const kind = KINDS[type];
+  return kind && { kind, data, checksum };
+}
+
+/**
+ * Whether a sector that the frame covers holds only zeros. Disks write whole sectors, so a crash leaves those that were not written
+ * as they were allocated. Any other difference is damage.
+ */
+function hasEmptySector(file: Uint8Array, from: number, to: number): boolean {
+  for (let start = from; start < to;) {
+    const end = Math.min(to, start - (start % SECTOR_BYTES) + SECTOR_BYTES);
+    if (file.subarray(start, end).every((byte) => byte === 0)) return true;
+    start = end;
+  }
+  return false;
+}

@@ -1,0 +1,18 @@
+import { isEndRowKey, modOfHistoryKey } from "../src/history-row";
+import { type StoredVersion, UnreadValue, versionInHistory, versionInLatest } from "../src/stored-version";
+
+export { holdsValue } from "../src/event-row";
+
+/** The key of the event row to which a row of `latest` or `history` refers; `undefined` if it refers to none. */
+export function referredEventRow(
+  column: "latest" | "history",
+  key: Uint8Array,
+  row: Uint8Array,
+): Uint8Array | undefined {
+  const { value } = column === "latest" ? versionInLatest(key, row) : (pastVersion(key, row) ?? {});
+  return value instanceof UnreadValue && value.column === "event" ? value.rowKey : undefined;
+}
+
+function pastVersion(key: Uint8Array, row: Uint8Array): StoredVersion | undefined {
+  return isEndRowKey(key) ? undefined : versionInHistory(key, modOfHistoryKey(key), row);
+}

@@ -1,0 +1,46 @@
+import { assertNever, hexId, parseHexId, textOf, utf8 } from "@quorate/base";
+import { changeConfiguration, type ConfigurationChange } from "../src/configuration/change";
+import type { Configuration, Entry, MemberId } from "../src/types";
+
+/**
+ * The data of configuration entries in specs, for example "replace 1 4". An empty text ends a joint configuration. In
+ * production the shell defines this format.
+ */
+export function configurationData(change: ConfigurationChange): Uint8Array {
+  return utf8(describeChange(change));
+}
+
+export function changeOf(data: Uint8Array): ConfigurationChange {
+  if (data.length === 0) return { kind: "leave-joint" };
+  const [kind, ...ids] = textOf(data).split(" ");
+  const [member, by] = ids.map((id) => parseHexId(id) as MemberId);
+  if (kind === "replace") return { kind, member: member!, by: by! };
+  return { kind: kind as "add-voter", member: member! };
+}
+
+/** Applies the configuration entries among `entries`. A change that is not allowed changes nothing. */
+export function configurationAfter(configuration: Configuration, entries: readonly Entry[]): Configuration {
+  let result = configuration;
+  for (const { type, data } of entries) {
+    if (type !== "configuration") continue;
+    const change = changeConfiguration(result, changeOf(data));
+    if (change.ok) result = change.configuration;
+  }
+  return result;
+}
+
+export function describeChange(change: ConfigurationChange): string {
+  switch (change.kind) {
+    case "leave-joint":
+      return change.kind;
+    case "replace":
+      return `${change.kind} ${hexId(change.member)} ${hexId(change.by)}`;
+    case "add-learner":
+    case "add-voter":
+    case "promote":
+    case "remove":
+      return `${change.kind} ${hexId(change.member)}`;
+    default:
+      return assertNever(change);
+  }
+}

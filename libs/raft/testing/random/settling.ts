@@ -1,0 +1,137 @@
+import { randomInteger } from "@quorate/base";
+import { isJoint } from "../../src/configuration/change";
+import { membersOf } from "../../src/quorum/quorum";
+import { describeConfiguration, nameOf } from "../describe";
+import { isQuorum } from "../naive-quorum";
+import type { SimulatedMember } from "../simulated-member";
+import type { InTransit } from "./random-network";
+import type { OperatedCluster, RandomOperator } from "./random-operator";
+
+/** The part of a random cluster that is needed to end its faults and to check it. */
+export interface SettlingCluster extends OperatedCluster {
+  readonly operator: RandomOperator;
+  start(member: SimulatedMember): void;
+  release(): void;
+  arrive(message: InTransit): void;
+  snapshotWork(member: SimulatedMember, succeeds: boolean): boolean;
+}
+
+/** The time in which a healthy cluster must elect a leader, commit and catch up: at least seven election timeouts. */
+const SETTLE_TICKS = 60;
+const PROPOSE_AT_TICK = 40;
+const GIVE_UP_VIEWS_AT_TICK = 20;
+/** The maximum number of message rounds within a tick. More means that members answer each other forever. */
+const ROUNDS_MAX = 2000;
+
+/**
+ * Ends all faults and checks that the cluster works again. First only a majority is running, if possible, then all
+ * members.
+ */
+export function settle(cluster: SettlingCluster): void {
+  cluster.network.heal();
+  cluster.release();
+  const frozen = drawMinority(cluster);
+  if (frozen.length > 0) {
+    const active = cluster.members.filter((member) => !frozen.includes(member));
+    for (const member of frozen) if (member.running) cluster.crashes.crash(member);
+    if (cluster.failed) return;
+    const leader = work(cluster, active);
+    if (cluster.failed) return;
+    if (leader === undefined)
+      return cluster.checker.breach("liveness", `no decision without ${namesOf(frozen)}`);
+    cluster.occurrences.note("decided without a minority");
+  }
+  const leader = work(cluster, cluster.members);
+  if (cluster.failed) return;
+  if (leader === undefined)
+    return cluster.checker.breach("liveness", "no decision after all faults have ended");
+  expectAgreement(cluster, leader);
+}
+
+/**
+ * Draws members that the others can do without. Returns none while a configuration change is unapplied or known only
+ * to a minority: until it is applied, the old voters are still needed.
+ */
+function drawMinority(cluster: SettlingCluster): SimulatedMember[] {
+  const { prng, members, checker, crashes } = cluster;
+  const { index, configuration } = checker.newest;
+  const knowing = members.filter((member) => member.disk.settled >= index && !crashes.isRetired(member));
+  if (crashes.isChanging || !isQuorum(configuration, idsOf(knowing))) return [];
+  const frozen: SimulatedMember[] = [];
+  const voters = members.filter(({ id }) => membersOf(configuration).includes(id));
+  for (let left = randomInteger(prng, 0, voters.length); left > 0; left -= 1) {
+    const [member] = voters.splice(randomInteger(prng, 0, voters.length - 1), 1);
+    if (crashes.canLead(configuration, [...frozen, member!])) frozen.push(member!);
+  }
+  return frozen;
+}
+
+/** @returns The leader, if it has committed a new command. */
+function work(cluster: SettlingCluster, active: readonly SimulatedMember[]): SimulatedMember | undefined {
+  const members = active.filter((member) => !cluster.crashes.isRetired(member));
+  for (const member of members) if (!member.running) cluster.start(member);
+  const leading = (): SimulatedMember | undefined =>
+    members.find((member) => member.raft.status().established);
+  let proposed: string | undefined;
+  for (let tick = 0; tick < SETTLE_TICKS && !cluster.failed; tick += 1) {
+    for (const member of members) cluster.step(member, { kind: "tick" });
+    // Closes views that their receivers don't read, because their logs already start later.
+    if (tick === GIVE_UP_VIEWS_AT_TICK)
+      for (const member of members) cluster.guard(member, () => member.giveUpViews());
+    drain(cluster, members);
+    const leader = leading();
+    if (leader === undefined || proposed !== undefined || tick < PROPOSE_AT_TICK) continue;
+    proposed = cluster.operator.proposeTo(leader);
+  }
+  const last = cluster.checker.lastCommitted;
+  return last !== undefined && Buffer.from(last.data).toString() === proposed ? leading() : undefined;
+}
+
+function drain(cluster: SettlingCluster, members: readonly SimulatedMember[]): void {
+  for (let round = 0; round < ROUNDS_MAX && !cluster.failed; round += 1) {
+    const messages = cluster.network.takeAll();
+    messages.forEach((message) => cluster.arrive(message));
+    let worked = messages.length > 0;
+    for (const member of members) while (workOnce(cluster, member)) worked = true;
+    if (!worked) return;
+  }
+  if (!cluster.failed)
+    cluster.checker.breach("liveness", "members of a healthy cluster send messages forever");
+}
+
+function workOnce(cluster: SettlingCluster, member: SimulatedMember): boolean {
+  if (!member.hasWork) return false;
+  let done = false;
+  cluster.guard(member, () => {
+    done =
+      member.completeWrite() ||
+      member.completeFetch() ||
+      member.completeApply() ||
+      cluster.snapshotWork(member, true);
+  });
+  return done && !cluster.failed;
+}
+
+/** Checks that every member in the leader's configuration has caught up. Other members may be behind. */
+function expectAgreement(cluster: SettlingCluster, leader: SimulatedMember): void {
+  const { checker } = cluster;
+  const { configuration } = leader.raft.status();
+  if (isJoint(configuration)) checker.breach("liveness", "a joint configuration is never left");
+  const last = checker.lastCommitted;
+  for (const member of cluster.members) {
+    if (!membersOf(configuration).includes(member.id)) continue;
+    const who = `${nameOf(member.id)} of ${describeConfiguration(configuration)}`;
+    if (checker.logOf(member.id).at(-1)?.chain !== last?.chain)
+      checker.breach("liveness", `${who} has another log after all faults have ended`);
+    if (member.raft.status().applied !== last?.index)
+      checker.breach("liveness", `${who} has not applied everything`);
+  }
+}
+
+function idsOf(members: readonly SimulatedMember[]): SimulatedMember["id"][] {
+  return members.map(({ id }) => id);
+}
+
+function namesOf(members: readonly SimulatedMember[]): string {
+  return members.map(({ id }) => nameOf(id)).join(",");
+}

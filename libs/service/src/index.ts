@@ -1,0 +1,107 @@
+export {
+  connectService,
+  type ServiceBrokerOptions,
+  type ServiceConnection,
+  type ServiceConnectionDependencies,
+} from "./connect-service";
+export { DIRECT_SETTINGS } from "./direct/direct-settings";
+export { memberDirectWay, type DirectHosts } from "./direct/direct-way";
+export { brokerCountAdvice, voterCountAdvice, type Advice } from "./options/cluster-advice";
+export {
+  ConfigurationError,
+  InformationRequest,
+  type ConfigurationProblem,
+} from "./options/configuration-error";
+export {
+  defineOptions,
+  optionsOfProcess,
+  type Environment,
+  type OptionDefinition,
+  type OptionDefinitions,
+  type OptionsOf,
+  type OptionsParser,
+  type ProgramDefinition,
+} from "./options/define-options";
+export { parseDurationMs } from "./options/duration";
+export {
+  fileSystemAdvice,
+  fileSystemOf,
+  freeSpaceAdvice,
+  mebibytes,
+  namesIn,
+  type FileSystem,
+} from "./options/file-system";
+export {
+  isEncryptedUrl,
+  isLocalUrl,
+  listenUrl,
+  parseListenUrl,
+  socketPathOf,
+  withPort,
+  type ListenAddress,
+} from "./options/listen-url";
+export { decimal, integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
+export {
+  BROKER_OPTIONS,
+  checkProbeOptions,
+  processName,
+  PROBE_OPTIONS,
+  SERVICE_OPTIONS,
+} from "./options/service-options";
+export { answer, answerJson, answerText, CORS_HEADERS, queryOf } from "./pages/answer";
+export { createHttp1Server, type Http1Options } from "./pages/http1-server";
+export type { HttpHandler, HttpRequest, HttpResponse } from "./pages/http-exchange";
+export { ensureFree, listenOn } from "./pages/listen";
+export { pageHandler, pathOf } from "./pages/page-handler";
+export {
+  brokerCheck,
+  instantCheck,
+  StopNotice,
+  type HealthCheck,
+  type HealthVerdict,
+} from "./pages/health-check";
+export { ListenError } from "./pages/listen-error";
+export {
+  PageServer,
+  pageServerOptions,
+  type PageServerDependencies,
+  type PageServerOptions,
+} from "./pages/page-server";
+export { healthPage, probePages, runChecks, type Page, type Probe } from "./pages/probe-pages";
+export { reduceFullCollections } from "./telemetry/reduce-full-collections";
+export { createLogger, SILENT_LOGGER } from "./telemetry/logger";
+export type { LogDestination, LogFacts, Logger, LoggerOptions, LogLevel } from "./telemetry/logger";
+export { Histogram, LATENCY_SECONDS } from "@quorate/base";
+export {
+  Counter,
+  METRICS_CONTENT_TYPE,
+  MetricRegistry,
+  type Labels,
+  type Sample,
+} from "./metrics/metric-registry";
+export { registerMemberMetrics } from "./metrics/member-metrics";
+export { registerProcessMetrics } from "./metrics/process-metrics";
+export {
+  runStateless,
+  STATELESS_EXIT,
+  type ProcessEnvironment,
+  type RunningService,
+  type StatelessOptions,
+} from "./run-stateless";
+export { samplerFor, TracingConfigurationError, type Sampler } from "./telemetry/sampling";
+export { onStopSignals } from "./stop-signals";
+export { startTracing, type Tracing, type TracingOptions } from "./telemetry/start-tracing";
+export * from "./telemetry/trace-context";
+export {
+  checkTlsSettings,
+  TLS_SETTINGS,
+  tlsOptionsOf,
+  tlsWarnings,
+  type AutoTlsSettings,
+  type TlsSettings,
+} from "./options/tls-settings";
+export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/tls";
+export { onUnexpectedError } from "./unexpected-errors";
+export { QUORATE_VERSION } from "./telemetry/version";
+export { NO_TRACER, type Span, type SpanAttributes, type SpanOptions, type Tracer } from "./telemetry/tracer";
+export { systemReason } from "./options/system-reason";

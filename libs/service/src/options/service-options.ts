@@ -1,0 +1,81 @@
+import type * as z from "zod";
+import type { OptionDefinition } from "./define-options";
+import { pageUrl } from "./listen-url";
+import { checkTlsSettings, PAGE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
+import { integer, listOf, matching, oneOf, text } from "./schemas";
+
+/** Options for the login to the brokers. A broker's URL can have a user and a password instead. */
+export const BROKER_OPTIONS = {
+  brokerCredentials: {
+    schema: text().optional(),
+    description:
+      "File with this process's secret for the brokers: an nkey seed, as quorate broker-config writes it, or a creds file from nsc",
+  },
+  brokerTrustedCaFile: {
+    schema: text().optional(),
+    description:
+      "PEM file with the CA that signs the brokers' certificates; for tls:// addresses and brokers that require TLS",
+  },
+  brokerCertFile: {
+    schema: text().optional(),
+    description: "PEM file with this process's client certificate, for brokers that ask for one",
+  },
+  brokerKeyFile: {
+    schema: text().optional(),
+    description: "PEM file with the private key of --broker-cert-file",
+  },
+} as const;
+
+/** Options of every service, for its own definitions. */
+export const SERVICE_OPTIONS = {
+  cluster: {
+    schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, '_' or '-'"),
+    description: "Name of the cluster; part of every NATS subject",
+    default: "default",
+  },
+  natsUrl: {
+    schema: listOf(
+      matching(/(nats:\/\/|tls:\/\/)?[^\s,/]+/, "a broker address such as nats://127.0.0.1:4222"),
+    ),
+    description: "Addresses of the NATS servers (brokers)",
+    default: ["nats://127.0.0.1:4222"],
+  },
+  ...BROKER_OPTIONS,
+  brokerWaitMs: {
+    schema: integer(0, 86_400_000),
+    description: "How long to try to reach a broker at the start",
+    unit: "ms",
+    default: 30_000,
+  },
+  logLevel: {
+    schema: oneOf("trace", "debug", "info", "warn", "error"),
+    description: "Least severe level that is logged",
+    default: "info",
+  },
+} as const;
+
+/** Options of services that serve only health and metrics pages over HTTP. */
+export const PROBE_OPTIONS = {
+  listenMetricsUrl: {
+    schema: listOf(pageUrl).optional(),
+    description:
+      "Addresses that serve /livez, /readyz, /health and /metrics; without it, they are not served",
+  },
+  ...PAGE_TLS_SETTINGS,
+} as const;
+
+/** @returns One sentence for each invalid combination of {@link PROBE_OPTIONS}. */
+export function checkProbeOptions(
+  options: TlsSettings & { readonly listenMetricsUrl?: readonly string[] | undefined },
+): string[] {
+  return checkTlsSettings(options, options.listenMetricsUrl ?? []);
+}
+
+/** Option for the name of the process. @param byDefault Name of the service. */
+export function processName(byDefault: string): OptionDefinition<z.ZodType<string>> {
+  return {
+    schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, '_', '.' or '-'"),
+    description: "Name of this process in its logs and on the broker",
+    default: byDefault,
+  };
+}

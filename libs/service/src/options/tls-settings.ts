@@ -1,0 +1,200 @@
+import { isEncryptedUrl } from "./listen-url";
+import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
+import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
+
+/** OpenSSL's names of all suites that etcd accepts for TLS 1.2. The last ones are so weak that OpenSSL has none. */
+const SUITES: ReadonlyMap<string, string | undefined> = new Map([
+  ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
+  ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
+  ["TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "ECDHE-ECDSA-CHACHA20-POLY1305"],
+  ["TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305", "ECDHE-ECDSA-CHACHA20-POLY1305"],
+  ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "ECDHE-RSA-AES128-GCM-SHA256"],
+  ["TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", "ECDHE-RSA-AES256-GCM-SHA384"],
+  ["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256", "ECDHE-RSA-CHACHA20-POLY1305"],
+  ["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", "ECDHE-RSA-CHACHA20-POLY1305"],
+  ["TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256", "ECDHE-ECDSA-AES128-SHA256"],
+  ["TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA", "ECDHE-ECDSA-AES128-SHA"],
+  ["TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA", "ECDHE-ECDSA-AES256-SHA"],
+  ["TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256", "ECDHE-RSA-AES128-SHA256"],
+  ["TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA", "ECDHE-RSA-AES128-SHA"],
+  ["TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA", "ECDHE-RSA-AES256-SHA"],
+  ["TLS_RSA_WITH_AES_128_GCM_SHA256", "AES128-GCM-SHA256"],
+  ["TLS_RSA_WITH_AES_256_GCM_SHA384", "AES256-GCM-SHA384"],
+  ["TLS_RSA_WITH_AES_128_CBC_SHA256", "AES128-SHA256"],
+  ["TLS_RSA_WITH_AES_128_CBC_SHA", "AES128-SHA"],
+  ["TLS_RSA_WITH_AES_256_CBC_SHA", "AES256-SHA"],
+  ["TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA", undefined],
+  ["TLS_RSA_WITH_3DES_EDE_CBC_SHA", undefined],
+  ["TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", undefined],
+  ["TLS_ECDHE_RSA_WITH_RC4_128_SHA", undefined],
+  ["TLS_RSA_WITH_RC4_128_SHA", undefined],
+]);
+/** All suites of TLS 1.3. They are safe, and always offered, as in etcd. */
+const SUITES_OF_13 = ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_GCM_SHA256"];
+
+const VERSIONS = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
+
+/** Options with etcd's names, to be spread into those of a service. */
+export const TLS_SETTINGS = {
+  certFile: {
+    schema: text().optional(),
+    description:
+      "PEM file with the server certificate for https:// addresses. A replaced file is used for new connections, without a restart",
+  },
+  keyFile: { schema: text().optional(), description: "PEM file with the private key of --cert-file" },
+  trustedCaFile: {
+    schema: text().optional(),
+    description:
+      "PEM file with the CA that signs client certificates; with it, every client needs a certificate",
+  },
+  clientCertAuth: {
+    schema: onOrOff(),
+    description:
+      "Require client certificates, and take their common names as users. Without --trusted-ca-file, the CAs count that the system trusts",
+    default: false,
+  },
+  clientCrlFile: {
+    schema: text().optional(),
+    description: "File with the revoked client certificates (CRL), in PEM or DER",
+  },
+  clientCertAllowedHostname: {
+    schema: listOf(text()).optional(),
+    description: "Host names or IP addresses, one of which a client certificate must have",
+  },
+  autoTls: {
+    schema: onOrOff(),
+    description: "Serve https:// addresses with a self-signed certificate if there is no --cert-file",
+    default: false,
+  },
+  selfSignedCertValidity: {
+    schema: integer(1, 100),
+    description: "How long a new self-signed certificate is valid",
+    unit: "years",
+    default: 1,
+  },
+  cipherSuites: {
+    schema: listOf(
+      matching(new RegExp([...SUITES.keys(), ...SUITES_OF_13].join("|")), "the IANA name of a cipher suite"),
+    ).optional(),
+    description: "Cipher suites for TLS 1.2, by their IANA names",
+  },
+  tlsMinVersion: {
+    schema: oneOf("TLS1.2", "TLS1.3"),
+    description: "Oldest TLS version that is accepted",
+    default: "TLS1.2",
+  },
+  tlsMaxVersion: {
+    schema: oneOf("TLS1.2", "TLS1.3"),
+    description: "Newest TLS version that is accepted",
+    default: "TLS1.3",
+  },
+} as const;
+
+/** Those for addresses that serve only health and metrics pages. They have no certificate of their own making. */
+export const PAGE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...rest }) => rest)(
+  TLS_SETTINGS,
+);
+
+/** The values of {@link TLS_SETTINGS}. */
+export interface TlsSettings {
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
+  readonly trustedCaFile?: string | undefined;
+  readonly clientCertAuth: boolean;
+  readonly clientCrlFile?: string | undefined;
+  readonly clientCertAllowedHostname?: readonly string[] | undefined;
+  readonly autoTls?: boolean;
+  readonly selfSignedCertValidity?: number;
+  readonly cipherSuites?: readonly string[] | undefined;
+  readonly tlsMinVersion: keyof typeof VERSIONS;
+  readonly tlsMaxVersion: keyof typeof VERSIONS;
+}
+
+/** What else {@link tlsOptionsOf} needs for `--auto-tls`. */
+export interface AutoTlsSettings {
+  /** Where the certificate is kept over restarts. Without it, there is a new one at each start. */
+  readonly autoTlsDirectory?: string | undefined;
+  /** The URLs whose hosts the certificate names. */
+  readonly listenClientUrl?: readonly string[];
+  readonly listenClientHttpUrl?: readonly string[] | undefined;
+  readonly advertiseClientUrl?: readonly string[];
+}
+
+/** @returns One sentence for each invalid combination. As in etcd, files don't matter if no URL is encrypted. */
+export function checkTlsSettings(settings: TlsSettings, urls: readonly string[]): string[] {
+  const { certFile, keyFile, autoTls } = settings;
+  const problems: string[] = [];
+  if (urls.some(isEncryptedUrl)) {
+    if ((certFile === undefined) !== (keyFile === undefined))
+      problems.push("--cert-file and --key-file need each other");
+    else if (certFile === undefined && autoTls === undefined)
+      problems.push("an https:// address needs --cert-file and --key-file");
+    else if (certFile === undefined && !autoTls)
+      problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
+  }
+  if (VERSIONS[settings.tlsMinVersion] > VERSIONS[settings.tlsMaxVersion])
+    problems.push("--tls-min-version is above --tls-max-version");
+  return problems;
+}
+
+/** @returns One sentence for each setting that has no effect, or another one than its name says. */
+export function tlsWarnings(settings: TlsSettings): string[] {
+  const { certFile, trustedCaFile, clientCertAuth, clientCrlFile, clientCertAllowedHostname } = settings;
+  const warnings: string[] = [];
+  if (settings.autoTls === true && certFile !== undefined)
+    warnings.push("--auto-tls has no effect, because there is a --cert-file");
+  const weak =
+    settings.cipherSuites?.filter((name) => SUITES.has(name) && SUITES.get(name) === undefined) ?? [];
+  if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} can't be offered, as too weak`);
+  if (trustedCaFile !== undefined) return warnings;
+  if (clientCertAuth)
+    warnings.push("--client-cert-auth without --trusted-ca-file accepts the CAs that the system trusts");
+  else if (clientCrlFile !== undefined || clientCertAllowedHostname !== undefined)
+    warnings.push("without --trusted-ca-file, no client certificate is requested or checked");
+  return warnings;
+}
+
+/**
+ * Returns the options for a port, or `undefined` without a certificate.
+ *
+ * @throws {TlsFilesError} The certificate of `--auto-tls` can't be kept.
+ */
+export function tlsOptionsOf(settings: TlsSettings & AutoTlsSettings): TlsOptions | undefined {
+  const { trustedCaFile, clientCertAuth, clientCrlFile, clientCertAllowedHostname, cipherSuites } = settings;
+  const certificate = certificateOf(settings);
+  if (certificate === undefined) return undefined;
+  const suites = cipherSuites?.flatMap((name) => SUITES.get(name) ?? []);
+  return {
+    pair: certificate.pair,
+    files: {
+      ...certificate.files,
+      ...(trustedCaFile !== undefined && { trustedCa: trustedCaFile }),
+      ...(clientCrlFile !== undefined && { crl: clientCrlFile }),
+    },
+    clientCertificates: clientCertAuth || trustedCaFile !== undefined,
+    ...(clientCertAllowedHostname !== undefined && {
+      allowedNames: { hostnames: clientCertAllowedHostname },
+    }),
+    minVersion: VERSIONS[settings.tlsMinVersion],
+    maxVersion: VERSIONS[settings.tlsMaxVersion],
+    ciphers: suites && [...SUITES_OF_13, ...suites].join(":"),
+  };
+}
+
+function certificateOf(settings: TlsSettings & AutoTlsSettings): Partial<TlsOptions> | undefined {
+  const { certFile: cert, keyFile: key, autoTls, autoTlsDirectory, selfSignedCertValidity } = settings;
+  if (cert !== undefined && key !== undefined) return { files: { cert, key } };
+  if (autoTls !== true) return undefined;
+  const urls = [
+    ...(settings.listenClientUrl ?? []),
+    ...(settings.listenClientHttpUrl ?? []),
+    ...(settings.advertiseClientUrl ?? []),
+  ];
+  const hosts = urls
+    .filter((url) => /^(?:https?|tls):/.test(url))
+    .map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ""));
+  const request = { hosts, years: selfSignedCertValidity ?? 1 };
+  return autoTlsDirectory === undefined
+    ? { pair: selfSignedCertificate(request) }
+    : { files: selfSignedFiles(autoTlsDirectory, request) };
+}

@@ -1,0 +1,40 @@
+import { copyOf, EMPTY_BYTES } from "@quorate/base";
+import { changesAfter, type Revision } from "@quorate/mvcc";
+import type { RestoredRows } from "../src/restoring/restoring-store";
+import {
+  COLUMN_USES,
+  FULL_BACKUP_COLUMNS,
+  INCREMENTAL_BACKUP_COLUMNS,
+  type StateColumn,
+} from "../src/columns";
+import type { StateView } from "../src/types";
+
+/** The rows of a full backup. */
+export function fullRows(view: StateView): RestoredRows[] {
+  return FULL_BACKUP_COLUMNS.map((column) => rowsOf(view, column, () => true));
+}
+
+/** The rows of an incremental backup since revision `since`. */
+export function incrementRows(view: StateView, since: number): RestoredRows[] {
+  const isLater = (key: Uint8Array, value: Uint8Array): boolean =>
+    changesAfter(key, value, since as Revision).length > 0;
+  return INCREMENTAL_BACKUP_COLUMNS.map((column) =>
+    rowsOf(view, column, COLUMN_USES[column].inIncrementalBackups === "all" ? () => true : isLater),
+  );
+}
+
+function rowsOf(
+  view: StateView,
+  column: StateColumn,
+  isWanted: (key: Uint8Array, value: Uint8Array) => boolean,
+): RestoredRows {
+  const keys: Uint8Array[] = [];
+  const values: Uint8Array[] = [];
+  using rows = view.scan(column, EMPTY_BYTES, undefined);
+  for (let row = rows.next(); row !== undefined; row = rows.next()) {
+    if (!isWanted(row.key, row.value)) continue;
+    keys.push(copyOf(row.key));
+    values.push(copyOf(row.value));
+  }
+  return { column, keys, values };
+}

@@ -1,0 +1,88 @@
+import { utf8 } from "@quorate/base";
+import { readEvents, type Event, type Revision } from "@quorate/mvcc";
+import { MemoryKeyValueStore } from "@quorate/storage";
+import { StateMachine, type StateMachineOptions } from "../src/state-machine";
+import { DATA_COLUMNS, STATE_COLUMNS, type StateColumn } from "../src/columns";
+import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "../src/types";
+import { BorrowedBytesView } from "./borrowed-bytes-view";
+
+/** A state machine on a store in memory. It writes each batch, as the owner must. */
+export class StateFixture {
+  readonly store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+  readonly view = new BorrowedBytesView(this.store);
+  #options: StateMachineOptions;
+  #format = 1;
+  machine: StateMachine;
+
+  constructor(options: StateMachineOptions = {}) {
+    this.#options = options;
+    this.machine = new StateMachine(options, { view: this.view });
+  }
+
+  apply(entries: readonly CommittedEntry[], options?: ApplyOptions): ApplyResult {
+    const batch = this.store.batch();
+    const result = this.machine.apply(entries, batch, options);
+    batch.write({ sync: false });
+    return result;
+  }
+
+  /** The next log entry with these commands. */
+  entry(...commands: Command[]): CommittedEntry {
+    return { index: this.machine.position.index + 1, term: 1, commands };
+  }
+
+  compactStep(budget: number): boolean {
+    const batch = this.store.batch();
+    const more = this.machine.compactStep(batch, budget);
+    batch.write({ sync: false });
+    return more;
+  }
+
+  compactFully(): void {
+    while (this.compactStep(1000));
+  }
+
+  restart(): void {
+    this.machine = new StateMachine(this.#options, { view: this.view });
+  }
+
+  /**
+   * Restarts with a later state format, or the same one.
+   *
+   * @param inlineBytesMax Longer values are large.
+   */
+  upgrade(format: number, inlineBytesMax: number): void {
+    this.#format = Math.max(this.#format, format);
+    this.#options = { ...this.#options, inlineBytesMax, formats: new Map([[this.#format, 1]]) };
+    this.restart();
+  }
+
+  events(from: number): Event[] {
+    return [...readEvents(this.view, from as Revision)];
+  }
+
+  /** Removes the size from the store, as in the oldest ones, and restarts. */
+  restartWithoutSize(): void {
+    const batch = this.store.batch();
+    batch.del("meta", utf8("size"));
+    batch.write({ sync: false });
+    this.restart();
+  }
+
+  /** Bytes of all keys and values, counted row by row. */
+  storedBytes(): number {
+    const data = DATA_COLUMNS.flatMap((column) => this.rows(column));
+    return data.reduce((sum, [key, value]) => sum + (key.length + value.length) / 2, 0);
+  }
+
+  /** All rows of a column, in hex. */
+  rows(column: StateColumn): [key: string, value: string][] {
+    const rows = this.store.scan(column, new Uint8Array(0), undefined);
+    const found: [string, string][] = [];
+    for (let row = rows.next(); row !== undefined; row = rows.next()) {
+      found.push([Buffer.from(row.key).toString("hex"), Buffer.from(row.value).toString("hex")]);
+    }
+    rows[Symbol.dispose]();
+    return found;
+  }
+}

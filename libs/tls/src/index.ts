@@ -1,0 +1,25 @@
+export { commonNameOf, type AllowedNames } from "./certificate-checks";
+export {
+  certificatesIn,
+  TlsFilesError,
+  type TlsFlags,
+  readCertificates,
+  type CertificateFiles,
+} from "./certificate-files";
+export { isForHost, isForServer } from "./host-names";
+export {
+  issueCertificate,
+  issueRevocations,
+  type CertificatePair,
+  type CertificateRequest,
+} from "./issue-certificate";
+export { replaceFile } from "./replace-file";
+export { readRevocations } from "./revocations";
+export { secureContextOf } from "./secure-context";
+export { selfSignedCertificate } from "./self-signed-certificate";
+export { selfSignedFiles } from "./self-signed-files";
+export { TlsDialer, type TlsDialerOptions } from "./tls-dialer";
+export { readTlsFiles, type TlsFiles, TlsFileWatch } from "./tls-files";
+export type { TlsGuardDependencies } from "./tls-guard";
+export { TlsTermination, type TlsDependencies, type TlsOptions, HANDSHAKE_MS } from "./tls-termination";
+export { trialHandshake } from "./trial-handshake";

@@ -1,0 +1,54 @@
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { TlsFilesError } from "./certificate-files";
+import { replaceFile } from "./replace-file";
+import { selfSignedCertificate, type SelfSignedRequest } from "./self-signed-certificate";
+
+/**
+ * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with etcd. As in etcd, they are
+ * kept over restarts. They are made anew if they are missing, unusable or expired.
+ *
+ * @throws {TlsFilesError} The files can't be read or written.
+ */
+export function selfSignedFiles(
+  directory: string,
+  request: SelfSignedRequest,
+): { readonly cert: string; readonly key: string } {
+  const files = { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
+  try {
+    if (!isUsable(files)) {
+      const { cert, key } = selfSignedCertificate(request);
+      mkdirSync(directory, { recursive: true, mode: 0o700 });
+      replaceFile(files.key, key);
+      replaceFile(files.cert, cert);
+    }
+    return files;
+  } catch (error) {
+    throw new TlsFilesError(`Cannot keep a certificate in ${directory}: ${(error as Error).message}`, {
+      cause: error,
+    });
+  }
+}
+
+function isUsable(files: { readonly cert: string; readonly key: string }): boolean {
+  const [cert, key] = [read(files.cert), read(files.key)];
+  if (cert === undefined || key === undefined) return false;
+  try {
+    const certificate = new X509Certificate(cert);
+    return (
+      certificate.checkPrivateKey(createPrivateKey(key)) && certificate.validToDate.getTime() > Date.now()
+    );
+  } catch {
+    return false; // a process died while it wrote them
+  }
+}
+
+function read(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}

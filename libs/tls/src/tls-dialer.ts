@@ -1,0 +1,76 @@
+import type { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { connect, getCACertificates, type ConnectionOptions, type TLSSocket } from "node:tls";
+import { isForHost, isForServer } from "./host-names";
+import { systemAuthorities, TlsGuard, type TlsGuardDependencies, type TlsGuardOptions } from "./tls-guard";
+
+export interface TlsDialerOptions extends TlsGuardOptions {
+  /**
+   * Who answers. A "member" needs its host in subjectAltName. A "server" may have it in its common name, and may have one of Node's CAs.
+   * "any-host" needs only a valid certificate. With "anybody", the connection is only encrypted.
+   */
+  readonly expects: "member" | "server" | "any-host" | "anybody";
+}
+
+/** The certificate of a server is not accepted. */
+export class ServerRefusedError extends Error {
+  override readonly name = "ServerRefusedError";
+  readonly code = "server-refused";
+}
+
+/** Opens connections with TLS. */
+export class TlsDialer {
+  readonly #guard: TlsGuard;
+
+  /** @throws {TlsFilesError} */
+  constructor(
+    private readonly options: TlsDialerOptions,
+    dependencies: TlsGuardDependencies,
+  ) {
+    const { files, expects } = options;
+    const trustsSystem = files.trustedCa === undefined && expects !== "anybody";
+    const ca = trustsSystem && [...systemAuthorities(), ...(expects === "server" ? getCACertificates() : [])];
+    this.#guard = new TlsGuard(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
+  }
+
+  /**
+   * Connects to `host`, or to a path or over a socket where `host` is expected. Write nothing before `connected` is called.
+   * A socket whose server is refused gets a {@link ServerRefusedError} instead.
+   */
+  connect(
+    target: Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols">,
+    connected: () => void,
+  ): TLSSocket {
+    const { host = "localhost" } = target;
+    const socket: TLSSocket = connect(
+      {
+        ...target,
+        ...(isIP(host) === 0 && { servername: host }),
+        secureContext: this.#guard.context(),
+        // The guard decides, with OpenSSL's verdict on the chain.
+        rejectUnauthorized: false,
+        checkServerIdentity: () => undefined,
+      },
+      () => {
+        const reason = this.#reasonToRefuse(socket, host);
+        if (reason === undefined) connected();
+        else socket.destroy(new ServerRefusedError(reason));
+      },
+    );
+    return socket;
+  }
+
+  #reasonToRefuse(socket: TLSSocket, host: string): string | undefined {
+    const { expects } = this.options;
+    if (expects === "anybody") return undefined;
+    const isFor = expects === "member" ? isForHost : isForServer;
+    return this.#guard.judge(socket, {
+      role: "server",
+      chainError: socket.authorized ? undefined : String(socket.authorizationError),
+      wrongHost: (certificate: X509Certificate) =>
+        expects === "any-host" || isFor(certificate, host)
+          ? undefined
+          : `its certificate is for ${certificate.subjectAltName ?? "no host"}, not for ${host}`,
+    });
+  }
+}

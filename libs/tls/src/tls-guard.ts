@@ -1,0 +1,228 @@
+import type { X509Certificate } from "node:crypto";
+import {
+  getCACertificates,
+  type SecureContext,
+  type SecureContextOptions,
+  type SecureVersion,
+  type TLSSocket,
+} from "node:tls";
+import { certificatesIn } from "./certificate-files";
+import { secureContextOf } from "./secure-context";
+import { hasPlainChain, type TlsRole } from "./certificate-chain";
+import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
+import type { CertificatePair } from "./issue-certificate";
+import type { Revocations } from "./revocations";
+import { CHECK_INTERVAL_MS, readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls-files";
+
+export interface TlsGuardOptions {
+  readonly files: TlsFiles;
+  /** A certificate that is in no file, in place of `files.cert` and `files.key`. */
+  readonly pair?: CertificatePair | undefined;
+  /** The names that the certificate of the other side may have. Default: any. */
+  readonly allowedNames?: AllowedNames | undefined;
+  readonly minVersion?: SecureVersion | undefined;
+  readonly maxVersion?: SecureVersion | undefined;
+  /** OpenSSL's names, separated by colons. Default: Node's choice. */
+  readonly ciphers?: string | undefined;
+}
+
+export interface TlsGuardDependencies {
+  /** Returns the time in milliseconds, from any origin. */
+  readonly now: () => number;
+  /** Gets what happens to certificates, and why connections are refused or ended. */
+  readonly logger?:
+    Record<"info" | "warn", (message: string, facts?: Record<string, unknown>) => void> | undefined;
+  /** Called when a certificate that was once accepted is revoked, after its connections have ended. It may have none at that time. */
+  readonly revoked?: (() => void) | undefined;
+}
+
+export interface RemoteAddress {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+}
+
+/** The other side of a connection, after the handshake. */
+export interface TlsPeer {
+  readonly role: TlsRole;
+  /** OpenSSL's code, if it has refused the chain. */
+  readonly chainError: string | undefined;
+  /** Returns why the certificate is not that of the wanted server. */
+  readonly wrongHost?: (certificate: X509Certificate) => string | undefined;
+}
+
+/** More certificates than members and applications have at a time. Older ones are forgotten. */
+const ACCEPTED_MAX = 4096;
+const WATCH_EVERY_MS = CHECK_INTERVAL_MS / 4;
+
+const UNTRUSTED = "its certificate is not signed by a trusted CA";
+const CHAIN_ERRORS: Readonly<Record<string, string>> = {
+  CERT_HAS_EXPIRED: "its certificate or a CA's has expired",
+  CERT_NOT_YET_VALID: "its certificate or a CA's is not valid yet",
+  CERT_SIGNATURE_FAILURE: UNTRUSTED,
+  DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,
+  SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED,
+  UNABLE_TO_GET_ISSUER_CERT: UNTRUSTED,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
+};
+
+/**
+ * Keeps the certificates of a listener or of outgoing connections, and judges the other side. Replaced files count within a second, and
+ * connections end when their certificate is revoked.
+ */
+export class TlsGuard {
+  readonly #watches: readonly TlsFileWatch[];
+  /** The certificates that each open connection has shown. Empty without a list of revoked ones. */
+  readonly #open = new Map<TLSSocket, readonly X509Certificate[]>();
+  /** The chains that were accepted, by their fingerprints. Empty without `dependencies.revoked`. */
+  readonly #accepted = new Map<string, readonly X509Certificate[]>();
+  #secrets: TlsSecrets = {};
+  #trusted: readonly X509Certificate[] = [];
+  #context: SecureContext;
+  #timer: NodeJS.Timeout | undefined;
+  /** The list whose age was reported. */
+  #reported: Revocations | undefined;
+
+  /**
+   * @param more Further options of the context. Without `files.trustedCa`, `ca` has the trusted CAs.
+   * @throws {TlsFilesError}
+   */
+  constructor(
+    private readonly options: TlsGuardOptions,
+    private readonly dependencies: TlsGuardDependencies,
+    private readonly more: SecureContextOptions = {},
+  ) {
+    // Each part is renewed apart: a new list of revoked certificates counts even if a new key is still missing.
+    const parts = partsOf(options.files);
+    this.#watches = parts.map((part) => new TlsFileWatch(part, dependencies.now));
+    const secrets = parts.map(readTlsFiles).reduce((all, part) => ({ ...all, ...part }), {});
+    this.#context = this.#use({ ...secrets, ...options.pair });
+    this.#checkAge();
+  }
+
+  /** Returns the context for the next handshake. */
+  context(): SecureContext {
+    this.#reload();
+    return this.#context;
+  }
+
+  /** Returns why the other side is refused. Call it once: Node gives the chain of a socket only to the first caller. */
+  judge(socket: TLSSocket, peer: TlsPeer): string | undefined {
+    const shown: X509Certificate[] = [];
+    for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate)
+      shown.push(at);
+    const reason = this.#reasonToRefuse(shown, peer);
+    if (reason === undefined && this.options.files.crl !== undefined) {
+      this.#open.set(socket, shown);
+      socket.once("close", () => this.#open.delete(socket));
+      if (this.dependencies.revoked !== undefined) this.#remember(shown);
+      this.#keepWatching();
+    }
+    return reason;
+  }
+
+  #reasonToRefuse(shown: readonly X509Certificate[], peer: TlsPeer): string | undefined {
+    const { role, chainError, wrongHost } = peer;
+    const [own] = shown;
+    if (own === undefined) return "it has no certificate";
+    if (chainError !== undefined && !hasPlainChain(shown, this.#trusted, role)) {
+      const text =
+        chainError === "INVALID_PURPOSE"
+          ? `its certificate is not valid for a ${role}`
+          : (CHAIN_ERRORS[chainError] ?? "its certificate is invalid");
+      return `${text} (${chainError})`;
+    }
+    if (!hasAllowedName(own, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
+    return wrongHost?.(own) ?? this.#revocationOf(shown);
+  }
+
+  #revocationOf(shown: readonly X509Certificate[]): string | undefined {
+    const { revocations } = this.#secrets;
+    const revoked = revocations && revokedIn(shown, this.#trusted, revocations);
+    if (revoked === undefined) return undefined;
+    const whose = revoked === shown[0] ? "its certificate" : "the certificate of its CA";
+    return `${whose} is revoked: serial number ${revoked.serialNumber}`;
+  }
+
+  #remember(shown: readonly X509Certificate[]): void {
+    this.#accepted.set(shown.map(({ fingerprint256 }) => fingerprint256).join(), shown);
+    if (this.#accepted.size > ACCEPTED_MAX) this.#accepted.delete(this.#accepted.keys().next().value!);
+  }
+
+  /** Looks at the files while there is somebody to shut out. */
+  #keepWatching(): void {
+    this.#timer ??= setInterval(() => {
+      if (this.#open.size + this.#accepted.size > 0) return this.#reload();
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    }, WATCH_EVERY_MS).unref();
+  }
+
+  #reload(): void {
+    const { logger } = this.dependencies;
+    for (const watch of this.#watches) {
+      try {
+        const changed = watch.changed();
+        if (changed === undefined) continue;
+        this.#context = this.#use({ ...this.#secrets, ...changed });
+        logger?.info("replaced certificate files are in use");
+        this.#endRevoked();
+      } catch (error) {
+        const reason = (error as Error).message;
+        logger?.warn("cannot use replaced certificate files yet: the old ones stay in use", { reason });
+      }
+    }
+    this.#checkAge();
+  }
+
+  #use(secrets: TlsSecrets): SecureContext {
+    const { minVersion, maxVersion, ciphers } = this.options;
+    const { cert, key, ca = this.more.ca } = secrets;
+    const context = secureContextOf({ ...this.more, cert, key, ca, minVersion, maxVersion, ciphers });
+    this.#secrets = secrets;
+    this.#trusted = secrets.ca === undefined ? [] : certificatesIn(Buffer.from(secrets.ca.join("")));
+    return context;
+  }
+
+  #endRevoked(): void {
+    for (const [socket, shown] of this.#open) {
+      const reason = this.#revocationOf(shown);
+      if (reason === undefined) continue;
+      this.dependencies.logger?.warn("closed connection", { ...addressOf(socket), reason });
+      socket.destroy();
+    }
+    const revoked = [...this.#accepted].filter(([, shown]) => this.#revocationOf(shown) !== undefined);
+    for (const [fingerprints] of revoked) this.#accepted.delete(fingerprints);
+    if (revoked.length > 0) this.dependencies.revoked?.();
+  }
+
+  /** As in etcd, an old list goes on to count. OpenSSL would refuse every client. */
+  #checkAge(): void {
+    const { revocations } = this.#secrets;
+    if (revocations?.nextUpdate === undefined || revocations === this.#reported) return;
+    if (revocations.nextUpdate.getTime() > Date.now()) return;
+    this.#reported = revocations;
+    this.dependencies.logger?.warn(
+      "the list of revoked certificates is out of date: certificates revoked since then are accepted",
+      { file: this.options.files.crl, nextUpdate: revocations.nextUpdate.toISOString() },
+    );
+  }
+}
+
+/** Returns the CAs that the operating system trusts. */
+export function systemAuthorities(): string[] {
+  return [...new Set(getCACertificates("system"))];
+}
+
+/** Returns the fields of a log line that name the other side. A closed socket has forgotten them. */
+export function addressOf({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
+  return { remoteAddress, remotePort };
+}
+
+function partsOf({ cert, key, trustedCa, crl, flags }: TlsFiles): TlsFiles[] {
+  return [
+    ...(cert !== undefined && key !== undefined ? [{ cert, key, flags }] : []),
+    ...(trustedCa !== undefined ? [{ trustedCa, flags }] : []),
+    ...(crl !== undefined ? [{ crl, flags }] : []),
+  ];
+}

@@ -1,0 +1,157 @@
+import { createHash, createPublicKey } from "node:crypto";
+import { readFileSync } from "node:fs";
+import type { AuthState, Caller, User } from "@quorate/auth";
+import { createSigner, createVerifier, type Algorithm } from "fast-jwt";
+import { parseDurationMs } from "@quorate/service";
+import {
+  clusterInTokens,
+  type IssuedToken,
+  type TokenDependencies,
+  type TokenProvider,
+} from "./token-provider";
+
+/** The value of `--auth-token` can't be used. */
+export class TokenSettingsError extends Error {
+  override readonly name = "TokenSettingsError";
+}
+
+/** Where the keys are and what to do with them, as in etcd. */
+interface JwtSettings {
+  readonly algorithm: Algorithm;
+  readonly ttlMs: number;
+  /** `undefined`: tokens are only checked. */
+  readonly signingKey: Buffer | undefined;
+  readonly checkingKey: Buffer | string;
+}
+
+const ALGORITHMS: readonly string[] = [
+  ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`)),
+  "EdDSA",
+];
+const FIELDS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
+const TTL_UNLESS_SET = "5m";
+/** Tokens that are remembered until they end. To check a signature takes longer than a whole request. */
+const VERIFIED_MAX = 10_000;
+/** The lifetime of the token with which the two keys are tried. */
+const PROBE_MS = 60_000;
+const KEY_HASH_CHARACTERS = 16;
+
+/**
+ * Reads `jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m`.
+ *
+ * @throws {TokenSettingsError}
+ */
+export function jwtSettingsOf(given: string): JwtSettings {
+  const fields = new Map(
+    given
+      .split(",")
+      .slice(1)
+      .map((field): [string, string] => {
+        const [name, ...value] = field.split("=");
+        if (!FIELDS.includes(name!) || value.length === 0)
+          throw new TokenSettingsError(`--auth-token: "${field}" is none of ${FIELDS.join("=, ")}=`);
+        return [name!, value.join("=")];
+      }),
+  );
+  const algorithm = fields.get("sign-method") ?? "";
+  if (!ALGORITHMS.includes(algorithm))
+    throw new TokenSettingsError(`--auth-token: sign-method must be one of ${ALGORITHMS.join(", ")}`);
+  const ttl = fields.get("ttl") ?? TTL_UNLESS_SET;
+  const ttlMs = parseDurationMs(ttl);
+  if (ttlMs === undefined || ttlMs <= 0)
+    throw new TokenSettingsError(`--auth-token: ttl "${ttl}" is not a time such as 5m`);
+  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) => fileOf(name, fields.get(name)));
+  const isShared = algorithm.startsWith("HS");
+  const signingKey = privateKey ?? (isShared ? publicKey : undefined);
+  const checkingKey = isShared ? signingKey : (publicKey ?? publicPartOf(privateKey));
+  if (checkingKey === undefined) throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
+  return { algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey };
+}
+
+/**
+ * JSON Web Tokens. As in etcd, they end with each change of users and roles.
+ *
+ * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without it holds, too: earlier builds
+ * and programs that sign their own tokens don't write it.
+ */
+export class JwtTokens implements TokenProvider {
+  readonly #sign: ((claims: object) => string) | undefined;
+  readonly #check: (token: string) => unknown;
+  #keyHash = { tokenKey: "", hash: "" };
+
+  /** @throws {TokenSettingsError} A key doesn't belong to the method, or to the other key. */
+  constructor(
+    { algorithm, ttlMs, signingKey, checkingKey }: JwtSettings,
+    private readonly dependencies: Pick<TokenDependencies, "cluster"> = {},
+  ) {
+    let probe: string | undefined;
+    try {
+      probe = signingKey && createSigner({ key: signingKey, algorithm, expiresIn: PROBE_MS })({});
+      this.#sign =
+        signingKey && createSigner({ key: signingKey, algorithm, expiresIn: ttlMs, noTimestamp: false });
+      this.#check = createVerifier({
+        key: checkingKey,
+        algorithms: [algorithm],
+        requiredClaims: ["exp"],
+        cache: VERIFIED_MAX,
+      });
+    } catch (error) {
+      throw new TokenSettingsError(
+        `--auth-token: the key is none for ${algorithm}: ${(error as Error).message}`,
+      );
+    }
+    if (probe !== undefined && this.#claimsOf(probe) === undefined)
+      throw new TokenSettingsError(
+        "--auth-token: pub-key doesn't belong to priv-key, so nobody could log in. Give its public key, or leave pub-key out",
+      );
+  }
+
+  issue(state: AuthState, { name }: Pick<User, "name">): IssuedToken {
+    if (this.#sign === undefined) return "check-only-key";
+    return {
+      token: this.#sign({ username: name, revision: state.revision, cluster: this.#clusterOf(state) }),
+    };
+  }
+
+  callerOf(state: AuthState, token: string): Caller | undefined {
+    const { username, revision, cluster } = this.#claimsOf(token) ?? {};
+    if (typeof username !== "string" || typeof revision !== "number") return undefined;
+    if (cluster !== undefined && cluster !== this.#clusterOf(state)) return undefined;
+    return { user: username, revision, since: undefined };
+  }
+
+  #claimsOf(token: string): Readonly<Record<string, unknown>> | undefined {
+    try {
+      return this.#check(token) as Record<string, unknown>;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Clusters that began with the same flags have the same id. A hash of the cluster's own key tells them apart. */
+  #clusterOf({ tokenKey }: AuthState): string {
+    if (this.#keyHash.tokenKey !== tokenKey) {
+      const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);
+      this.#keyHash = { tokenKey, hash };
+    }
+    return `${clusterInTokens(this.dependencies)}-${this.#keyHash.hash}`;
+  }
+}
+
+function fileOf(field: string, path: string | undefined): Buffer | undefined {
+  if (path === undefined) return undefined;
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw new TokenSettingsError(`--auth-token: cannot read ${field}: ${(error as Error).message}`);
+  }
+}
+
+function publicPartOf(privateKey: Buffer | undefined): string | undefined {
+  if (privateKey === undefined) return undefined;
+  try {
+    return createPublicKey(privateKey).export({ type: "spki", format: "pem" }).toString();
+  } catch (error) {
+    throw new TokenSettingsError(`--auth-token: priv-key is no private key: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,49 @@
+import { integer, matching } from "@quorate/service";
+import { JwtTokens, jwtSettingsOf, TokenSettingsError } from "./jwt-tokens";
+import { SimpleTokens } from "./simple-tokens";
+import type { TokenDependencies, TokenProvider } from "./token-provider";
+
+const TTL_MS_MAX = 2 ** 31 - 1;
+
+/** The kind of tokens. All gateways and fan-outs of a cluster need the same. */
+export const TOKEN_KIND_SETTING = {
+  authToken: {
+    schema: matching(/simple|jwt,.+/, "simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"),
+    description:
+      "Tokens of users who have logged in: simple ones, or JSON Web Tokens with this method, these files and this lifetime",
+    default: "simple",
+  },
+} as const;
+
+/** The settings of services that check tokens. */
+export const TOKEN_SETTINGS = {
+  ...TOKEN_KIND_SETTING,
+  tokenTtlMs: {
+    schema: integer(1000, TTL_MS_MAX),
+    description: "How long a simple token holds after its last use",
+    unit: "ms",
+    default: 300_000,
+  },
+} as const;
+
+/** @returns One sentence for a setting that can't be used. */
+export function checkTokenSettings({ authToken }: { readonly authToken: string }): string[] {
+  if (authToken === "simple") return [];
+  try {
+    new JwtTokens(jwtSettingsOf(authToken));
+    return [];
+  } catch (error) {
+    if (error instanceof TokenSettingsError) return [error.message];
+    throw error;
+  }
+}
+
+/** @throws {TokenSettingsError} A key of JSON Web Tokens can't be used. */
+export function newTokenProvider(
+  { authToken, tokenTtlMs }: { readonly authToken: string; readonly tokenTtlMs: number },
+  dependencies: TokenDependencies,
+): TokenProvider {
+  return authToken === "simple"
+    ? new SimpleTokens({ ttlMs: tokenTtlMs }, dependencies)
+    : new JwtTokens(jwtSettingsOf(authToken), dependencies);
+}

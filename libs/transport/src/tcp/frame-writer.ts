@@ -1,0 +1,64 @@
+import { CHUNK_BYTES, ChunkPool } from "@quorate/base";
+import type { Headers } from "../transport";
+import type { Writable } from "node:stream";
+
+/** The length of the rest, and the lengths of subject, reply subject and headers. */
+export const HEAD_BYTES = 4 + 2 + 2 + 4;
+/** A character needs at most this many bytes in UTF-8. */
+const CHARACTER_BYTES_MAX = 3;
+
+/** Shared by all connections of the process. */
+const chunks = new ChunkPool();
+
+/** Writes messages to a socket. Those of one turn of the event loop share a system call. */
+export class FrameWriter {
+  #chunk: Buffer | undefined;
+  #used = 0;
+
+  constructor(private readonly socket: Writable) {}
+
+  write(
+    subject: string,
+    payload: Uint8Array,
+    reply: string | undefined = "",
+    headers: Headers | undefined,
+  ): void {
+    const headerText = headers === undefined ? "" : JSON.stringify(headers);
+    const characters = subject.length + reply.length + headerText.length;
+    const bytesMax = HEAD_BYTES + characters * CHARACTER_BYTES_MAX + payload.length;
+    const isLarge = bytesMax > CHUNK_BYTES;
+    if (isLarge || this.#used + bytesMax > CHUNK_BYTES) this.#writeChunk();
+    const target = isLarge ? Buffer.allocUnsafe(bytesMax) : (this.#chunk ??= this.#begin());
+    const start = isLarge ? 0 : this.#used;
+    let at = start + HEAD_BYTES;
+    const subjectBytes = target.write(subject, at);
+    at += subjectBytes;
+    const replyBytes = reply === "" ? 0 : target.write(reply, at);
+    at += replyBytes;
+    const headerBytes = headerText === "" ? 0 : target.write(headerText, at);
+    at += headerBytes;
+    target.set(payload, at);
+    at += payload.length;
+    target.writeUInt32BE(at - start - 4, start);
+    target.writeUInt16BE(subjectBytes, start + 4);
+    target.writeUInt16BE(replyBytes, start + 6);
+    target.writeUInt32BE(headerBytes, start + 8);
+    if (isLarge) this.socket.write(target.subarray(0, at));
+    else this.#used = at;
+  }
+
+  #begin(): Buffer {
+    process.nextTick(this.#writeChunk);
+    return chunks.take();
+  }
+
+  readonly #writeChunk = (): void => {
+    const chunk = this.#chunk;
+    if (chunk === undefined) return;
+    this.#chunk = undefined;
+    this.socket.write(chunk.subarray(0, this.#used), (error) => {
+      if (error == null) chunks.giveBack(chunk);
+    });
+    this.#used = 0;
+  };
+}

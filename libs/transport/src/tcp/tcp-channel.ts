@@ -1,0 +1,47 @@
+import type { Headers } from "../transport";
+import type { LinkReceiver } from "../broker-link";
+import type { PeerChannel } from "../direct/peer-channels";
+import type { Socket } from "node:net";
+import { FrameError, FrameReader } from "./frame-reader";
+import { FrameWriter } from "./frame-writer";
+
+/** With more unsent bytes than this, messages take the way through the broker. */
+const UNSENT_BYTES_MAX = 32 * 1024 * 1024;
+
+/** A {@link PeerChannel} on a connection whose other end has proved who it is. */
+export class TcpChannel implements PeerChannel {
+  readonly #writer: FrameWriter;
+
+  constructor(private readonly socket: Socket) {
+    socket.setNoDelay();
+    this.#writer = new FrameWriter(socket);
+  }
+
+  get isFull(): boolean {
+    return this.socket.writableLength > UNSENT_BYTES_MAX;
+  }
+
+  attach(receive: LinkReceiver, ended: () => void): void {
+    const { socket } = this;
+    const reader = new FrameReader(receive);
+    socket.on("data", (bytes: Buffer) => {
+      try {
+        reader.read(bytes);
+      } catch (error) {
+        // An exception of a receiver ends the process, as with messages from the broker.
+        if (!(error instanceof FrameError)) throw error;
+        socket.destroy();
+      }
+    });
+    socket.once("close", ended);
+    if (socket.destroyed) process.nextTick(ended);
+  }
+
+  send(subject: string, payload: Uint8Array, reply: string | undefined, headers: Headers | undefined): void {
+    this.#writer.write(subject, payload, reply, headers);
+  }
+
+  close(): void {
+    this.socket.destroySoon();
+  }
+}

@@ -1,0 +1,19 @@
+import { systemClock } from "@quorate/base";
+import { MetricRegistry } from "@quorate/service";
+import type { ApiMethods } from "../src/operations/methods";
+import { GrpcServer, type GrpcServerOptions } from "../src/grpc/server";
+import type { FailureListener } from "../src/grpc/call";
+import { CallMeters } from "../src/metrics/call-meters";
+
+/** Returns a gRPC server without a gateway around it. */
+export function grpcServer(
+  methods: ApiMethods,
+  failed: FailureListener = () => undefined,
+  options: Partial<GrpcServerOptions> = {},
+): GrpcServer {
+  const meters = new CallMeters({ registry: new MetricRegistry(), clock: systemClock });
+  return new GrpcServer(
+    { messageBytesMax: 2 * 1024 * 1024, ...options },
+    { methods, clock: systemClock, meters, failed },
+  );
+}

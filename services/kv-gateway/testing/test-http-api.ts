@@ -1,0 +1,157 @@
+import { systemClock, systemScheduler } from "@quorate/base";
+import { MetricRegistry, StopNotice } from "@quorate/service";
+import { apiMethods } from "../src/operations/methods";
+import type { StreamMethod } from "../src/operations/stream-method";
+import type { ClientPort, ClientPortOptions } from "../src/client-port/client-port";
+import { ClientPortServer } from "../src/client-port/client-port-server";
+import { httpApi, type HttpApi } from "../src/http/http-api";
+import { IncompleteRequests } from "../src/limits/incomplete-requests";
+import { CallMeters } from "../src/metrics/call-meters";
+import { memberId } from "./bench";
+import { RawConnection } from "./http-client";
+import { testGateway, type TestGateway } from "./test-gateway";
+import { testPort } from "./test-port";
+
+const BYTES_MAX = 4 * 1024 * 1024;
+/** Of all requests together that have arrived in part. */
+export const INCOMPLETE_BYTES_MAX = 6 * 1024 * 1024;
+
+/** How long the server waits for its clients, in milliseconds. */
+export interface TimeLimits {
+  readonly bodyMs: number;
+  readonly headersMs: number;
+}
+
+/** Long enough that a busy machine does not look like a slow client. */
+const LONG_LIMITS: TimeLimits = { bodyMs: 60_000, headersMs: 60_000 };
+/** Short enough for specs that wait until the limits pass. */
+export const SHORT_LIMITS: TimeLimits = { bodyMs: 200, headersMs: 100 };
+
+/** A client port with both servers and real sockets. The nodes behind the gateway are scripted, and the first one leads. */
+export class TestHttpApi implements AsyncDisposable {
+  readonly parts: TestGateway = testGateway({ clock: systemClock, scheduler: systemScheduler });
+  /** The fault that the health check of the member in this process reports. */
+  memberFault: string | undefined;
+  /** The methods of failed calls. */
+  readonly failures: string[] = [];
+  /** The limits that clients have reached. */
+  readonly limitsReached: string[] = [];
+  readonly stopNotice = new StopNotice();
+  readonly #http: HttpApi;
+  readonly #server: ClientPortServer;
+  readonly #connections: RawConnection[] = [];
+  #port: ClientPort | undefined;
+
+  private constructor(streams: Readonly<Record<string, StreamMethod>>, { bodyMs, headersMs }: TimeLimits) {
+    const { gateway } = this.parts;
+    const registry = new MetricRegistry();
+    const meters = new CallMeters({ registry, clock: systemClock });
+    const failed = (method: string): void => void this.failures.push(method);
+    const limitReached = (limit: string): void => void this.limitsReached.push(limit);
+    const incomplete = new IncompleteRequests(
+      { bytesMax: INCOMPLETE_BYTES_MAX, timeoutMs: bodyMs },
+      { clock: systemClock, limitReached },
+    );
+    const all = apiMethods(gateway, undefined);
+    const methods = { ...all, streams: { ...all.streams, ...streams } };
+    this.#http = httpApi(
+      {
+        homeMember: memberId(1),
+        messageBytesMax: BYTES_MAX / 2,
+        limits: { bytesMax: BYTES_MAX },
+      },
+      {
+        gateway,
+        registry,
+        meters,
+        failed,
+        methods,
+        transport: this.parts.transport,
+        stopNotice: this.stopNotice,
+        incomplete,
+        memberChecks: [{ name: "caught_up", run: (verdict) => verdict(this.memberFault) }],
+      },
+    );
+    this.#server = new ClientPortServer(
+      { messageBytesMax: BYTES_MAX / 2, headersMs },
+      { methods, clock: systemClock, meters, failed, limitReached, incomplete, http: this.#http.everything },
+    );
+  }
+
+  static async start(
+    streams: Readonly<Record<string, StreamMethod>> = {},
+    limits = LONG_LIMITS,
+    port: Partial<ClientPortOptions> = {},
+  ): Promise<TestHttpApi> {
+    const api = new TestHttpApi(streams, limits);
+    api.#port = await testPort(api.#server, port);
+    await api.leads(5);
+    return api;
+  }
+
+  get port(): number {
+    return this.#port?.port ?? 0;
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${this.port}`;
+  }
+
+  /** Makes the first node the leader, and waits until the gateway knows. */
+  leads(term: number): Promise<void> {
+    return this.#heard(() => this.parts.nodes[0].leads(term));
+  }
+
+  /** Leaves the cluster without a leader, and waits until the gateway knows. */
+  losesLeader(term: number): Promise<void> {
+    return this.#heard(() => this.parts.nodes[0].follows(undefined, term));
+  }
+
+  /** Opens a connection for hand-written requests. */
+  connection(): RawConnection {
+    const connection = new RawConnection(this.port);
+    this.#connections.push(connection);
+    return connection;
+  }
+
+  async post(
+    path: string,
+    body: string,
+    headers: Record<string, string> = {},
+  ): Promise<{ status: number; json: unknown; headers: Headers }> {
+    const response = await fetch(this.url + path, { method: "POST", body, headers });
+    return { status: response.status, json: await response.json(), headers: response.headers };
+  }
+
+  async get(path: string): Promise<{ status: number; text: string; headers: Headers }> {
+    const response = await fetch(this.url + path);
+    return { status: response.status, text: await response.text(), headers: response.headers };
+  }
+
+  /** Stops the servers as a gateway does. */
+  async stop(graceMs: number): Promise<void> {
+    const stopped = this.#server.stop(graceMs);
+    this.#http.stop();
+    await stopped;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { socket } of this.#connections) socket.destroy();
+    this.#port?.stop();
+    this.parts.gateway.close();
+    await this.stop(0);
+    await this.parts.transport[Symbol.asyncDispose]();
+    for (const node of this.parts.nodes) await node.disconnect();
+  }
+
+  async #heard(change: () => void): Promise<void> {
+    const { tracker } = this.parts.gateway;
+    await new Promise<void>((resolve) => {
+      const listener = tracker.onChange(() => {
+        listener.unsubscribe();
+        resolve();
+      });
+      change();
+    });
+  }
+}

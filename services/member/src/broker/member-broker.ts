@@ -1,0 +1,133 @@
+import { mkdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { systemClock } from "@quorate/base";
+import { EXIT } from "@quorate/raft-node";
+import { replaceFileAsync } from "@quorate/storage";
+import { isEncryptedUrl, type Logger, tlsOptionsOf } from "@quorate/service";
+import {
+  findNatsServer,
+  natsServerInstallation,
+  type BrokerRoutes,
+  directRoutes,
+  reasonInFiles,
+  reasonForRelay,
+  relayedRoutes,
+  withRoutes,
+  BrokerProcess,
+  NatsEntrance,
+} from "@quorate/broker";
+import { writeBrokerConfig } from "../folder/broker-files";
+import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
+import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
+import { StoredMemberError } from "../folder/stored-member-error";
+
+/** The broker of a member, with its connections to the other members' brokers. */
+export type MemberBroker = Pick<BrokerProcess, "listening" | "stop"> & Pick<BrokerRoutes, "connect">;
+
+export interface MemberBrokerDependencies {
+  readonly settings: MemberSettings;
+  /** Last known peer URLs of the other members. */
+  readonly peers: readonly string[];
+  readonly logger: Logger;
+  /** Called when the certificate of a member or an application is revoked. */
+  readonly revoked: () => void;
+}
+
+/** Starts this member's own broker. */
+export async function startMemberBroker(
+  options: MemberOptions,
+  { settings, peers, logger, revoked }: MemberBrokerDependencies,
+): Promise<MemberBroker> {
+  const program = findNatsServer();
+  if (program === undefined)
+    throw new StoredMemberError(
+      `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
+    );
+  const routes = await routesOf(options, { settings, peers, logger, revoked });
+  const entrance = natsEntranceOf(options, { settings, logger, revoked });
+  const config = writeBrokerConfig(
+    settings.dataDir,
+    {
+      name: options.name,
+      cluster: options.cluster,
+      listenUrl: options.listenNatsUrl,
+      advertisedUrl: entrance?.advertisedUrl,
+      entranceUrl: options.natsEntranceUrl,
+      ...routes.plan,
+    },
+    { natsClients: options.natsClients, anonymousPassword: entrance?.password },
+  );
+  const broker = new BrokerProcess(
+    { command: [program, "-c", config] },
+    {
+      clock: systemClock,
+      logger: logger.child({ service: "nats-server" }),
+      failed: (error) => {
+        logger.error(`ending: ${error.message}`);
+        process.exit(EXIT.brokerUnavailable);
+      },
+    },
+  );
+  broker.start();
+  let rewritten = Promise.resolve();
+  routes.started({
+    reload: () => broker.reload(),
+    connectTo: (others) => {
+      rewritten = rewritten
+        .then(async () => {
+          await replaceFileAsync(config, withRoutes(await readFile(config, "utf8"), others));
+          broker.reload();
+        })
+        .catch((error: unknown) => logger.warn("cannot tell the broker of other members", { error }));
+    },
+  });
+  return {
+    connect: (peerUrls) => routes.connect(peerUrls),
+    listening: async () => {
+      await broker.listening();
+      await entrance?.listen();
+    },
+    stop: async () => {
+      entrance?.close();
+      await broker.stop();
+      routes.close();
+    },
+  };
+}
+
+/** @throws {TlsFilesError} The certificate can't be used. */
+function natsEntranceOf(
+  options: MemberOptions,
+  { settings, logger, revoked }: Pick<MemberBrokerDependencies, "settings" | "logger" | "revoked">,
+): NatsEntrance | undefined {
+  const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
+  if (url === undefined) return undefined;
+  const entrance = { url, brokerUrl, sharesInboxes: options.natsInboxes === "shared" };
+  if (!isEncryptedUrl(url)) return new NatsEntrance({ ...entrance, tls: undefined }, { logger });
+  const tls = tlsOptionsOf({
+    ...options,
+    // The gateway then finds this certificate.
+    autoTlsDirectory: autoTlsDirectoryOf(settings),
+    listenClientUrl: [...options.listenClientUrls, url],
+    listenClientHttpUrl: options.listenClientHttpUrls,
+    advertiseClientUrl: options.advertiseClientUrls ?? [],
+  });
+  if (tls === undefined) throw new TypeError("the checks of the options demand a certificate for tls://");
+  return new NatsEntrance({ ...entrance, tls }, { logger, revoked });
+}
+
+async function routesOf(
+  options: MemberOptions,
+  { settings, peers, logger, revoked }: MemberBrokerDependencies,
+): Promise<BrokerRoutes> {
+  const advertised = advertisedPeerUrls(options);
+  const founders = settings.founders.filter(({ name }) => name !== options.name);
+  const known = [...founders.flatMap(({ peerUrls }) => peerUrls), ...peers];
+  const others = [...new Set(known)].filter((url) => !advertised.includes(url));
+  const reason = reasonForRelay(options, others) ?? reasonInFiles(options);
+  if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
+  logger.info("this process connects the members' brokers, which costs more processor time", { reason });
+  const folder = join(settings.dataDir, "broker");
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  return relayedRoutes(options, { advertised, others, folder }, { logger, revoked });
+}

@@ -1,0 +1,69 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { isEncryptedUrl } from "@quorate/service";
+import { HeldPorts } from "@quorate/broker";
+import type { NatsAccess } from "../options/nats-access";
+
+const HOST = "127.0.0.1";
+/** NATS's own port comes first, so that programs find the broker without an address. */
+export const NATS_PORTS: readonly number[] = Array.from({ length: 10 }, (_, at) => 4222 + at);
+
+export function localNatsUrl(port: number): string {
+  return `nats://${HOST}:${port}`;
+}
+
+/** Chooses the ports of a member's broker that nobody has set. Members that start at the same time get different ones. */
+export class NatsPorts implements Disposable {
+  readonly #held = new HeldPorts();
+  /** By the name of the file that notes it for the next start. */
+  readonly #chosen = new Map<string, number>();
+
+  constructor(private readonly dataDir: string) {}
+
+  /** @param isDefault Nobody has set a plain address. */
+  async choose(access: NatsAccess, isDefault: boolean): Promise<NatsAccess> {
+    const { natsEntranceUrl: entrance, natsAdmits } = access;
+    if (natsAdmits === "off") return { ...access, listenNatsUrl: await this.#url("inner-port", []) };
+    const isEncrypted = entrance !== undefined && isEncryptedUrl(entrance);
+    const url = isDefault
+      ? await this.#url("nats-port", NATS_PORTS, isEncrypted ? entrance : undefined)
+      : access.listenNatsUrl;
+    if (entrance === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
+    return { ...access, natsEntranceUrl: url, listenNatsUrl: await this.#url("inner-port", [], url) };
+  }
+
+  /** Call this once the broker listens. Notes the ports for the next start. */
+  inUse(): void {
+    for (const [file, port] of this.#chosen) writeFileSync(this.#path(file), `${port}\n`);
+    this[Symbol.dispose]();
+  }
+
+  [Symbol.dispose](): void {
+    this.#held[Symbol.dispose]();
+  }
+
+  /**
+   * Chooses the port of the last start, else the first free one of `preferred`, else any.
+   *
+   * @param except An address that this process will listen on itself.
+   */
+  async #url(file: string, preferred: readonly number[], except?: string): Promise<string> {
+    const ports = [...this.#lastPort(file), ...preferred].filter((port) => !except?.endsWith(`:${port}`));
+    const port = await this.#held.choose(HOST, ports);
+    this.#chosen.set(file, port);
+    return localNatsUrl(port);
+  }
+
+  #lastPort(file: string): number[] {
+    try {
+      const port = Number(readFileSync(this.#path(file), "utf8"));
+      return port > 0 && port < 65_536 ? [port] : [];
+    } catch {
+      return []; // the first start
+    }
+  }
+
+  #path(file: string): string {
+    return join(this.dataDir, "broker", file);
+  }
+}

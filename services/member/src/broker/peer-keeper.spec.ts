@@ -1,0 +1,66 @@
+import { VirtualTime } from "@quorate/base";
+import type { NodeMember } from "@quorate/wire";
+import type { MemberIdentity } from "../folder/member-file";
+import { PeerKeeper } from "./peer-keeper";
+
+const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as MemberIdentity;
+
+function scene() {
+  const time = new VirtualTime();
+  const writes: ({ readonly peers: readonly string[] } & PromiseWithResolvers<void>)[] = [];
+  const [connect, warn] = [jest.fn(), jest.fn()];
+  let members: NodeMember[] = [];
+  const store = ({ peers }: MemberIdentity): Promise<void> => {
+    writes.push({ peers, ...Promise.withResolvers<void>() });
+    return writes.at(-1)!.promise;
+  };
+  new PeerKeeper(SELF, { members: () => members, connect, store, clock: time, logger: { warn } });
+  /** Applies a list with one other member, and lets a second pass. */
+  const apply = async (name: string, ...peerUrls: string[]): Promise<void> => {
+    members = [
+      { id: 1n, name: "a", peerUrls: ["http://a:1"] },
+      { id: 2n, name, peerUrls },
+    ] as unknown as NodeMember[];
+    await new Promise(setImmediate);
+    time.advance(1000);
+  };
+  return { writes, connect, warn, apply, written: () => writes.map(({ peers }) => peers.join()) };
+}
+
+describe("the peer URLs of the other members", () => {
+  it("reach the broker while the disk hangs, and the file in their order", async () => {
+    const { writes, connect, apply, written } = scene();
+    for (const url of ["http://b:1", "http://b:2", "http://b:3", "http://b:4"]) await apply("b", url);
+    expect(connect).toHaveBeenLastCalledWith(["http://b:4"]);
+    expect(written()).toEqual(["http://b:2"]);
+    writes[0]!.resolve();
+    await apply("b", "http://b:4");
+    expect(written()).toEqual(["http://b:2", "http://b:4"]);
+  });
+
+  it("are written again after a failure, with one warning", async () => {
+    const { writes, warn, apply, written } = scene();
+    await apply("b", "http://b:2");
+    for (const at of [0, 1]) {
+      writes[at]!.reject(new Error("no space left"));
+      await apply("b", "http://b:2");
+    }
+    expect(written()).toEqual(["http://b:2", "http://b:2", "http://b:2"]);
+    expect(warn).toHaveBeenCalledTimes(1);
+  });
+
+  it("leave out what is no address, and nobody connects to a member that has never started", async () => {
+    const { connect, apply, written } = scene();
+    await apply(
+      "",
+      "nowhere",
+      "http://a b:1",
+      "http://b:99999",
+      "nats://b:1",
+      "https://[::1]:2",
+      "unix://b:1",
+    );
+    expect(written()).toEqual(["https://[::1]:2,unix://b:1"]);
+    expect(connect).toHaveBeenLastCalledWith([]);
+  });
+});

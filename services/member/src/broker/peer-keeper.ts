@@ -1,0 +1,78 @@
+import type { Clock, Timer } from "@quorate/base";
+import { socketPathOf, type Logger } from "@quorate/service";
+import type { NodeMember } from "@quorate/wire";
+import type { MemberIdentity } from "../folder/member-file";
+
+export interface PeerKeeperDependencies {
+  /** The members as this one has applied them. */
+  readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
+  /** Lets the broker connect to these URLs, in addition to those that it knows. */
+  readonly connect: (peerUrls: readonly string[]) => void;
+  readonly store: (identity: MemberIdentity) => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, "warn">;
+}
+
+const CHECK_MS = 1000;
+
+/**
+ * Follows the peer URLs of the other members. The running broker gets them, and so does `member.json` for the next start. Members
+ * that have all moved then find each other by their applied state, even if the file is out of date.
+ */
+export class PeerKeeper implements Disposable {
+  #stored: MemberIdentity;
+  #isStoring = false;
+  #hasWarned = false;
+  #timer: Timer | undefined;
+
+  /** @param stored What `member.json` holds now. */
+  constructor(
+    stored: MemberIdentity,
+    private readonly dependencies: PeerKeeperDependencies,
+  ) {
+    this.#stored = stored;
+    this.#check();
+  }
+
+  [Symbol.dispose](): void {
+    this.#timer?.cancel();
+  }
+
+  #check(): void {
+    const { members, connect, clock } = this.dependencies;
+    this.#timer = clock.setTimer(CHECK_MS, () => this.#check());
+    const all = members();
+    if (all.length === 0) return; // a member that joins has not applied anything yet
+    const others = all.filter(({ id }) => id !== this.#stored.memberId);
+    // A new member connects by itself at its first start.
+    connect(usableUrls(others.filter(({ name }) => name !== "")));
+    const peers = usableUrls(others);
+    if (!this.#isStoring && peers.join() !== this.#stored.peers.join()) void this.#store(peers);
+  }
+
+  /** One write at a time. The next check repeats one that has failed or is out of date. */
+  async #store(peers: readonly string[]): Promise<void> {
+    const identity = { ...this.#stored, peers };
+    this.#isStoring = true;
+    try {
+      await this.dependencies.store(identity);
+      this.#stored = identity;
+      this.#hasWarned = false;
+    } catch (error) {
+      if (!this.#hasWarned)
+        this.dependencies.logger.warn("cannot store the peer URLs of the members", { error });
+      this.#hasWarned = true;
+    } finally {
+      this.#isStoring = false;
+    }
+  }
+}
+
+/** `member update` takes any text, and a broker doesn't start with a route that it can't parse. */
+function usableUrls(members: readonly Pick<NodeMember, "peerUrls">[]): string[] {
+  const isAddress = (url: string): boolean =>
+    /^https?:\/\/[\w.:[\]-]+:\d+\/?$/.test(url) && URL.canParse(url);
+  return members
+    .flatMap(({ peerUrls }) => peerUrls)
+    .filter((url) => isAddress(url) || socketPathOf(url) !== undefined);
+}

@@ -1,0 +1,246 @@
+import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
+import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/service";
+import type { AllowedNames, TlsFiles } from "@quorate/tls";
+import { quotaBytesOf, type NodeOptions } from "@quorate/raft-node";
+import type { FanoutProcessOptions } from "@quorate/watch-fanout";
+import { applicationUrls } from "../options/nats-access";
+import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
+import {
+  usesGeneratedCertificates,
+  encryptsPlainUrls,
+  openPeerUrls,
+  PEER_CLIENT_FLAGS,
+  PEER_FLAGS,
+} from "@quorate/broker";
+import type { PlannedPeers } from "./peers";
+import { parseInitialCluster } from "../folder/member-ids";
+import { memberSettingsOf } from "../settings/service-options";
+
+/** An address that a process will listen on. */
+export interface PlannedAddress {
+  readonly flag: string;
+  /** `SCHEME://HOST:PORT`. */
+  readonly url: string;
+}
+
+export interface OpenAddress extends PlannedAddress {
+  /** Who connects there. Only clients can also be kept out by users. */
+  readonly isFor: "clients" | "members";
+}
+
+/** The files of a listener, or of the connections to other members. */
+export interface PlannedCertificate {
+  /** Without `cert` and `key`, the process makes its own certificate. */
+  readonly files: TlsFiles;
+  /** Advertised hosts, for which the certificate must be valid. */
+  readonly hosts: readonly string[];
+  /** What the certificate is to the other members, who verify it by the same files. Empty if it is for clients. */
+  readonly peerRoles: readonly ("client" | "server")[];
+  /** Names that the other members demand, if they have the same flags as this one. */
+  readonly allowedNames?: AllowedNames;
+}
+
+/** The parts of a process's options that can be checked before it starts. */
+export interface CheckPlan {
+  readonly service: "member" | "raft-node" | "kv-gateway" | "watch-fanout";
+  readonly data: PlannedData | undefined;
+  readonly listens: readonly PlannedAddress[];
+  readonly certificates: readonly PlannedCertificate[];
+  /** Addresses that other machines can reach, and which demand no certificate. */
+  readonly open: readonly OpenAddress[];
+  /** Addresses of brokers that must run already. */
+  readonly brokers: readonly string[];
+  /** Only for a member with a broker of its own. */
+  readonly peers: PlannedPeers | undefined;
+  /** Whether the process starts a broker of its own. */
+  readonly startsBroker: boolean;
+  /** `undefined` if the options don't tell. */
+  readonly voters: number | undefined;
+  /** The cluster, which may run already. */
+  readonly cluster: { readonly name: string; readonly natsUrl: readonly string[] };
+}
+
+export interface PlannedData {
+  readonly dir: string;
+  /** The raft-node's directory: `dir`, or one inside it. */
+  readonly nodeDir: string;
+  readonly quotaBytes: number;
+  /** Only for `quorate member`. */
+  readonly member: { readonly name: string; readonly cluster: string } | undefined;
+}
+
+export function planOfMember(options: MemberOptions): CheckPlan {
+  const { name, cluster, listenClientUrls, natsUrl, initialCluster } = options;
+  const settings = memberSettingsOf(options);
+  const startsBroker = natsUrl === undefined;
+  const natsUrls = applicationUrls(options);
+  const advertised = options.advertiseClientUrls ?? listenClientUrls;
+  return {
+    service: "member",
+    data: {
+      dir: settings.dataDir,
+      nodeDir: settings.nodeDir,
+      quotaBytes: quotaBytesOf(options.quotaBackendBytes),
+      member: { name, cluster },
+    },
+    listens: [
+      ...addresses("--listen-client-urls", listenClientUrls),
+      ...addresses("--listen-client-http-urls", options.listenClientHttpUrls),
+      ...addresses("--listen-page-urls", options.listenPageUrls),
+      ...addresses("--listen-metrics-urls", options.listenMetricsUrls),
+      ...(startsBroker ? addresses("--listen-peer-urls", options.listenPeerUrls) : []),
+      ...(startsBroker ? addresses("--listen-nats-url", natsUrls) : []),
+    ],
+    certificates: [
+      ...certificates(options, advertised, [
+        listenClientUrls,
+        options.listenClientHttpUrls,
+        options.listenPageUrls,
+        options.listenMetricsUrls,
+        startsBroker ? natsUrls.filter((url) => url.startsWith("tls:")) : [],
+      ]),
+      ...(startsBroker ? peerCertificates(options) : []),
+    ],
+    open: [
+      ...openTo("clients", "--listen-client-urls", openAddresses(listenClientUrls, options)),
+      ...openTo(
+        "clients",
+        "--listen-client-http-urls",
+        openAddresses(options.listenClientHttpUrls ?? [], options),
+      ),
+      ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
+      ...(startsBroker
+        ? [
+            ...openTo(
+              "clients",
+              "--listen-nats-url",
+              openAddresses(options.natsAdmits === "anybody" ? natsUrls : [], options),
+            ),
+            ...openTo("members", "--listen-peer-urls", openPeerUrls(options)),
+          ]
+        : []),
+    ],
+    brokers: natsUrl ?? [],
+    peers: startsBroker
+      ? {
+          urls: settings.founders
+            .filter((founder) => founder.name !== name)
+            .flatMap(({ peerUrls }) => peerUrls),
+          options,
+        }
+      : undefined,
+    startsBroker,
+    voters: initialCluster === undefined ? 1 : parseInitialCluster(initialCluster).length,
+    cluster: { name: cluster, natsUrl: settings.natsUrl },
+  };
+}
+
+export function planOfNode(options: NodeOptions): CheckPlan {
+  const { dataDir, quotaBytes, listenMetricsUrl, initialCluster } = options;
+  return {
+    service: "raft-node",
+    data: { dir: dataDir, nodeDir: dataDir, quotaBytes, member: undefined },
+    listens: addresses("--listen-metrics-url", listenMetricsUrl),
+    certificates: certificates(options, [], [options.listenMetricsUrl]),
+    open: [],
+    brokers: options.natsUrl,
+    peers: undefined,
+    startsBroker: false,
+    voters: initialCluster.length > 0 ? initialCluster.length : undefined,
+    cluster: { name: options.cluster, natsUrl: options.natsUrl },
+  };
+}
+
+export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
+  return {
+    service: "kv-gateway",
+    data: undefined,
+    listens: [
+      ...addresses("--listen-client-url", options.listenClientUrl),
+      ...addresses("--listen-page-urls", options.listenPageUrls),
+      ...addresses("--listen-metrics-url", options.listenMetricsUrl),
+    ],
+    certificates: certificates(options, options.advertiseClientUrl, [
+      options.listenClientUrl,
+      options.listenClientHttpUrl,
+      options.listenPageUrls,
+      options.listenMetricsUrl,
+    ]),
+    open: [
+      ...openTo("clients", "--listen-client-url", openAddresses(options.listenClientUrl, options)),
+      ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
+    ],
+    brokers: options.natsUrl,
+    peers: undefined,
+    startsBroker: false,
+    voters: undefined,
+    cluster: { name: options.cluster, natsUrl: options.natsUrl },
+  };
+}
+
+export function planOfFanout(options: FanoutProcessOptions): CheckPlan {
+  return {
+    service: "watch-fanout",
+    data: undefined,
+    listens: addresses("--listen-metrics-url", options.listenMetricsUrl),
+    certificates: certificates(options, [], [options.listenMetricsUrl]),
+    open: [],
+    brokers: options.natsUrl,
+    peers: undefined,
+    startsBroker: false,
+    voters: undefined,
+    cluster: { name: options.cluster, natsUrl: options.natsUrl },
+  };
+}
+
+function openTo(isFor: OpenAddress["isFor"], flag: string, urls: readonly string[]): OpenAddress[] {
+  return urls.map((url) => ({ flag, url, isFor }));
+}
+
+function addresses(flag: string, urls: readonly string[] | undefined): PlannedAddress[] {
+  return (urls ?? []).map((url) => ({ flag, url }));
+}
+
+/**
+ * As at the start, the files don't matter if no address is encrypted.
+ *
+ * @param advertised Addresses at which others reach the owner of the certificate.
+ */
+function certificates(
+  { certFile: cert, keyFile: key, trustedCaFile: trustedCa, clientCrlFile: crl }: TlsSettings,
+  advertised: readonly string[],
+  listens: readonly (readonly string[] | undefined)[],
+): PlannedCertificate[] {
+  if (!listens.some((urls) => urls?.some(isEncryptedUrl))) return [];
+  return [{ files: { cert, key, trustedCa, crl }, hosts: encryptedHosts(advertised), peerRoles: [] }];
+}
+
+function encryptedHosts(urls: readonly string[]): string[] {
+  return urls.filter((url) => url.startsWith("https:")).map((url) => parseListenUrl(url).host);
+}
+
+/** The other members verify these certificates by the same CA. */
+function peerCertificates(options: MemberOptions): PlannedCertificate[] {
+  const advertised = advertisedPeerUrls(options);
+  const isEncrypted =
+    encryptsPlainUrls(options) || [...options.listenPeerUrls, ...advertised].some(isEncryptedUrl);
+  if (usesGeneratedCertificates(options) || !isEncrypted) return [];
+  const { peerCertFile, peerKeyFile, peerClientCertFile: cert, peerClientKeyFile: key } = options;
+  const shared = { trustedCa: options.peerTrustedCaFile, crl: options.peerCrlFile };
+  const allowedNames = { commonNames: options.peerCertAllowedCn, hostnames: options.peerCertAllowedHostname };
+  const server = {
+    files: { ...shared, cert: peerCertFile, key: peerKeyFile, flags: PEER_FLAGS },
+    hosts: encryptedHosts(advertised),
+    allowedNames,
+  };
+  if (cert === undefined) return [{ ...server, peerRoles: ["server", "client"] }];
+  return [
+    { ...server, peerRoles: ["server"] },
+    {
+      files: { ...shared, cert, key, flags: PEER_CLIENT_FLAGS },
+      hosts: [],
+      peerRoles: ["client"],
+      allowedNames,
+    },
+  ];
+}

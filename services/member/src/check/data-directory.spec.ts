@@ -1,0 +1,83 @@
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { putFence } from "@quorate/storage";
+import { writeMember } from "../folder/member-file";
+import type { PlannedData } from "./check-plan";
+import { checkDataDirectory } from "./data-directory";
+
+describe("checkDataDirectory", () => {
+  let folder: string;
+  let data: PlannedData;
+
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), "quorate-check-"));
+    const dir = join(folder, "m1");
+    data = { dir, nodeDir: join(dir, "member"), quotaBytes: 1, member: { name: "m1", cluster: "c" } };
+  });
+
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  function errors(): string {
+    return checkDataDirectory(data)
+      .filter(({ state }) => state === "error")
+      .map(({ text }) => text)
+      .join();
+  }
+
+  function isOf(name: string, cluster: string): Promise<void> {
+    return writeMember(data.dir, {
+      name,
+      cluster,
+      memberId: 1n,
+      clusterId: 2n,
+      origin: "founder",
+      hasRun: true,
+      peers: [],
+    });
+  }
+
+  it("accepts a new directory, and the member's own", async () => {
+    expect(checkDataDirectory(data)[0]?.text).toContain("will be made");
+    await isOf("m1", "c");
+    expect(checkDataDirectory(data)[0]?.text).toContain("is that of m1, which has run");
+  });
+
+  it("refuses the directory of another member or another cluster", async () => {
+    await isOf("m2", "c");
+    expect(errors()).toContain("belongs to the member m2");
+    await isOf("m1", "other");
+    expect(errors()).toContain("belongs to a member of the cluster other");
+  });
+
+  it("refuses a fenced member, and a damaged identity", () => {
+    mkdirSync(data.nodeDir, { recursive: true });
+    writeFileSync(join(data.dir, "member.json"), "{");
+    expect(errors()).toContain("is damaged");
+    putFence(data.nodeDir, {
+      part: "state",
+      why: "a row is wrong",
+      at: "then",
+      memberName: "m1",
+      memberId: "1",
+      isOnlyCopy: false,
+    });
+    expect(errors()).toContain("a row is wrong");
+  });
+
+  it("refuses a file", () => {
+    writeFileSync(data.dir, "");
+    chmodSync(data.dir, 0o700);
+    expect(errors()).toContain("is not a directory");
+  });
+
+  it("warns of a directory that other users can read, and of too little free space", () => {
+    mkdirSync(data.dir, { mode: 0o755 });
+    const found = checkDataDirectory({ ...data, quotaBytes: 2 ** 60 }).filter(
+      ({ state }) => state === "warning",
+    );
+    expect(found.map(({ subject }) => subject)).toEqual(
+      expect.arrayContaining(["data directory", "free space"]),
+    );
+  });
+});

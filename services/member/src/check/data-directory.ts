@@ -1,0 +1,101 @@
+import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "@quorate/base";
+import { explainFence, fenceOf } from "@quorate/storage";
+import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes } from "@quorate/service";
+import { readMember } from "../folder/member-file";
+import { logEndOf } from "@quorate/raft-node";
+import type { PlannedData } from "./check-plan";
+import { failure, ok, warning, type Finding } from "./finding";
+
+const SUBJECT = "data directory";
+
+/** Checks the directory's permissions, contents, file system and free space. */
+export function checkDataDirectory(data: PlannedData): Finding[] {
+  const { dir, quotaBytes } = data;
+  const fileSystem = fileSystemOf(dir);
+  const { path, kind, freeBytes } = fileSystem;
+  try {
+    accessSync(path, constants.W_OK | constants.X_OK);
+  } catch {
+    return [
+      failure(SUBJECT, {
+        text: `${dir} can't be written${path === dir ? "" : ` (no permission for ${path})`}`,
+        remedy: "Give the directory to the user that runs this process, or use another one.",
+      }),
+    ];
+  }
+  if (!statSync(path).isDirectory())
+    return [failure(SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." })];
+  const advice = fileSystemAdvice(kind);
+  const space = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
+  return [
+    ...contentOf(data),
+    ...permissionFindings(dir),
+    advice === undefined
+      ? ok("file system", kind)
+      : warning("file system", { ...advice, text: `${dir} (${kind}) ${advice.text}` }),
+    space === undefined
+      ? ok("free space", `${mebibytes(freeBytes)}, above the quota`)
+      : warning("free space", space),
+  ];
+}
+
+function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
+  const fence = fenceOf(nodeDir);
+  if (fence !== undefined)
+    return [
+      failure(SUBJECT, {
+        text: explainFence(nodeDir, fence),
+        remedy: `Run quorate member recover --data-dir ${nodeDir}.`,
+      }),
+    ];
+  if (!existsSync(dir)) return [ok(SUBJECT, `${dir} will be made`)];
+  if (member === undefined) return [ok(SUBJECT, `${dir} can be written`)];
+  try {
+    const stored = readMember(dir);
+    if (stored === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
+    const { name, cluster, hasRun } = stored;
+    if (cluster !== member.cluster)
+      return [
+        failure(SUBJECT, {
+          text: `${dir} belongs to a member of the cluster ${cluster}, and --initial-cluster-token is ${member.cluster}`,
+          remedy: "Correct the token, or use another --data-dir.",
+        }),
+      ];
+    if (name !== member.name)
+      return [
+        failure(SUBJECT, {
+          text: `${dir} belongs to the member ${name}, and --name is ${member.name}`,
+          remedy: "Correct the name, or use another --data-dir.",
+        }),
+      ];
+    const end = hasRun ? logEndOf(nodeDir) : undefined;
+    // An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index.
+    const logEnd = end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
+    return [ok(SUBJECT, `${dir} is that of ${name}${hasRun ? ", which has run" : ""}${logEnd}`)];
+  } catch (error) {
+    return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/operating/disasters.md." })];
+  }
+}
+
+function permissionFindings(dir: string): Finding[] {
+  if (!existsSync(dir) || (statSync(dir).mode & 0o077) === 0) return [];
+  return [
+    warning(SUBJECT, {
+      text: `other users of this machine can read ${dir}, and so every key`,
+      remedy: `chmod 700 ${dir}`,
+    }),
+  ];
+}
+
+function usedBytes(dir: string): number {
+  if (!existsSync(dir)) return 0;
+  const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  return files.reduce((bytes, { parentPath, name }) => bytes + sizeOf(join(parentPath, name)), 0);
+}
+
+/** Returns 0 for a file that a running member has deleted meanwhile. */
+function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}

@@ -1,0 +1,67 @@
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { messageOf } from "@quorate/base";
+import { loadEngine } from "@quorate/raft-node";
+import { findNatsServer } from "@quorate/broker";
+import { failure, ok, warning, type Finding } from "./finding";
+import { isOlder, oldProgramAdvice } from "./versions";
+
+/** The oldest version that package.json allows. */
+const NODE_OLDEST = "20.19";
+const ANSWER_MS = 5000;
+
+/** Checks the nats-server that a member would start. */
+export function checkBrokerProgram(path = findNatsServer()): Finding {
+  if (path === undefined)
+    return failure("nats-server", {
+      text: "it is not installed, and this member starts one",
+      remedy: "Install it, or give the addresses of running brokers with --nats-url.",
+    });
+  try {
+    const output = execFileSync(path, ["--version"], { encoding: "utf8", timeout: ANSWER_MS });
+    const version = /v?(\d+\.\d+\.\d+)/.exec(output)?.[1] ?? output.trim();
+    const advice = oldProgramAdvice("nats-server", version);
+    if (advice === undefined) return ok("nats-server", `${version} (${path})`);
+    return warning("nats-server", { ...advice, text: `${advice.text} (${path})` });
+  } catch (error) {
+    return failure("nats-server", {
+      text: `${path} does not run: ${messageOf(error)}`,
+      remedy: "Install it again.",
+    });
+  }
+}
+
+export function checkNode(version = process.versions.node): Finding {
+  if (isOlder(version, NODE_OLDEST))
+    return failure("node", {
+      text: `${version} is older than ${NODE_OLDEST}`,
+      remedy: "Install a newer one.",
+    });
+  const advice = oldProgramAdvice("node", version);
+  return advice === undefined ? ok("node", version) : warning("node", advice);
+}
+
+/**
+ * Checks that the processor has AVX2, which the storage engine needs. Without it, a process ends with an illegal instruction.
+ *
+ * @param path Linux's description of the processor. On other systems the check always succeeds.
+ */
+export function checkProcessor(path = "/proc/cpuinfo"): Finding {
+  if (process.arch !== "x64" || !existsSync(path)) return ok("processor", process.arch);
+  const flags = /^flags\s*:(.*)$/m.exec(readFileSync(path, "utf8"))?.[1]?.split(" ") ?? [];
+  if (flags.length === 0 || flags.includes("avx2")) return ok("processor", `${process.arch} with AVX2`);
+  return failure("processor", {
+    text: "it has no AVX2, which the storage engine needs: a member would end with an illegal instruction",
+    remedy: "Use another machine, or let the hypervisor pass on the processor's features.",
+  });
+}
+
+/** Checks that the storage engine can be loaded: it needs newer libraries than Node. */
+export function checkEngine(load: () => unknown = loadEngine): Finding {
+  try {
+    load();
+    return ok("storage engine", "it loads");
+  } catch (error) {
+    return { subject: "storage engine", state: "error", text: messageOf(error) };
+  }
+}

@@ -1,0 +1,56 @@
+import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "@quorate/base";
+import { fileSystemOf } from "@quorate/service";
+import { failure, ok, warning, type Finding } from "./finding";
+
+/** Size of each write. etcd's documentation on hardware measures disks with fio and the same size. */
+const BLOCK_BYTES = 2300;
+const SYNCS_MAX = 500;
+/** A slower disk delays heartbeats and causes elections. etcd's documentation has the same limit. */
+const P99_MS_MAX = 10;
+
+/** Measures the sync latency of the data directory's disk. @param forMs Longest time for the measurement, in milliseconds. */
+export function checkSyncLatency(dataDir: string, forMs: number): Finding {
+  const path = join(fileSystemOf(dataDir).path, `.quorate-check-${process.pid}`);
+  try {
+    const times = measure(path, forMs);
+    const [median, p99] = [quantile(times, 0.5), quantile(times, 0.99)];
+    const text = `${p99.toFixed(1)} ms at the 99th percentile, ${median.toFixed(1)} ms at the median, of ${times.length} syncs`;
+    if (p99 <= P99_MS_MAX) return ok("sync latency", text);
+    return warning("sync latency", {
+      text: `${text}. Every write waits for a sync, and a leader with a slow disk gives up its leadership`,
+      remedy: `Use a disk that syncs within ${P99_MS_MAX} ms, without other load. If the disk was busy just now, run the check again.`,
+    });
+  } catch (error) {
+    return failure("sync latency", {
+      text: messageOf(error),
+      remedy: "Check whether the disk is full or broken.",
+    });
+  } finally {
+    rmSync(path, { force: true });
+  }
+}
+
+/** Returns the time of each sync in milliseconds, sorted. */
+function measure(path: string, forMs: number): number[] {
+  const file = openSync(path, "wx", 0o600);
+  try {
+    const block = Buffer.alloc(BLOCK_BYTES, 0x51);
+    const times: number[] = [];
+    const until = performance.now() + forMs;
+    do {
+      writeSync(file, block);
+      const from = performance.now();
+      fdatasyncSync(file);
+      times.push(performance.now() - from);
+    } while (times.length < SYNCS_MAX && performance.now() < until);
+    return times.sort((a, b) => a - b);
+  } finally {
+    closeSync(file);
+  }
+}
+
+function quantile(sorted: readonly number[], part: number): number {
+  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))]!;
+}

@@ -1,0 +1,61 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseClusterName } from "@quorate/wire";
+import {
+  type BrokerLogin,
+  type BrokerUsers,
+  writeNewCredentials,
+  applicationLogins,
+  brokerConfig,
+  type BrokerPlan,
+} from "@quorate/broker";
+
+/** Users of a member's own broker. They get new secrets at each start. */
+const LOGINS: readonly Omit<BrokerLogin, "publicKey">[] = [
+  // The member itself. It gets permissions for any member id, because a joining member doesn't know its id yet.
+  { name: "member", roles: ["node", "gateway", "fanout", "client"], member: "*" },
+  // For `quorate --broker-credentials`, for users who may read this directory.
+  { name: "admin", roles: ["admin"] },
+  // For a backup agent on this host.
+  { name: "backup", roles: ["backup"] },
+];
+
+/** Returns the path of a user's secret. */
+export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" | "backup"): string {
+  return join(dataDir, "broker", `${name}.nkey`);
+}
+
+export interface ApplicationAccess {
+  /** Directory with the secrets of applications. */
+  readonly natsClients?: string | undefined;
+  /** The entrance's password. Without an entrance, everybody needs a secret. */
+  readonly anonymousPassword?: string | undefined;
+}
+
+/**
+ * Writes the configuration of this member's broker, at each start. @returns Its path.
+ *
+ * @throws {BrokerAccessError} The secrets of applications can't be read.
+ */
+export function writeBrokerConfig(
+  dataDir: string,
+  plan: Omit<BrokerPlan, "users">,
+  { natsClients, anonymousPassword }: ApplicationAccess = {},
+): string {
+  const applications = natsClients === undefined ? [] : applicationLogins(natsClients);
+  const folder = join(dataDir, "broker");
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const logins = LOGINS.map((login) => ({
+    ...login,
+    publicKey: writeNewCredentials(join(folder, `${login.name}.nkey`)),
+  }));
+  const users: BrokerUsers = {
+    cluster: parseClusterName(plan.cluster),
+    logins: [...logins, ...applications],
+    allowsAnonymous: natsClients === undefined && anonymousPassword !== undefined,
+    anonymousPassword,
+  };
+  const path = join(folder, "nats-server.conf");
+  writeFileSync(path, brokerConfig({ ...plan, users }), { mode: 0o600 });
+  return path;
+}

@@ -1,0 +1,86 @@
+import { spawnSync } from "node:child_process";
+import { ConfigurationError } from "@quorate/service";
+
+export interface DiscoveryOptions {
+  /** The value of `--discovery-srv`. */
+  readonly domain: string;
+  /** The value of `--discovery-srv-name`. */
+  readonly service: string | undefined;
+  readonly name: string;
+  readonly advertisedPeerUrls: readonly string[];
+}
+
+export interface DnsAnswers {
+  /** For each service, where its SRV records point. */
+  readonly targets: readonly (readonly { readonly host: string; readonly port: number }[])[];
+  /** IP addresses of all hosts. */
+  readonly addresses: Readonly<Record<string, readonly string[]>>;
+}
+
+/** @param services Names with SRV records. @param hosts Further hosts whose addresses are needed. */
+export type DnsLookup = (services: readonly string[], hosts: readonly string[]) => DnsAnswers;
+
+/**
+ * Finds the founding members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose address is that of its
+ * peer URL. The others are named by their addresses until they tell their names.
+ *
+ * @returns A value for `--initial-cluster`.
+ * @throws {ConfigurationError} There are no records, or none for this member.
+ */
+export function foundersOfDns(options: DiscoveryOptions, lookUp: DnsLookup = askDns): string {
+  const { domain, service, name, advertisedPeerUrls } = options;
+  const suffix = service === undefined ? "" : `-${service}`;
+  const services = [`_etcd-server-ssl${suffix}._tcp.${domain}`, `_etcd-server${suffix}._tcp.${domain}`];
+  const own = advertisedPeerUrls.map((url) => hostAndPort(url));
+  const { targets, addresses } = lookUp(
+    services,
+    own.map(({ host }) => host),
+  );
+  const placesOf = ({ host, port }: { readonly host: string; readonly port: number }): string[] =>
+    (addresses[host] ?? []).map((address) => `${address} ${port}`);
+  const ownPlaces = new Set(own.flatMap(placesOf));
+  let knowsItself = false;
+  const founders = ["https", "http"].flatMap((scheme, at) =>
+    (targets[at] ?? []).map((target) => {
+      const isOwn = placesOf(target).some((place) => ownPlaces.has(place));
+      knowsItself ||= isOwn;
+      const place = `${target.host}:${target.port}`;
+      return `${isOwn ? name : place}=${scheme}://${place}`;
+    }),
+  );
+  if (founders.length === 0) throw failed(domain, `there are no SRV records for ${services.join(" or ")}`);
+  if (!knowsItself)
+    throw failed(domain, `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`);
+  return founders.join();
+}
+
+function hostAndPort(url: string): { readonly host: string; readonly port: number } {
+  const [, host = "", port = ""] = /^\w+:\/\/\[?(.*?)\]?:(\d+)$/.exec(url) ?? [];
+  return { host, port: Number(port) };
+}
+
+const ANSWER_MS = 15_000;
+
+/** Options are read synchronously, so another process asks DNS. */
+function askDns(services: readonly string[], hosts: readonly string[]): DnsAnswers {
+  const script = `
+    const dns = require("node:dns").promises;
+    const [services, hosts] = JSON.parse(process.argv[1]);
+    const all = (items, ask) => Promise.all(items.map((item) => ask(item).catch(() => [])));
+    (async () => {
+      const found = await all(services, (name) => dns.resolveSrv(name));
+      const targets = found.map((records) => records.map(({ name, port }) => ({ host: name.replace(/\\.$/, ""), port })));
+      const known = [...new Set([...hosts, ...targets.flat().map(({ host }) => host)])];
+      const addresses = await all(known, async (host) => (await dns.lookup(host, { all: true })).map(({ address }) => address));
+      console.log(JSON.stringify({ targets, addresses: Object.fromEntries(known.map((host, at) => [host, addresses[at]])) }));
+    })();`;
+  const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([services, hosts])], {
+    encoding: "utf8",
+    timeout: ANSWER_MS,
+  });
+  return stdout === "" ? { targets: [], addresses: {} } : (JSON.parse(stdout) as DnsAnswers);
+}
+
+function failed(domain: string, why: string): ConfigurationError {
+  return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why }]);
+}

@@ -1,0 +1,232 @@
+import { pushAll } from "@quorate/base";
+import { ConfigurationError, type ConfigurationProblem, type Environment } from "@quorate/service";
+import { REQUEST_BYTES_LIMIT } from "@quorate/kv-gateway";
+import { etcdFlag, type EtcdFlag, type FlagEffect } from "./etcd-flag-table";
+import { goBoolean, goDurationMs, goInteger } from "./go-values";
+
+/** A flag as its user gave it, on the command line, as a variable or in a file. */
+export interface GivenFlag {
+  /** For messages: `--name`, `ETCD_NAME` or `name in FILE`. */
+  readonly source: string;
+  /** Without dashes and without the prefix `experimental-`. */
+  readonly name: string;
+  /** `undefined` for a switch without a value. */
+  readonly value: string | undefined;
+}
+
+export interface FlagRules {
+  /** Names of the member's options that take no value. */
+  readonly switches: ReadonlySet<string>;
+  /** Whether the member's data directory has data already. Flags for the first start don't count then. */
+  readonly hasData: boolean;
+}
+
+export interface ParsedFlags {
+  /** For the parser of the member's options: `--name=value`, or `--name` and `--no-name` for a switch. */
+  readonly args: readonly string[];
+  /** A sentence for each flag without an effect. */
+  readonly warnings: readonly string[];
+}
+
+/** Numbers that have a smaller range here than in etcd. A value outside is raised or lowered to the next one that is possible. */
+const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
+  "election-timeout": [100, Infinity],
+  "max-learners": [0, 64],
+  "max-request-bytes": [1, REQUEST_BYTES_LIMIT],
+  "max-txn-ops": [1, 100_000],
+  "snapshot-catchup-entries": [1, 100_000_000],
+};
+
+/** Texts that have more forms in etcd than here. */
+const TEXTS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
+  "log-level": (text) => {
+    const level = text.toLowerCase();
+    return { fatal: "error", panic: "error", dpanic: "error", warning: "warn" }[level] ?? level;
+  },
+  "initial-cluster": itemsOf,
+  "listen-client-urls": itemsOf,
+  "listen-client-http-urls": itemsOf,
+  "listen-metrics-urls": itemsOf,
+  "listen-peer-urls": itemsOf,
+  "initial-advertise-peer-urls": itemsOf,
+  "advertise-client-urls": itemsOf,
+};
+
+/** Removes spaces, empty items and repeated ones from a list. */
+function itemsOf(text: string): string {
+  return [...new Set(text.split(",").map((part) => part.trim()))].filter((part) => part !== "").join();
+}
+
+/** Feature gates that are flags here. All others have no effect. */
+const GATES: Readonly<Record<string, string | undefined>> = { InitialCorruptCheck: "initial-corrupt-check" };
+
+/** Removes the prefix that many flags had in some version of etcd. */
+export function plainName(name: string): string {
+  return name.replace(/^experimental-/, "");
+}
+
+/**
+ * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or `--name=value`. A switch never takes the
+ * next argument as its value, and any other flag always does.
+ *
+ * @returns `rest` has the arguments that are for the parser of the member's options alone, such as `--help`.
+ */
+export function flagsOfArguments(
+  argv: readonly string[],
+  switches: ReadonlySet<string>,
+): { readonly given: readonly GivenFlag[]; readonly rest: readonly string[] } {
+  const given: GivenFlag[] = [];
+  const rest: string[] = [];
+  for (let at = 0; at < argv.length; at += 1) {
+    const word = argv[at]!;
+    const [, written = "", inline] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s.exec(word) ?? [];
+    const name = plainName(written);
+    if (written === "" || /^(?:help|h|version|no-.*)$/.test(name)) {
+      rest.push(word);
+      continue;
+    }
+    const next = argv[at + 1];
+    const takesNext = inline === undefined && next !== undefined && !isBare(name, next, switches);
+    if (takesNext) at += 1;
+    given.push({ source: `--${written}`, name, value: takesNext ? next : inline });
+  }
+  return { given, rest };
+}
+
+function isBare(name: string, next: string, switches: ReadonlySet<string>): boolean {
+  if (switches.has(name)) return true;
+  if (etcdFlag(name)?.value !== "switch") return false;
+  // A switch of etcd that is an option with the values on and off here.
+  return name !== "initial-corrupt-check" || !/^(?:on|off|true|false)$/.test(next);
+}
+
+/**
+ * Returns etcd's variables (`ETCD_LISTEN_CLIENT_URLS`) as flags. An empty one counts as unset.
+ *
+ * @param isFlag Says whether a member has a flag of this name.
+ * @returns `unknown` has the names of variables that are no flags. Kubernetes makes some for a Service with the name etcd.
+ */
+export function flagsOfEnvironment(
+  env: Environment,
+  isFlag: (name: string) => boolean,
+): { readonly given: readonly GivenFlag[]; readonly unknown: readonly string[] } {
+  const given: GivenFlag[] = [];
+  const unknown: string[] = [];
+  for (const [source, value] of Object.entries(env)) {
+    if (!source.startsWith("ETCD_") || !value || source === "ETCD_CONFIG_FILE") continue;
+    const name = plainName(source.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"));
+    if (isFlag(name)) given.push({ source, name, value });
+    else unknown.push(source);
+  }
+  return { given, unknown };
+}
+
+/**
+ * Translates flags of etcd into options of a member. Leaves out those that have no effect here, with a warning.
+ *
+ * @throws {ConfigurationError} lists all flags that can't be fulfilled or have an invalid value.
+ */
+export function parseEtcdFlags(given: readonly GivenFlag[], rules: FlagRules): ParsedFlags {
+  const args: string[] = [];
+  const warnings: string[] = [];
+  const problems: ConfigurationProblem[] = [];
+  for (const flag of given) {
+    if (flag.name === "feature-gates") {
+      for (const gate of (flag.value ?? "").split(",")) takeGate(gate.trim(), { args, warnings });
+      continue;
+    }
+    const known = etcdFlag(flag.name);
+    const value = known === undefined ? flag.value : valueOf(flag, known);
+    if (value === INVALID) {
+      problems.push({ source: flag.source, given: flag.value, allowed: `needs ${EXPECTED[known!.value]}` });
+    } else if (known === undefined || known.effect.kind === "works") {
+      pushAll(args, optionOf(flag, value, known, { ...rules, warnings }));
+    } else if (value !== "" || known.value !== "text") {
+      const verdict = judge(value ?? "", known.effect, rules);
+      if (verdict.kind === "refused")
+        problems.push({
+          source: flag.source,
+          given: flag.value,
+          allowed: `is not possible: ${verdict.text}`,
+        });
+      else if (verdict.kind === "ignored") warnings.push(`${flag.source} has no effect: ${verdict.text}`);
+    }
+  }
+  if (problems.length > 0) throw new ConfigurationError(problems);
+  return { args, warnings };
+}
+
+const INVALID = Symbol("invalid");
+
+const EXPECTED: Readonly<Record<EtcdFlag["value"], string>> = {
+  switch: "true or false",
+  integer: "a whole number",
+  duration: "a time such as 500ms, 10s or 1h30m",
+  text: "a value",
+};
+
+/** Checks a value by etcd's rules, and returns it in the form that the options of a member take. */
+function valueOf({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string | typeof INVALID {
+  switch (kind) {
+    case "switch": {
+      if (name === "initial-corrupt-check" && (value === "on" || value === "off"))
+        return String(value === "on");
+      const isOn = goBoolean(value ?? "true");
+      return isOn === undefined ? INVALID : String(isOn);
+    }
+    case "integer": {
+      const number = goInteger(value ?? "");
+      return number === undefined ? INVALID : String(number);
+    }
+    case "duration": {
+      const milliseconds = goDurationMs(value ?? "");
+      return milliseconds === undefined ? INVALID : milliseconds === 0 ? "0" : value!.replace(/^\+/, "");
+    }
+    case "text":
+      return value === undefined ? INVALID : (TEXTS[name]?.(value) ?? value);
+  }
+}
+
+function judge(
+  value: string,
+  effect: Exclude<FlagEffect, { kind: "works" }>,
+  { hasData }: FlagRules,
+): { readonly kind: "ignored" | "refused" | "void"; readonly text: string } {
+  if (effect.kind === "ignored")
+    return { kind: value === String(effect.always) ? "void" : "ignored", text: effect.why };
+  if (effect.onlyNew && hasData) return { kind: "ignored", text: "this member has data already" };
+  const isHarmless = effect.harmless.includes(value.toLowerCase());
+  return { kind: isHarmless ? "ignored" : "refused", text: effect.why };
+}
+
+function optionOf(
+  { source, name }: GivenFlag,
+  value: string | undefined,
+  known: EtcdFlag | undefined,
+  { switches, warnings }: FlagRules & { readonly warnings: string[] },
+): string[] {
+  const option = known?.effect.kind === "works" ? (known.effect.as ?? name) : name;
+  if (name === "debug") return value === "true" ? ["--log-level=debug"] : [];
+  // An empty token is a token of its own. Any other empty text means that the flag is not given.
+  if (known?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
+  if (switches.has(option)) {
+    const isOn = goBoolean(value ?? "true");
+    return isOn === undefined ? [`--${option}=${value}`] : [isOn ? `--${option}` : `--no-${option}`];
+  }
+  if (value === undefined) return [`--${option}`];
+  const [min, max] = RANGES[option] ?? [-Infinity, Infinity];
+  const possible = known?.value === "integer" ? Math.min(max, Math.max(min, Number(value))) : undefined;
+  if (possible === undefined || possible === Number(value)) return [`--${option}=${value}`];
+  warnings.push(`${source} is ${possible}, not ${value}, which is beyond what is possible`);
+  return [`--${option}=${possible}`];
+}
+
+function takeGate(
+  text: string,
+  { args, warnings }: { readonly args: string[]; readonly warnings: string[] },
+): void {
+  const [gate = "", value = "true"] = text.split("=");
+  const flag = GATES[gate];
+  if (flag !== undefined) args.push(`--${flag}=${goBoolean(value) === true ? "on" : "off"}`);
+  else if (gate !== "") warnings.push(`feature gate ${gate} has no effect`);
+}

@@ -1,0 +1,65 @@
+import { parseInitialCluster } from "../folder/member-ids";
+
+interface FounderOptions {
+  readonly name: string;
+  readonly listenPeerUrls: readonly string[];
+  readonly initialAdvertisePeerUrls?: readonly string[] | undefined;
+  readonly initialCluster?: string | undefined;
+  readonly discoverySrv?: string | undefined;
+  readonly initialClusterWithout?: readonly string[] | undefined;
+}
+
+/**
+ * Checks the flags that describe the founding members.
+ *
+ * @param hasData The member has run before, so these flags don't count any more.
+ * @returns A sentence for each broken rule.
+ */
+export function checkFounders(options: FounderOptions, hasData: boolean): string[] {
+  if (hasData) return [];
+  const { name, initialCluster } = options;
+  const problems = checkLeftOut(options);
+  if (initialCluster === undefined) return problems;
+  if (options.discoverySrv !== undefined)
+    problems.push("--initial-cluster and --discovery-srv exclude each other");
+  const own = parseInitialCluster(initialCluster).find((founder) => founder.name === name);
+  const advertised = advertisedPeerUrls(options);
+  if (own === undefined) problems.push(`--initial-cluster does not name ${name}, which is --name`);
+  else if (portsOf(own.peerUrls) !== portsOf(advertised))
+    problems.push(
+      `--initial-cluster has ${own.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
+    );
+  return problems;
+}
+
+export function advertisedPeerUrls(
+  options: Pick<FounderOptions, "listenPeerUrls" | "initialAdvertisePeerUrls">,
+): readonly string[] {
+  return options.initialAdvertisePeerUrls ?? options.listenPeerUrls;
+}
+
+/**
+ * Returns the peer URLs that `--initial-cluster` has for this member. They may name another host than `--initial-advertise-peer-urls`:
+ * etcd accepts that if both have the same address. The others know the member by these URLs.
+ */
+export function foundingPeerUrls({ name, initialCluster }: FounderOptions): readonly string[] | undefined {
+  if (initialCluster === undefined) return undefined;
+  return parseInitialCluster(initialCluster).find((founder) => founder.name === name)?.peerUrls;
+}
+
+function portsOf(urls: readonly string[]): string {
+  return urls
+    .map((url) => url.replace(/^(\w+:)\/\/.*(:\d+)$/, "$1$2"))
+    .sort()
+    .join();
+}
+
+function checkLeftOut({ initialCluster, initialClusterWithout: without }: FounderOptions): string[] {
+  if (without === undefined) return [];
+  const names = parseInitialCluster(initialCluster ?? "").map(({ name }) => name);
+  const unknown = without.filter((name) => !names.includes(name));
+  if (unknown.length > 0)
+    return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
+  if (new Set(without).size < names.length / 2) return [];
+  return ["--initial-cluster-without leaves no majority of the founders"];
+}

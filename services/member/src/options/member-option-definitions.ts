@@ -1,0 +1,320 @@
+import {
+  BROKER_OPTIONS,
+  DIRECT_SETTINGS,
+  integer,
+  listenUrl,
+  listOf,
+  matching,
+  oneOf,
+  onOrOff,
+  text,
+  TLS_SETTINGS,
+} from "@quorate/service";
+import {
+  ACCESS_SETTINGS,
+  AUDIT_SETTINGS,
+  AUTH_SETTINGS,
+  INSPECTION_SETTINGS,
+  LIMIT_SETTINGS,
+  REQUEST_BYTES_LIMIT,
+  REQUEST_BYTES_MAX,
+  TXN_OPS_LIMIT,
+} from "@quorate/kv-gateway";
+import { STORE_SETTINGS } from "@quorate/raft-node";
+
+const DURATION = /(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+|0/;
+const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
+
+/** The options of `quorate member`. Those of etcd have its names. */
+export const MEMBER_OPTIONS = {
+  name: {
+    schema: matching(/[^,=\p{Cc}]{1,255}/u, "up to 255 characters without , and ="),
+    description: "Name of this member",
+    default: "default",
+  },
+  dataDir: {
+    schema: text().optional(),
+    description: "Data directory; NAME.quorate unless given, or NAME.etcd if only that exists",
+  },
+  walDir: {
+    schema: text().optional(),
+    description:
+      "Directory of an etcd's log, for a member that takes over the data of that etcd. Its own log is in --data-dir",
+  },
+  listenClientUrls: {
+    schema: listOf(listenUrl),
+    description: "Addresses for etcd clients; gRPC and HTTP/JSON share them",
+    default: ["http://localhost:2379"],
+  },
+  listenClientHttpUrls: {
+    schema: listOf(listenUrl).optional(),
+    description:
+      "Addresses for HTTP clients alone. With them, --listen-client-urls serves only gRPC, as in etcd",
+  },
+  advertiseClientUrls: {
+    schema: listOf(listenUrl).optional(),
+    description: "Client URLs of this member in the list of members; --listen-client-urls unless given",
+  },
+  listenMetricsUrls: {
+    schema: listOf(listenUrl).optional(),
+    description: "Further addresses that serve only the metrics and health pages",
+  },
+  listenPeerUrls: {
+    schema: listOf(listenUrl),
+    description: "Addresses at which this member's broker accepts the other members' brokers",
+    default: ["http://localhost:2380"],
+  },
+  initialAdvertisePeerUrls: {
+    schema: listOf(listenUrl).optional(),
+    description: "Peer URLs at which the other members reach this one; --listen-peer-urls unless given",
+  },
+  initialCluster: {
+    schema: matching(
+      new RegExp(`${NAMED_URL.source}(?:,${NAMED_URL.source})*`),
+      "NAME=PEER_URL,NAME=PEER_URL,...",
+    ).optional(),
+    description:
+      "All founding members or, for a member that joins, the members of the running cluster; this member alone unless given",
+  },
+  discoverySrv: {
+    schema: text().optional(),
+    description:
+      "Domain whose SRV records name the founding members, in place of --initial-cluster: _etcd-server-ssl._tcp or _etcd-server._tcp",
+  },
+  discoverySrvName: {
+    schema: text().optional(),
+    description: "Suffix of the services that --discovery-srv asks for: _etcd-server-NAME._tcp",
+  },
+  initialClusterState: {
+    // "join" is a raft-node's word for the same. `member add` prints it.
+    schema: oneOf("new", "existing", "join"),
+    description:
+      "What an empty data directory means: found a new cluster (new), or join a running cluster to which this member was added (existing)",
+    default: "new",
+  },
+  initialClusterWithout: {
+    schema: listOf(text()).optional(),
+    description:
+      "Names of founders that the others don't wait for: a minority that never ran or is lost for good. Their data never becomes part of this cluster",
+  },
+  initialClusterToken: {
+    schema: matching(/.*/s, "any text"),
+    description:
+      "Names the cluster, and keeps clusters apart. It is part of every NATS subject; from a token with other characters than letters, digits, _ and -, or more than 64, a name is made, which the log shows",
+    default: "etcd-cluster",
+  },
+  forceNewCluster: {
+    schema: onOrOff(),
+    description:
+      "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --initial-cluster-token",
+    default: false,
+  },
+  voidEntry: {
+    schema: integer(1, Number.MAX_SAFE_INTEGER).optional(),
+    description:
+      "UNSAFE: index of a log entry that waits to be applied. Gives up its requests that the members can't apply, although a member that can't be asked may have acknowledged them",
+  },
+  listenNatsUrl: {
+    schema: matching(
+      /off|(?:nats|tls):\/\/(?:[^\s/:,[\]@]+|\[[0-9a-fA-F:]+\]):\d{1,5}/,
+      "nats://HOST:PORT, tls://HOST:PORT or off",
+    ).optional(),
+    description:
+      "Address of this member's broker for applications. Unless given: nats://127.0.0.1:4222, or the next free port, and only with a secret if clients need certificates. With tls://, the certificates and rules of --listen-client-urls count here, too",
+  },
+  natsClients: {
+    schema: text().optional(),
+    description:
+      "Directory with the secrets of the applications that may use this member's broker, as quorate broker-config --clients writes them. It then refuses all others",
+  },
+  natsInboxes: {
+    schema: oneOf("private", "shared"),
+    description:
+      "shared is INSECURE: NATS clients without a secret may subscribe to all of _INBOX, and so hear each other's answers and tokens",
+    default: "private",
+  },
+  natsUrl: {
+    schema: listOf(text()).optional(),
+    description:
+      "Addresses of brokers that run already. This member then starts none, and peer URLs are only names",
+  },
+  ...BROKER_OPTIONS,
+  ...DIRECT_SETTINGS,
+  heartbeatInterval: {
+    schema: integer(1, 60_000),
+    description:
+      "Taken from etcd's flags, and only checked: --election-timeout must be at least 5 times as long. A leader always sends ten heartbeats per election timeout",
+    unit: "ms",
+    default: 100,
+  },
+  electionTimeout: {
+    schema: integer(100, 50_000),
+    description:
+      "How long a follower waits for its leader before an election: a random time from this value to twice this value",
+    unit: "ms",
+    default: 1000,
+  },
+  ...STORE_SETTINGS,
+  maxRequestBytes: {
+    schema: integer(1, REQUEST_BYTES_LIMIT),
+    description: "Largest write request; a larger one is refused. Give all members the same value",
+    unit: "bytes",
+    default: REQUEST_BYTES_MAX,
+  },
+  maxTxnOps: {
+    schema: integer(1, TXN_OPS_LIMIT),
+    description: "Largest number of compares, and of operations in a branch, of a transaction",
+    default: 128,
+  },
+  ...AUTH_SETTINGS,
+  authTokenTtl: {
+    schema: integer(1, 2_000_000),
+    description: "How long a simple token holds after its last use",
+    unit: "s",
+    default: 300,
+  },
+  maxLearners: {
+    schema: integer(0, 64),
+    description: "Largest number of learners in the cluster; MemberAdd refuses more",
+    default: 1,
+  },
+  strictReconfigCheck: {
+    schema: onOrOff(),
+    description:
+      "Refuse to add or remove a member if too few members would answer afterwards. Without it, such a change can stop the cluster",
+    default: true,
+  },
+  grpcKeepaliveMinTime: {
+    schema: matching(DURATION, "a time such as 5s"),
+    description:
+      "Shortest time between the pings of an HTTP/2 client. A client that sends them faster is disconnected",
+    default: "5s",
+  },
+  grpcKeepaliveInterval: {
+    schema: matching(DURATION, "a time such as 2h"),
+    description: "How long an HTTP/2 connection may be silent before the member sends a ping",
+    default: "2h",
+  },
+  grpcKeepaliveTimeout: {
+    schema: matching(DURATION, "a time such as 20s"),
+    description: "How long the member waits for the answer to its ping before it closes the connection",
+    default: "20s",
+  },
+  ...AUDIT_SETTINGS,
+  ...ACCESS_SETTINGS,
+  ...INSPECTION_SETTINGS,
+  ...LIMIT_SETTINGS,
+  snapshotCatchupEntries: {
+    schema: integer(1, 100_000_000),
+    description:
+      "Applied log entries that are kept for followers that lag; one that lags further gets a snapshot",
+    default: 5000,
+  },
+  anchor: {
+    schema: oneOf("lagging", "strict"),
+    description:
+      "When the anchor file, which notes where the log ends, is synced: within 100 ms or 1000 entries (lagging), or before each acknowledgement, at the cost of another sync (strict)",
+    default: "lagging",
+  },
+  ballastBytes: {
+    schema: integer(0, Number.MAX_SAFE_INTEGER),
+    description:
+      "Size of a reserve file, which is deleted if a start finds the disk full. It is written once four times as much space is free. 0: no file",
+    unit: "bytes",
+    default: 64 * 1024 * 1024,
+  },
+  corruptCheckTime: {
+    schema: matching(DURATION, "a time such as 6h, or 0"),
+    description:
+      "How often the leader compares the key-values of all members by their hashes, such as 30m or 6h; 0: never",
+    default: "6h",
+  },
+  initialCorruptCheck: {
+    schema: oneOf("on", "off", "true", "false"),
+    description: "Compare this member's key-values with the other members' before it serves",
+    default: "off",
+  },
+  scrubInterval: {
+    schema: matching(DURATION, "a time such as 24h, or 0"),
+    description:
+      "Time in which a member reads all its data on disk once, to find damage early, such as 24h; 0: never",
+    default: "24h",
+  },
+  watchProgressNotifyInterval: {
+    schema: matching(DURATION, "a time such as 10m"),
+    description: "Interval of progress notifications to watchers that asked for them",
+    default: "10m",
+  },
+  eventSubjects: {
+    schema: oneOf("on", "off"),
+    description: "Publish every change as a plain NATS message on quorate.<cluster>.event.>, too",
+    default: "off",
+  },
+  ...TLS_SETTINGS,
+  peerAutoTls: {
+    schema: onOrOff(),
+    description:
+      "Encrypt connections between brokers with a certificate that this member makes itself. Nobody checks such certificates",
+    default: false,
+  },
+  peerCertAllowedCn: {
+    schema: listOf(text()).optional(),
+    description: "Common names of which the certificate of another member must have one",
+  },
+  peerCertAllowedHostname: {
+    schema: listOf(text()).optional(),
+    description: "Host names of which the certificate of another member must have one",
+  },
+  peerCrlFile: {
+    schema: text().optional(),
+    description: "File with the revoked certificates of members (CRL), as PEM or DER",
+  },
+  peerClientCertFile: {
+    schema: text().optional(),
+    description:
+      "PEM file with the certificate for connections to other members; --peer-cert-file unless given",
+  },
+  peerClientKeyFile: {
+    schema: text().optional(),
+    description: "PEM file with the private key of --peer-client-cert-file",
+  },
+  peerCertFile: {
+    schema: text().optional(),
+    description: "PEM file with the certificate of this member's broker, for connections between brokers",
+  },
+  peerKeyFile: {
+    schema: text().optional(),
+    description: "PEM file with the private key of --peer-cert-file",
+  },
+  peerTrustedCaFile: {
+    schema: text().optional(),
+    description: "PEM file with the CA that signs the brokers' certificates",
+  },
+  peerClientCertAuth: {
+    schema: onOrOff(),
+    description: "Require certificates of brokers that connect; --peer-trusted-ca-file alone already does",
+    default: false,
+  },
+  shutdownDelayMs: {
+    schema: integer(0, 600_000),
+    description:
+      "How long requests are still served after SIGTERM, while /readyz already fails. Give load balancers that ask /readyz this time to move clients to other members",
+    unit: "ms",
+    default: 0,
+  },
+  logLevel: {
+    schema: oneOf("trace", "debug", "info", "warn", "error"),
+    description: "Least severe level that is logged",
+    default: "info",
+  },
+  logOutputs: {
+    schema: listOf(text()),
+    description: "Where logs go: stdout, stderr, or paths of files, to which they are appended",
+    default: ["stdout"],
+  },
+  logFormat: {
+    schema: oneOf("json", "console").optional(),
+    description:
+      "Logs as JSON lines, or as text (console); text in a terminal and JSON elsewhere unless given",
+  },
+} as const;

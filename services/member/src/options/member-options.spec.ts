@@ -1,0 +1,277 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { InformationRequest } from "@quorate/service";
+import { ETCD_FLAGS, type EtcdFlag } from "./etcd-flag-table";
+import { parseMemberOptions, type ParsedMemberOptions } from "./member-options";
+import {
+  fanoutOptionsOf,
+  gatewayOptionsOf,
+  memberSettingsOf,
+  nodeOptionsOf,
+} from "../settings/service-options";
+
+function optionsOf(parse: typeof parseMemberOptions): InformationRequest["options"] {
+  try {
+    parse(["--help"], {});
+  } catch (error) {
+    if (error instanceof InformationRequest) return error.options;
+    throw error;
+  }
+  throw new Error("--help was not answered");
+}
+
+const HTTPS = ["--listen-peer-urls=https://127.0.0.1:1", "--peer-cert-file=c", "--peer-key-file=k"];
+
+describe("parseMemberOptions", () => {
+  let directory: string;
+
+  beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "quorate-options-"))));
+  afterEach(() => rmSync(directory, { recursive: true }));
+
+  function parsedFile(
+    yaml: string | Uint8Array,
+    env: Record<string, string> = {},
+    ...argv: string[]
+  ): ParsedMemberOptions {
+    const path = join(directory, "etcd.yaml");
+    writeFileSync(path, yaml);
+    return parseMemberOptions([...argv, "--config-file", path], env);
+  }
+
+  it.each([
+    ["a byte order mark and CRLF", Buffer.from("\ufeffname: é\r\nmax-learners: 3\r\n")],
+    ["CR", Buffer.from("# a member\rname: é\rmax-learners: 3\r")],
+    ["UTF-16", Buffer.from("\ufeffname: é\r\nmax-learners: 3", "utf16le")],
+    ["big-endian UTF-16 without a mark", Buffer.from("name: é\nmax-learners: 3", "utf16le").swap16()],
+  ])("reads a file with %s", (_, bytes) => {
+    expect(parsedFile(bytes).options).toMatchObject({ name: "é", maxLearners: 3 });
+  });
+
+  it("names a file of another kind", () => {
+    expect(() => parsedFile(Buffer.of(0x1f, 0x8b, 8))).toThrow("is a gzip archive");
+  });
+
+  it("ignores variables that begin with ETCD_ and are no flag, with a warning", () => {
+    const { options, warnings } = parseMemberOptions([], {
+      ETCD_PORT: "tcp://10.0.0.1:2379",
+      ETCD_SERVICE_HOST: "10.0.0.1",
+      ETCD_NAME: "a",
+      ETCD_DATA_DIR: "",
+    });
+    expect(options.name).toBe("a");
+    expect(warnings).toEqual([expect.stringContaining("ETCD_PORT, ETCD_SERVICE_HOST")]);
+  });
+
+  it("has an option for every flag of etcd that works here", () => {
+    const options = new Set(optionsOf(parseMemberOptions).map(({ flag }) => flag));
+    const missing = Object.values(ETCD_FLAGS)
+      .flatMap((group): [string, EtcdFlag][] => Object.entries(group))
+      .flatMap(([name, { effect }]) => (effect.kind === "works" ? [effect.as ?? name] : []))
+      .filter((name) => !options.has(name));
+    expect(missing).toEqual([]);
+  });
+
+  it("prefers a flag to a variable of Quorate, and that to one of etcd", () => {
+    const env = { QUORATE_NAME: "own", ETCD_NAME: "etcd", ETCD_MAX_LEARNERS: "3" };
+    expect(parseMemberOptions([], env).options).toMatchObject({ name: "own", maxLearners: 3 });
+    expect(parseMemberOptions(["--name=flag", "--name=last"], env).options.name).toBe("last");
+  });
+
+  it.each(["--config-file flag", "ETCD_CONFIG_FILE"])(
+    "names what the configuration file overrides: %s",
+    (how) => {
+      const path = join(directory, "etcd.yaml");
+      writeFileSync(path, "name: a");
+      const env = { ETCD_NAME: "b", ETCD_PORT: "tcp://a", QUORATE_LOG_LEVEL: "warn", QUORATE_CLUSTER: "c" };
+      const isFlag = how.startsWith("--");
+      const { options, warnings } = parseMemberOptions(
+        ["--data-dir=/d", ...(isFlag ? ["--config-file", path] : [])],
+        isFlag ? env : { ...env, ETCD_CONFIG_FILE: path },
+      );
+      expect(options).toMatchObject({ name: "a", logLevel: "info", dataDir: undefined });
+      expect(warnings).toEqual([expect.stringMatching(/effect: --data-dir, ETCD_NAME, QUORATE_LOG_LEVEL$/)]);
+    },
+  );
+
+  it("reads every type of value in a configuration file", () => {
+    const { options, warnings } = parsedFile(`
+      name: 'a'
+      data-dir:
+      initial-cluster-token: ""
+      strict-reconfig-check: off
+      listen-client-urls: http://127.0.0.1:1,http://127.0.0.1:2
+      advertise-client-urls: ["http://127.0.0.1:1"]
+      grpc-keepalive-min-time: 1000000000
+      grpc-keepalive-timeout: 3s
+      auto-compaction-retention: 1
+      max-request-bytes: 0x100000
+      log-outputs: [stderr]
+      client-transport-security:
+        client-cert-auth: "false"
+        cert-file: c
+        key-file: k
+      peer-transport-security:
+      socket-options: { reuse-port: true }
+      nonsense: 5`);
+    expect(options).toMatchObject({
+      name: "a",
+      initialClusterToken: "",
+      strictReconfigCheck: false,
+      listenClientUrls: ["http://127.0.0.1:1", "http://127.0.0.1:2"],
+      advertiseClientUrls: ["http://127.0.0.1:1"],
+      grpcKeepaliveMinTime: "1000000000ns",
+      grpcKeepaliveTimeout: "3s",
+      autoCompactionRetention: "1",
+      maxRequestBytes: 1024 * 1024,
+      logOutputs: ["stderr"],
+      clientCertAuth: false,
+      certFile: "c",
+    });
+    expect(warnings).toEqual([
+      expect.stringContaining("unknown settings without an effect: nonsense"),
+      expect.stringContaining("socket-options.reuse-port has no effect"),
+    ]);
+  });
+
+  it("starts with all settings of etcd's sample file, at the values that they have there", () => {
+    const security =
+      "{ cert-file: , key-file: , client-cert-auth: false, trusted-ca-file: , auto-tls: false }";
+    const { options, warnings } = parsedFile(`
+      name: 'default'
+      data-dir:
+      wal-dir:
+      snapshot-count: 10000
+      heartbeat-interval: 100
+      election-timeout: 1000
+      quota-backend-bytes: 0
+      listen-peer-urls: http://localhost:2380
+      listen-client-urls: http://localhost:2379
+      max-snapshots: 5
+      max-wals: 5
+      cors:
+      initial-advertise-peer-urls: http://localhost:2380
+      advertise-client-urls: http://localhost:2379
+      discovery:
+      discovery-fallback: 'proxy'
+      discovery-proxy:
+      discovery-srv:
+      initial-cluster:
+      initial-cluster-token: 'etcd-cluster'
+      initial-cluster-state: 'new'
+      strict-reconfig-check: false
+      enable-pprof: true
+      proxy: 'off'
+      proxy-failure-wait: 5000
+      proxy-refresh-interval: 30000
+      proxy-dial-timeout: 1000
+      proxy-write-timeout: 5000
+      proxy-read-timeout: 0
+      client-transport-security: ${security}
+      peer-transport-security: ${security}
+      self-signed-cert-validity: 1
+      log-level: debug
+      logger: zap
+      log-outputs: [stderr]
+      force-new-cluster: false
+      auto-compaction-mode: periodic
+      auto-compaction-retention: "1"
+      cipher-suites: [TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]
+      tls-min-version: 'TLS1.2'
+      tls-max-version: 'TLS1.3'`);
+    expect(options).toMatchObject({ strictReconfigCheck: false, logLevel: "debug", logOutputs: ["stderr"] });
+    expect(warnings.filter((warning) => !warning.includes("has no effect:"))).toEqual([]);
+  });
+
+  it.each([
+    ["- a", "needs names of flags"],
+    ["name: {a: 1}", "name needs a single value"],
+    ["client-transport-security: 5", "needs names and their values"],
+    ["a: [", "cannot be read"],
+    ["max-wals: many", 'max-wals: given "many", needs a whole number'],
+  ])("refuses the configuration file %j", (yaml, problem) => {
+    expect(() => parsedFile(yaml)).toThrow(problem);
+  });
+
+  it("checks the founders until the member has data", () => {
+    const dataDir = join(directory, "d");
+    const argv = ["--name=a", `--data-dir=${dataDir}`, "--initial-cluster=b=http://b:1"];
+    expect(() => parseMemberOptions(argv, {})).toThrow("--initial-cluster does not name a");
+    mkdirSync(join(dataDir, "member", "snap"), { recursive: true });
+    expect(parseMemberOptions(argv, {}).options.name).toBe("a");
+  });
+
+  it("takes the peer URLs of --initial-cluster if another URL names the same port", () => {
+    const argv = ["--name=a", "--initial-cluster=a=http://10.0.0.1:2380", "--initial-advertise-peer-urls"];
+    const { options } = parseMemberOptions([...argv, "http://a.example.com:2380"], {});
+    expect(options.initialAdvertisePeerUrls).toEqual(["http://10.0.0.1:2380"]);
+    expect(() => parseMemberOptions([...argv, "http://a.example.com:2381"], {})).toThrow(
+      "--initial-cluster has",
+    );
+  });
+
+  it.each([
+    [["--listen-peer-urls=https://a:1"], "--peer-auto-tls"],
+    [["--listen-client-urls=http://a:1", "--listen-client-http-urls=http://a:1"], "http://a:1 can't be in"],
+    [["--client-cert-auth", "false"], 'given "false", is no flag'],
+    [["--peer-cert-file=c"], "--peer-cert-file and --peer-key-file need each other"],
+    [
+      [...HTTPS, "--peer-client-key-file=c"],
+      "--peer-client-cert-file and --peer-client-key-file need each other",
+    ],
+    [["--log-outputs=stderr,/nowhere/etcd.log"], "/nowhere/etcd.log can't be written"],
+    [[...HTTPS, "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"],
+  ])("refuses %j", (argv, problem) => {
+    expect(() => parseMemberOptions(argv, {})).toThrow(problem);
+  });
+
+  it("needs no CA for an https peer URL, as in etcd", () => {
+    const files = ["--peer-cert-file=c", "--peer-key-file=k"];
+    const { options, warnings } = parseMemberOptions(
+      ["--listen-peer-urls=https://127.0.0.1:1", ...files, "--peer-auto-tls"],
+      {},
+    );
+    expect(options.peerTrustedCaFile).toBeUndefined();
+    expect(warnings).toEqual(["--peer-auto-tls has no effect: --peer-cert-file is given"]);
+  });
+});
+
+describe("the options of a member's services", () => {
+  it("keep a name and a token that only etcd allows", () => {
+    const { options } = parseMemberOptions(
+      ["--name", "node 1/ä", "--initial-cluster-token", "prod.eu 1"],
+      {},
+    );
+    const settings = memberSettingsOf(options);
+    const memberId = settings.founders[0]!.id;
+    const identity = { name: options.name, cluster: options.cluster, memberId, clusterId: 1n };
+    const node = nodeOptionsOf(options, settings, {
+      ...identity,
+      origin: "founder",
+      hasRun: false,
+      peers: [],
+    });
+    expect(node).toMatchObject({ name: "node 1/ä", cluster: options.cluster, memberId });
+    expect(node.initialCluster).toMatchObject([{ name: "node 1/ä", id: memberId }]);
+    for (const { name, cluster } of [
+      gatewayOptionsOf(options, settings, memberId),
+      fanoutOptionsOf(options, settings),
+    ])
+      expect([name, cluster]).toEqual(["node 1/ä", options.cluster]);
+  });
+
+  it("have times in milliseconds, and etcd's defaults in place of 0", () => {
+    const argv = [
+      "--grpc-keepalive-min-time=0",
+      "--grpc-keepalive-interval=10ms",
+      "--grpc-keepalive-timeout=1.5s",
+    ];
+    const { options } = parseMemberOptions([...argv, "--watch-progress-notify-interval=0s"], {});
+    expect(gatewayOptionsOf(options, memberSettingsOf(options), 1n)).toMatchObject({
+      grpcKeepaliveMinTimeMs: 300_000,
+      grpcKeepaliveIntervalMs: 1000,
+      grpcKeepaliveTimeoutMs: 1500,
+      watchProgressNotifyMs: 600_000,
+    });
+  });
+});

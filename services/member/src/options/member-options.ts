@@ -1,0 +1,226 @@
+import { pushAll } from "@quorate/base";
+import {
+  ConfigurationError,
+  defineOptions,
+  isEncryptedUrl,
+  parseDurationMs,
+  type Environment,
+  checkTlsSettings,
+} from "@quorate/service";
+import { checkTokenSettings } from "@quorate/tokens";
+import { checkAuditSettings, checkInspectionSettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
+import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
+import { withoutClientVariables } from "./client-variables";
+import { clusterNameOf } from "./cluster-name";
+import { flagsOfFile } from "./config-file";
+import { dataDirOf, hasData, storedCluster } from "../folder/data-directory";
+import { foundersOfDns } from "./dns-discovery";
+import { etcdFlag } from "./etcd-flag-table";
+import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
+import { checkFounders, foundingPeerUrls } from "./founder-check";
+import { checkLogOutputs } from "./log-outputs-check";
+import { MEMBER_OPTIONS } from "./member-option-definitions";
+import { natsAccessOf, type NatsAccess } from "./nats-access";
+import { checkPeerTls } from "./peer-tls-check";
+
+/** The same rule as in etcd. One late heartbeat must not cause an election. */
+const HEARTBEATS_PER_ELECTION_MIN = 5;
+
+const parse = defineOptions({
+  name: "quorate member",
+  description:
+    "Runs one member of a cluster as one process: raft-node, gateway and watch-fanout, and a broker of its own. It takes etcd's flags, " +
+    "ETCD_* and QUORATE_* variables, or a file (--config-file), which then is all that counts.",
+  version: ETCD_COMPATIBLE_VERSION,
+  options: MEMBER_OPTIONS,
+  check: (options) => {
+    const { natsUrl, electionTimeout, heartbeatInterval } = options;
+    const problems = checkTlsSettings(options, [
+      ...options.listenClientUrls,
+      ...(options.listenClientHttpUrls ?? []),
+      ...(options.listenPageUrls ?? []),
+      ...(options.listenMetricsUrls ?? []),
+      ...(options.natsUrl === undefined &&
+      options.listenNatsUrl !== undefined &&
+      options.listenNatsUrl !== "off"
+        ? [options.listenNatsUrl]
+        : []),
+    ]);
+    const both = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
+    if (both.length > 0)
+      problems.push(`${both.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
+    pushAll(problems, checkInspectionSettings(options));
+    pushAll(problems, checkTokenSettings(options));
+    pushAll(problems, checkAuditSettings(options));
+    pushAll(problems, checkPeerTls(options));
+    pushAll(problems, checkFounders(options, hasData(options)));
+    if (electionTimeout < heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN)
+      problems.push(
+        `--election-timeout must be at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval`,
+      );
+    const login = [
+      options.brokerCredentials,
+      options.brokerTrustedCaFile,
+      options.brokerCertFile,
+      options.brokerKeyFile,
+    ];
+    if (natsUrl === undefined && login.some((given) => given !== undefined))
+      problems.push(
+        "--broker-credentials and the other --broker-* flags need --nats-url: a member creates the login for its own broker itself",
+      );
+    if (natsUrl !== undefined && options.natsClients !== undefined)
+      problems.push(
+        "--nats-clients is for a member's own broker: the brokers of --nats-url have their own users",
+      );
+    if (options.listenNatsUrl === "off" && options.natsClients !== undefined)
+      problems.push("--nats-clients needs an address for applications, but --listen-nats-url is off");
+    pushAll(problems, checkLogOutputs(options.logOutputs));
+    return problems;
+  },
+});
+
+export type MemberOptions = ReturnType<typeof parse> &
+  NatsAccess & {
+    /** Name of the cluster in subjects and on the brokers. Made from `initialClusterToken`, from which etcd makes only ids. */
+    readonly cluster: string;
+  };
+
+export interface ParsedMemberOptions {
+  readonly options: MemberOptions;
+  readonly warnings: readonly string[];
+  /** Nobody has set the address of the broker itself, so the member may take another port. */
+  readonly choosesNatsPort: boolean;
+}
+
+const flagOf = (option: string): string => option.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
+const OWN_FLAGS = new Set(Object.keys(MEMBER_OPTIONS).map(flagOf));
+/** Flags without a value. */
+const SWITCHES = new Set(
+  Object.entries(MEMBER_OPTIONS)
+    .filter(([, option]) => "default" in option && typeof option.default === "boolean")
+    .map(([name]) => flagOf(name)),
+);
+
+function isFlag(name: string): boolean {
+  return OWN_FLAGS.has(name) || etcdFlag(name) !== undefined || name === "feature-gates";
+}
+
+/**
+ * Reads the options of a member. They come either from a configuration file, or from flags, `QUORATE_*` variables and `ETCD_*`
+ * variables, in this order of precedence.
+ *
+ * @throws {ConfigurationError} Options are invalid.
+ * @throws {InformationRequest} `--help` or `--version` was given.
+ */
+export function parseMemberOptions(argv: readonly string[], environment: Environment): ParsedMemberOptions {
+  const { env, warnings: unused } = withoutClientVariables(argv, environment);
+  const line = flagsOfArguments(argv, SWITCHES);
+  const [stray] = line.rest.filter((word) => !word.startsWith("-"));
+  if (stray !== undefined)
+    throw new ConfigurationError([
+      {
+        source: "",
+        given: stray,
+        allowed: "is no flag. Give a switch its value with =, as in --switch=false",
+      },
+    ]);
+  const ofLine = line.given.filter(({ name }) => name !== "config-file");
+  const variables = flagsOfEnvironment(env, isFlag);
+  const file =
+    line.given.findLast(({ name }) => name === "config-file")?.value ||
+    env["ETCD_CONFIG_FILE"] ||
+    env["QUORATE_CONFIG_FILE"];
+  const warnings: string[] = [];
+  if (!file) {
+    const own = ownVariables(env);
+    const stronger = new Set([...ofLine, ...own].map(({ name }) => name));
+    const weaker = variables.given.filter(({ name }) => !stronger.has(name));
+    pushAll(warnings, unused);
+    if (variables.unknown.length > 0)
+      warnings.push(`no flag belongs to ${variables.unknown.join(", ")}, so these variables have no effect`);
+    return finish([...weaker, ...ofLine], { rest: line.rest, env, warnings });
+  }
+  const { given, unknown } = flagsOfFile(file, isFlag);
+  if (unknown.length > 0)
+    warnings.push(`${file} has unknown settings without an effect: ${unknown.join(", ")}`);
+  const overridden = [...ofLine, ...variables.given, ...ownVariables(env)].map(({ source }) => source);
+  if (overridden.length > 0)
+    warnings.push(
+      `only the configuration file ${file} counts, so these have no effect: ${overridden.join(", ")}`,
+    );
+  return finish(given, { rest: line.rest, env: {}, warnings });
+}
+
+function finish(
+  given: readonly GivenFlag[],
+  {
+    rest,
+    env,
+    warnings,
+  }: { readonly rest: readonly string[]; readonly env: Environment; readonly warnings: readonly string[] },
+): ParsedMemberOptions {
+  const valueOf = (name: string): string | undefined => given.findLast((flag) => flag.name === name)?.value;
+  const name = valueOf("name") || env["QUORATE_NAME"];
+  const dataDir = valueOf("data-dir") || env["QUORATE_DATA_DIR"];
+  const hasToken = Boolean(valueOf("initial-cluster-token") || env["QUORATE_INITIAL_CLUSTER_TOKEN"]);
+  const translated = parseEtcdFlags(given, {
+    switches: SWITCHES,
+    hasData: hasData({ name: name || MEMBER_OPTIONS.name.default, dataDir: dataDir || undefined }),
+  });
+  const parsed = parse([...translated.args, ...rest], env);
+  const options = { ...parsed, initialCluster: parsed.initialCluster ?? discoveredFounders(parsed) };
+  return {
+    options: {
+      ...options,
+      initialAdvertisePeerUrls:
+        (hasData(options) ? undefined : foundingPeerUrls(options)) ??
+        options.initialAdvertisePeerUrls ??
+        reachableUrls(options.listenPeerUrls),
+      advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
+      dataDir: dataDirOf(options),
+      ...natsAccessOf(options),
+      cluster:
+        (hasToken || options.forceNewCluster ? undefined : storedCluster(options)) ??
+        clusterNameOf(options.initialClusterToken),
+    },
+    choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
+    warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],
+  };
+}
+
+/** Asks DNS for the founding members if `--discovery-srv` is given and counts. */
+function discoveredFounders(options: ReturnType<typeof parse>): string | undefined {
+  const { name, discoverySrv: domain, discoverySrvName: service } = options;
+  if (domain === undefined || hasData(options)) return undefined;
+  const advertisedPeerUrls = options.initialAdvertisePeerUrls ?? reachableUrls(options.listenPeerUrls);
+  return foundersOfDns({ domain, service, name, advertisedPeerUrls });
+}
+
+/** The gateway does the same for the certificates that clients see. */
+function unusedCertificates(options: ReturnType<typeof parse>): string[] {
+  const warnings: string[] = [];
+  if (options.peerAutoTls && options.peerCertFile !== undefined)
+    warnings.push("--peer-auto-tls has no effect: --peer-cert-file is given");
+  if (options.peerCertFile !== undefined && !options.listenPeerUrls.some(isEncryptedUrl))
+    warnings.push(
+      encryptsPlainUrls(options)
+        ? "--listen-peer-urls are http://, but connections between members are encrypted, since --peer-cert-file, --peer-key-file and --peer-trusted-ca-file are given"
+        : "--peer-cert-file has no effect: all --listen-peer-urls are without TLS",
+    );
+  return warnings;
+}
+
+/** Returns the `QUORATE_*` variables that set an option of a member. */
+function ownVariables(env: Environment): GivenFlag[] {
+  return Object.entries(env).flatMap(([source, value]) => {
+    const name = /^QUORATE_(.+)$/.exec(source)?.[1]?.toLowerCase().replaceAll("_", "-");
+    return value && name !== undefined && OWN_FLAGS.has(name) ? [{ source, name, value }] : [];
+  });
+}
+
+export { advertisedPeerUrls } from "./founder-check";
+
+/** @param given A duration that the schema has accepted. */
+export function durationMs(given: string): number {
+  return parseDurationMs(given) ?? 0;
+}

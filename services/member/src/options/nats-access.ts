@@ -1,0 +1,84 @@
+import { isEncryptedUrl, type TlsSettings } from "@quorate/service";
+
+/** Where the broker listens for applications, unless that port is taken. */
+export const NATS_URL_DEFAULT = "nats://127.0.0.1:4222";
+
+/** The options of a member that decide who gets to its broker. */
+export interface NatsAccessSettings extends Pick<TlsSettings, "trustedCaFile" | "clientCertAuth"> {
+  readonly listenNatsUrl?: string | undefined;
+  readonly natsClients?: string | undefined;
+  readonly natsInboxes: "private" | "shared";
+}
+
+/** How applications get to a member's own broker. */
+export interface NatsAccess {
+  /** Address of the broker itself, without TLS. A member that starts may choose another port. */
+  readonly listenNatsUrl: string;
+  /** Address at which this process accepts applications for the broker. */
+  readonly natsEntranceUrl: string | undefined;
+  /** Who gets in. `off`: as `with-secret`, and at no address for applications. */
+  readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
+}
+
+export function needsClientCertificates({
+  trustedCaFile,
+  clientCertAuth,
+}: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">): boolean {
+  return clientCertAuth || trustedCaFile !== undefined;
+}
+
+/** The broker is as closed as the client port, unless the operator has named a plain address for it. */
+export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
+  const { listenNatsUrl: given, natsClients } = settings;
+  const needsCertificates = needsClientCertificates(settings);
+  if (given === "off")
+    return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: undefined, natsAdmits: "off" };
+  if (given !== undefined && isEncryptedUrl(given)) {
+    const withoutSecret = needsCertificates ? "with-certificate" : "anybody";
+    const natsAdmits = natsClients === undefined ? withoutSecret : "with-secret";
+    return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: given, natsAdmits };
+  }
+  const url = given ?? NATS_URL_DEFAULT;
+  return natsClients !== undefined || (needsCertificates && given === undefined)
+    ? { listenNatsUrl: url, natsEntranceUrl: undefined, natsAdmits: "with-secret" }
+    : { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "anybody" };
+}
+
+/** Returns the address for applications, unless it is `off`. */
+export function applicationUrls({
+  listenNatsUrl,
+  natsEntranceUrl,
+  natsAdmits,
+}: NatsAccess): readonly string[] {
+  return natsAdmits === "off" ? [] : [natsEntranceUrl ?? listenNatsUrl];
+}
+
+/** A choice of the operator that makes the broker weaker than the client port. */
+export interface NatsWeakness {
+  readonly flag: string;
+  readonly url: string;
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/** These count on loopback addresses, too: every user of the machine reaches them. */
+export function natsWeaknesses(options: NatsAccess & NatsAccessSettings): NatsWeakness[] {
+  const { natsEntranceUrl: url, natsAdmits } = options;
+  if (url === undefined || natsAdmits === "with-secret") return [];
+  const weaknesses: NatsWeakness[] = [];
+  if (natsAdmits === "anybody" && needsClientCertificates(options))
+    weaknesses.push({
+      flag: "--listen-nats-url",
+      url,
+      text: "clients need certificates, but the broker lets applications in without one",
+      remedy: "Leave out --listen-nats-url, give it tls://, or demand secrets with --nats-clients.",
+    });
+  if (options.natsInboxes === "shared")
+    weaknesses.push({
+      flag: "--nats-inboxes",
+      url,
+      text: "NATS clients without a secret can hear each other's answers and tokens",
+      remedy: "Leave out --nats-inboxes shared.",
+    });
+  return weaknesses;
+}

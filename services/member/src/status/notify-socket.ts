@@ -1,0 +1,48 @@
+import type { Logger } from "@quorate/service";
+
+/** Sends a message such as `READY=1` to the service manager. Never throws. */
+export type Notify = (message: string) => void;
+
+const AF_UNIX = 1;
+const SOCK_DGRAM_CLOEXEC = 0o2000002;
+
+/**
+ * Returns how to talk to the service manager that started this process: systemd's protocol sd_notify, over the socket that
+ * NOTIFY_SOCKET names. Without it, messages go nowhere.
+ *
+ * By default systemd hears only the main process of a unit, so no other program can send for it. Node has no datagram sockets for
+ * unix addresses, hence the calls of the C library.
+ */
+export async function notifySocket(
+  path: string | undefined,
+  { logger }: { readonly logger: Pick<Logger, "warn"> },
+): Promise<Notify> {
+  if (!path) return () => undefined;
+  const failed = (error: unknown): void =>
+    logger.warn("can't tell the service manager about this process", {
+      path,
+      reason: (error as Error).message,
+    });
+  try {
+    const { errno, load } = await import("koffi");
+    const c = load(null);
+    const socket = c.func("int socket(int, int, int)");
+    const sendTo = c.func("int64_t sendto(int, const void *, size_t, int, const void *, uint32_t)");
+    const descriptor = socket(AF_UNIX, SOCK_DGRAM_CLOEXEC, 0) as number;
+    const address = socketAddress(path);
+    return (message) => {
+      const bytes = Buffer.from(message);
+      if (sendTo(descriptor, bytes, bytes.length, 0, address, address.length) < 0)
+        failed(new Error(`error ${errno()}`));
+    };
+  } catch (error) {
+    failed(error);
+    return () => undefined;
+  }
+}
+
+/** Returns a `sockaddr_un`. A path that begins with `@` is in Linux's abstract namespace, where a zero byte stands in its place. */
+function socketAddress(path: string): Buffer {
+  const family = Buffer.from(new Uint16Array([AF_UNIX]).buffer);
+  return Buffer.concat([family, Buffer.from(path.replace(/^@/, "\0"))]);
+}

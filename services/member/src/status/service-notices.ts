@@ -1,0 +1,53 @@
+import { pause, startTimer } from "@quorate/base";
+import { runChecks, type HealthCheck, type Logger } from "@quorate/service";
+import { notifySocket, type Notify } from "./notify-socket";
+
+const READY_CHECK_MS = 100;
+
+/** Tells the service manager when this member is ready, that it still works, and when it stops. */
+export class ServiceNotices {
+  #isStopping = false;
+
+  constructor(
+    private readonly notify: Notify,
+    /** How often the service manager wants to hear that the process works, in milliseconds; 0: never. */
+    private readonly watchdogMs: number,
+  ) {}
+
+  /** Takes the variables of the service manager out of `env`, so that no child of this process speaks for it. */
+  static async take(
+    env: NodeJS.ProcessEnv,
+    { logger }: { readonly logger: Pick<Logger, "warn"> },
+  ): Promise<ServiceNotices> {
+    const { NOTIFY_SOCKET: path, WATCHDOG_USEC: usec = "0", WATCHDOG_PID: pid = String(process.pid) } = env;
+    for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
+    const watchdogMs = Number(pid) === process.pid ? Number(usec) / 1000 : 0;
+    return new ServiceNotices(await notifySocket(path, { logger }), watchdogMs);
+  }
+
+  /** Reports that the member is ready as soon as all checks succeed. */
+  async readyAfter(checks: readonly HealthCheck[]): Promise<void> {
+    while (!this.#isStopping) {
+      const faults = await new Promise<readonly (string | undefined)[]>((done) => runChecks(checks, done));
+      if (this.#isStopping) return;
+      if (faults.every((fault) => fault === undefined)) return this.#ready();
+      await pause(READY_CHECK_MS);
+    }
+  }
+
+  stopping(): void {
+    this.#isStopping = true;
+    this.notify("STOPPING=1");
+  }
+
+  #ready(): void {
+    this.notify("READY=1");
+    if (this.watchdogMs > 0) this.#report();
+  }
+
+  /** A main thread that hangs reports nothing, and is restarted. systemd advises to report twice in the time that it allows. */
+  #report(): void {
+    this.notify("WATCHDOG=1");
+    startTimer(this.watchdogMs / 2, () => this.#report());
+  }
+}

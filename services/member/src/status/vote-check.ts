@@ -1,0 +1,15 @@
+import { instantCheck, type HealthCheck } from "@quorate/service";
+import type { NodeStatus } from "@quorate/wire";
+
+/**
+ * Fails while the member is a learner. The gateway's own check uses a list of members that it gets a moment later. Until then, that
+ * check takes a learner for a voter.
+ */
+export function voteCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
+  return instantCheck("has_vote", () => {
+    const { memberId, members } = status();
+    const self = members.find(({ id }) => id === memberId);
+    if (self === undefined) return "the member does not know the members of the cluster yet";
+    return self.learner ? "the member is a learner" : undefined;
+  });
+}

@@ -1,0 +1,151 @@
+import { maxOf } from "@quorate/base";
+import type { EtcdEntryId } from "@quorate/etcd-data";
+
+/*
+ * The members of a stopped etcd cluster choose the one whose data the new cluster continues. They do it with one instance of Paxos
+ * (Lamport, "Paxos Made Simple"), because the choice must never change afterwards. The rule for a free choice is that of a Raft election:
+ * the member with the newest log among a majority has every committed entry. docs/internals/data-of-etcd.md has the reasons.
+ */
+
+/** Numbers of different proposers are never equal. */
+export interface Ballot {
+  readonly round: number;
+  readonly proposer: bigint;
+}
+
+export interface Choice {
+  /** The member whose data the new cluster continues. */
+  readonly source: bigint;
+  /** The data directories of the members that took part. A member with another directory has lost what it had since then. */
+  readonly directories: ReadonlyMap<bigint, string>;
+}
+
+/** What a member has promised to the others. It must be on disk before an answer leaves. */
+export interface Acceptor {
+  readonly promised: Ballot;
+  readonly accepted: { readonly ballot: Ballot; readonly choice: Choice } | undefined;
+  /** A majority has accepted this choice. */
+  readonly chosen: Choice | undefined;
+}
+
+/** The situation of a member with data of etcd. */
+export interface Report {
+  readonly memberId: bigint;
+  readonly directoryId: string;
+  /** The last entry of its log. */
+  readonly last: EtcdEntryId;
+  /** See `EtcdFolder.voters`. */
+  readonly voters: readonly (readonly bigint[])[];
+  readonly acceptor: Acceptor;
+}
+
+export const NO_BALLOT: Ballot = { round: 0, proposer: 0n };
+export const FRESH_ACCEPTOR: Acceptor = { promised: NO_BALLOT, accepted: undefined, chosen: undefined };
+
+export type BallotQuestion =
+  /** Only asks for the report. */
+  | { readonly kind: "report" }
+  | { readonly kind: "prepare"; readonly ballot: Ballot }
+  | { readonly kind: "accept"; readonly ballot: Ballot; readonly choice: Choice };
+
+/** @returns The new state of the acceptor, and whether it agrees. The state is the same object if nothing has changed. */
+export function answerBallot(
+  acceptor: Acceptor,
+  question: BallotQuestion,
+): { readonly acceptor: Acceptor; readonly agrees: boolean } {
+  if (question.kind === "report") return { acceptor, agrees: true };
+  const { ballot } = question;
+  const order = compareBallots(ballot, acceptor.promised);
+  if (question.kind === "prepare") {
+    // A repeated question gets the same answer.
+    if (order < 0) return { acceptor, agrees: false };
+    return { acceptor: order === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
+  }
+  if (order < 0) return { acceptor, agrees: false };
+  const accepted = { ballot, choice: question.choice };
+  return { acceptor: { ...acceptor, promised: ballot, accepted }, agrees: true };
+}
+
+/**
+ * Returns the voters whose answers are missing for a majority; empty if there is one. The majority is counted in the configurations of
+ * the newest log, in each of them, because the last one may be uncommitted.
+ *
+ * @param newest The member whose log decides. An accepted choice needs a majority in the configurations that the promises had.
+ */
+export function missingVoters(
+  reports: readonly Report[],
+  newest: Report | undefined = newestOf(reports),
+): readonly bigint[] {
+  const present = new Set(reports.map(({ memberId }) => memberId));
+  const missing = (newest?.voters ?? [])
+    .filter((voters) => voters.filter((id) => present.has(id)).length * 2 <= voters.length)
+    .flatMap((voters) => voters.filter((id) => !present.has(id)));
+  return [...new Set(missing)];
+}
+
+/** Returns the voter with the newest log, by term and then index. The lowest id decides between equal logs. */
+export function newestOf(reports: readonly Report[]): Report | undefined {
+  return reports
+    .filter(({ memberId, voters }) => voters.at(-1)!.includes(memberId))
+    .reduce<Report | undefined>(
+      (best, report) => (best === undefined || isNewer(report, best) ? report : best),
+      undefined,
+    );
+}
+
+/** @param promises The reports of a majority, given with their promises for one ballot. */
+export function choiceFor(promises: readonly Report[]): Choice {
+  const accepted = promises
+    .flatMap(({ acceptor }) => (acceptor.accepted === undefined ? [] : [acceptor.accepted]))
+    .reduce<Acceptor["accepted"]>(
+      (last, vote) => (last === undefined || compareBallots(vote.ballot, last.ballot) > 0 ? vote : last),
+      undefined,
+    );
+  // An accepted choice may have been chosen already, so it stays.
+  if (accepted !== undefined) return accepted.choice;
+  return {
+    source: newestOf(promises)!.memberId,
+    directories: new Map(promises.map(({ memberId, directoryId }) => [memberId, directoryId])),
+  };
+}
+
+/**
+ * Proposes a choice if it is the turn of `proposer`, and nobody is missing for it.
+ *
+ * @param reports Those of `proposer` and of all members that it has reached.
+ * @param ask Returns the reports of the members that agree, `proposer` among them; empty if it does not agree itself.
+ * @returns `undefined` if there was no majority. Then the same or another member tries again.
+ */
+export async function proposeSource(
+  proposer: bigint,
+  reports: readonly Report[],
+  ask: (question: BallotQuestion) => Promise<readonly Report[]>,
+): Promise<Choice | undefined> {
+  // One member proposes, so that ballots rarely compete: the newest one, or the lowest one to complete an earlier ballot.
+  const isInterrupted = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
+  const ids = reports.map(({ memberId }) => memberId);
+  const next = isInterrupted
+    ? ids.reduce((one, other) => (one < other ? one : other))
+    : newestOf(reports)?.memberId;
+  if (proposer !== next || missingVoters(reports).length > 0) return undefined;
+
+  const round = 1 + maxOf(reports.map(({ acceptor }) => acceptor.promised.round));
+  const ballot = { round, proposer };
+  const promises = await ask({ kind: "prepare", ballot });
+  if (promises.length === 0 || missingVoters(promises).length > 0) return undefined;
+  const choice = choiceFor(promises);
+  const accepted = await ask({ kind: "accept", ballot, choice });
+  const isChosen = accepted.length > 0 && missingVoters(accepted, newestOf(promises)).length === 0;
+  return isChosen ? choice : undefined;
+}
+
+export function compareBallots(one: Ballot, other: Ballot): number {
+  if (one.round !== other.round) return one.round - other.round;
+  return one.proposer === other.proposer ? 0 : one.proposer < other.proposer ? -1 : 1;
+}
+
+function isNewer(one: Report, other: Report): boolean {
+  if (one.last.term !== other.last.term) return one.last.term > other.last.term;
+  if (one.last.index !== other.last.index) return one.last.index > other.last.index;
+  return one.memberId < other.memberId;
+}

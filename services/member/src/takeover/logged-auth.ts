@@ -1,0 +1,109 @@
+import type { ChangeKind, LoggedCaller } from "@quorate/etcd-data";
+import { drawTokenKey } from "@quorate/tokens";
+import type { LoadStateRequest } from "@quorate/restore";
+import { decodeMessage, etcdserverpb, permissionOf, rangeOf } from "@quorate/wire";
+import { hashSync } from "bcryptjs";
+
+type Entry = ReturnType<LoadStateRequest["entries"]> extends Iterable<infer T> ? T : never;
+type Command = Entry["commands"][number];
+type Caller = NonNullable<Command["caller"]>;
+type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];
+
+/** etcd's default. */
+const BCRYPT_COST = 10;
+
+/** @returns `undefined`: the request is no change of users or roles. @throws {DecodeError} */
+export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand | undefined {
+  const pb = etcdserverpb;
+  switch (kind) {
+    case "auth-enable":
+      return { action: "enable", tokenKey: drawTokenKey() };
+    case "auth-disable":
+      return { action: "disable" };
+    case "user-add": {
+      const request = decodeMessage("AuthUserAddRequest", pb.AuthUserAddRequest, data);
+      const noPassword = request.options?.noPassword ?? false;
+      const passwordHash = noPassword ? "" : hashOf(request);
+      return { action: "user-add", name: request.name, noPassword, passwordHash };
+    }
+    case "user-delete": {
+      const { name } = decodeMessage("AuthUserDeleteRequest", pb.AuthUserDeleteRequest, data);
+      return { action: "user-delete", name };
+    }
+    case "user-change-password": {
+      const type = pb.AuthUserChangePasswordRequest;
+      const request = decodeMessage("AuthUserChangePasswordRequest", type, data);
+      // No password logs in after a change to the empty one.
+      const isEmpty = request.password === "" && request.hashedPassword === "";
+      return {
+        action: "user-change-password",
+        name: request.name,
+        passwordHash: isEmpty ? "" : hashOf(request),
+      };
+    }
+    case "user-grant-role": {
+      const { user, role } = decodeMessage("AuthUserGrantRoleRequest", pb.AuthUserGrantRoleRequest, data);
+      return { action: "user-grant-role", name: user, role };
+    }
+    case "user-revoke-role": {
+      const { name, role } = decodeMessage("AuthUserRevokeRoleRequest", pb.AuthUserRevokeRoleRequest, data);
+      return { action: "user-revoke-role", name, role };
+    }
+    case "role-add": {
+      const { name } = decodeMessage("AuthRoleAddRequest", pb.AuthRoleAddRequest, data);
+      return { action: "role-add", name };
+    }
+    case "role-delete": {
+      const { role } = decodeMessage("AuthRoleDeleteRequest", pb.AuthRoleDeleteRequest, data);
+      return { action: "role-delete", name: role };
+    }
+    case "role-grant-permission": {
+      const type = pb.AuthRoleGrantPermissionRequest;
+      const { name, perm } = decodeMessage("AuthRoleGrantPermissionRequest", type, data);
+      return {
+        action: "role-grant-permission",
+        name,
+        permission: perm ? permissionOf(perm) : undefined,
+      };
+    }
+    case "role-revoke-permission": {
+      const type = pb.AuthRoleRevokePermissionRequest;
+      const { role, key, rangeEnd } = decodeMessage("AuthRoleRevokePermissionRequest", type, data);
+      return { action: "role-revoke-permission", name: role, range: rangeOf(key, rangeEnd) };
+    }
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * Returns who made a logged request. The log also has requests that etcd refused when it applied them, so they must be refused here too.
+ * etcd only checks these kinds then.
+ */
+export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCaller): Caller {
+  const since = undefined;
+  switch (kind) {
+    case "put":
+    case "delete-range":
+    case "txn":
+    case "lease-revoke":
+      return { user, revision: authRevision, since };
+    case "auth":
+      return { user, revision: undefined, since };
+    default:
+      return { user: "root", revision: undefined, since };
+  }
+}
+
+/** etcd 3.4 logs the password itself, later versions its hash in base64. */
+function hashOf({
+  password,
+  hashedPassword,
+}: {
+  readonly password: string;
+  readonly hashedPassword: string;
+}): string {
+  return hashedPassword === ""
+    ? hashSync(password, BCRYPT_COST)
+    : Buffer.from(hashedPassword, "base64").toString();
+}

@@ -1,0 +1,116 @@
+import type { EtcdLog, LoggedEntry, LoggedRequest } from "@quorate/etcd-data";
+import type { LoadStateRequest } from "@quorate/restore";
+import {
+  decodeAlarmQuery,
+  decodeCompactRequest,
+  decodeDeleteRangeRequest,
+  decodeLeaseGrantRequest,
+  decodeLeaseRevokeRequest,
+  decodeMessage,
+  decodePutRequest,
+  decodeTxnRequest,
+  etcdserverpb,
+  saturatingNumber,
+  signedId,
+} from "@quorate/wire";
+import { authCommandOf, callerOf } from "./logged-auth";
+
+type Leases = ReturnType<Parameters<LoadStateRequest["entries"]>[0]>;
+type Entry = ReturnType<LoadStateRequest["entries"]> extends Iterable<infer T> ? T : never;
+type Command = Entry["commands"][number];
+type TxnRequest = ReturnType<typeof decodeTxnRequest>;
+type RequestOp = TxnRequest["success"][number];
+
+export interface LoggedCommandsOptions {
+  /** etcd raises shorter TTLs when it applies a grant, to 1.5 times this time. */
+  readonly electionTimeoutMs: number;
+}
+
+/** Returns the entries with commands that change the state in the same way as etcd does it. */
+export function* loggedCommands(
+  log: Pick<EtcdLog, "changes">,
+  entries: readonly LoggedEntry[],
+  leases: () => Leases,
+  options: LoggedCommandsOptions,
+): Generator<Entry> {
+  for (const { entry, change } of log.changes(entries)) {
+    const { term, index } = entry;
+    const command = change && commandOf(change.request, { term, leases, ...options });
+    const commands =
+      command === undefined ? [] : [{ ...command, caller: callerOf(command.kind, change!.caller) }];
+    yield { term, index, commands };
+  }
+}
+
+function commandOf(
+  request: LoggedRequest,
+  {
+    term,
+    leases,
+    electionTimeoutMs,
+  }: LoggedCommandsOptions & { readonly term: number; readonly leases: () => Leases },
+): Command | undefined {
+  switch (request.kind) {
+    case "put":
+      return { kind: "put", request: { ...decodePutRequest(request.data), prevKv: false } };
+    case "delete-range":
+      return { kind: "delete-range", request: { ...decodeDeleteRangeRequest(request.data), prevKv: false } };
+    case "txn":
+      return { kind: "txn", request: withoutAnswers(decodeTxnRequest(request.data)) };
+    case "compaction":
+      return { kind: "compact", request: decodeCompactRequest(request.data) };
+    case "lease-grant": {
+      const { id, ttlSeconds } = decodeLeaseGrantRequest(request.data);
+      const ttlSecondsMin = Math.ceil((1.5 * electionTimeoutMs) / 1000);
+      return { kind: "lease-grant", request: { id, ttlSeconds: Math.max(ttlSeconds, ttlSecondsMin) } };
+    }
+    case "lease-revoke":
+      return { kind: "lease-revoke", request: decodeLeaseRevokeRequest(request.data) };
+    case "lease-checkpoint":
+      return {
+        kind: "lease-checkpoint",
+        request: { term, checkpoints: checkpointsOf(request.data, leases()) },
+      };
+    case "alarm": {
+      const query = decodeAlarmQuery(request.data);
+      return query.action === "get" ? undefined : { kind: "alarm", request: query };
+    }
+    default: {
+      const change = "data" in request && request.kind !== "member-attributes" ? request : undefined;
+      const command = change && authCommandOf(change.kind, change.data);
+      return command && { kind: "auth", request: command };
+    }
+  }
+}
+
+/**
+ * Nobody waits for the answers of these requests. Without previous values and large ranges, no limit of answers refuses what etcd has
+ * done. The ranges stay, because a transaction fails if one of them is invalid.
+ */
+function withoutAnswers({ compare, success, failure }: TxnRequest): TxnRequest {
+  return { compare, success: success.map(withoutAnswer), failure: failure.map(withoutAnswer) };
+}
+
+function withoutAnswer(op: RequestOp): RequestOp {
+  switch (op.kind) {
+    case "range":
+      return { ...op, request: { ...op.request, limit: 1, keysOnly: true } };
+    case "put":
+      return { ...op, request: { ...op.request, prevKv: false } };
+    case "delete-range":
+      return { ...op, request: { ...op.request, prevKv: false } };
+    case "txn":
+      return { ...op, request: withoutAnswers(op.request) };
+    default:
+      return op;
+  }
+}
+
+function checkpointsOf(data: Uint8Array, leases: Leases) {
+  const { checkpoints } = decodeMessage("LeaseCheckpointRequest", etcdserverpb.LeaseCheckpointRequest, data);
+  return checkpoints.flatMap((checkpoint) => {
+    const lease = leases.find(({ id }) => id === signedId(checkpoint.ID ?? 0));
+    const remainingSeconds = saturatingNumber(checkpoint.remaining_TTL ?? 0);
+    return lease === undefined ? [] : [{ id: lease.id, sequence: lease.sequence, remainingSeconds }];
+  });
+}

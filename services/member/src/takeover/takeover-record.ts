@@ -1,0 +1,52 @@
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { EtcdEntryId } from "@quorate/etcd-data";
+import { replaceFile } from "@quorate/storage";
+import { StoredMemberError } from "../folder/stored-member-error";
+import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
+import { acceptorOf, acceptorText, type AcceptorText } from "./ballot-text";
+
+/** Notes of a member that takes data of etcd over, in `takeover.json` beside its own data. */
+export interface TakeoverRecord {
+  /** The end of etcd's log when the takeover began. If it is elsewhere later, etcd has run again. */
+  readonly etcd: EtcdEntryId;
+  readonly acceptor: Acceptor;
+}
+
+export const TAKEOVER_FILE = "takeover.json";
+const FORMAT = 1;
+
+interface RecordText {
+  readonly format: number;
+  readonly etcd: EtcdEntryId;
+  readonly acceptor: AcceptorText;
+}
+
+/** @returns `undefined` before the first start. @throws {StoredMemberError} The file is damaged, or a newer build wrote it. */
+export function readTakeover(dataDir: string): TakeoverRecord | undefined {
+  const path = join(dataDir, TAKEOVER_FILE);
+  if (!existsSync(path)) return undefined;
+  try {
+    const { format, etcd, acceptor } = JSON.parse(readFileSync(path, "utf8")) as RecordText;
+    if (format > FORMAT) throw new Error(`it has format ${format}, and this build reads ${FORMAT}`);
+    return { etcd: { term: etcd.term, index: etcd.index }, acceptor: acceptorOf(acceptor) };
+  } catch (error) {
+    // Another choice than before could lose data, so the member must not begin anew by itself.
+    throw new StoredMemberError(
+      `${path}, which says whose data of etcd the cluster continues, can't be read: ${(error as Error).message}. Restore the file from a copy.`,
+    );
+  }
+}
+
+/** Writes the file and syncs it. */
+export function writeTakeover(dataDir: string, { etcd, acceptor }: TakeoverRecord): void {
+  mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+  const text: RecordText = { format: FORMAT, etcd, acceptor: acceptorText(acceptor) };
+  replaceFile(join(dataDir, TAKEOVER_FILE), `${JSON.stringify(text, null, 2)}\n`);
+}
+
+export function beginTakeover(dataDir: string, etcd: EtcdEntryId): TakeoverRecord {
+  const record = { etcd, acceptor: FRESH_ACCEPTOR };
+  writeTakeover(dataDir, record);
+  return record;
+}

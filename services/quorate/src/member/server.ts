@@ -1,0 +1,2 @@
+// A dynamic import of the package itself would make every command load all that the package exports.
+export { runMember } from "@quorate/member";

@@ -1,0 +1,113 @@
+import { VirtualTime } from "@quorate/base";
+import type { LeaseId, LeaseRecord } from "@quorate/lease";
+import type { Revision } from "@quorate/mvcc";
+import type { LogIndex, MemberId, Term } from "@quorate/raft";
+import type { AppliedPosition, Command, LeaseChange } from "@quorate/state-machine";
+import { NO_TRACER } from "@quorate/service";
+import {
+  decodeCommandBatch,
+  decodeLeaseResponse,
+  etcdserverpb,
+  type LeaseQuery,
+  type NodeAnswer,
+} from "@quorate/wire";
+import { LessorActor } from "../src/leases/lessor-actor";
+import type { ApplierMessage } from "../src/apply/applier-messages";
+import type { RaftMessage } from "../src/consensus/raft-messages";
+
+type Confirm = Extract<RaftMessage, { kind: "confirm" }>;
+type Propose = Extract<RaftMessage, { kind: "propose" }>;
+
+/** Defaults of the bench: the leader's term, its id, and the only lease. */
+export const TERM = 5 as Term;
+export const SELF = 1n as MemberId;
+export const LEASE = 7n as LeaseId;
+export const TTL_MS = 10_000;
+
+/** The lessor of a member. The spec plays Raft and the applier. */
+export class LessorBench {
+  readonly time = new VirtualTime();
+  isAuthEnabled = false;
+  readonly confirms: Confirm[] = [];
+  readonly proposals: Propose[] = [];
+  readonly applierMessages: ApplierMessage[] = [];
+  readonly lessor: LessorActor;
+  #index = 10;
+
+  constructor() {
+    this.lessor = new LessorActor(
+      { clusterId: 1n, memberId: SELF, electionTimeoutMs: 1000 },
+      {
+        raft: {
+          tell: (message) => {
+            if (message.kind === "confirm") this.confirms.push(message);
+            else if (message.kind === "propose") this.proposals.push(message);
+          },
+        },
+        applier: { tell: (message) => void this.applierMessages.push(message) },
+        clock: this.time,
+        tracer: NO_TRACER,
+        position: this.position,
+        isAuthEnabled: () => this.isAuthEnabled,
+      },
+    );
+  }
+
+  get position(): AppliedPosition {
+    const revision = 3 as Revision;
+    return { index: this.#index, term: TERM, revision, compactRevision: -1 as Revision, effectHash: 0 };
+  }
+
+  /** Starts a leadership with these leases. */
+  lead(leases: readonly Partial<LeaseRecord>[] = [{}], term = TERM): this {
+    this.leadership("leader", term, true);
+    this.lessor.receive({ kind: "lease-list", term, leases: leases.map(record) });
+    return this;
+  }
+
+  leadership(role: "leader" | "follower", term: Term, established: boolean): void {
+    const leadership = { role, term, leader: role === "leader" ? SELF : undefined, established };
+    this.lessor.receive({ kind: "leadership", leadership, commit: 10 as LogIndex });
+  }
+
+  ask(...queries: LeaseQuery[]): { answer: NodeAnswer | undefined } {
+    const seen: { answer: NodeAnswer | undefined } = { answer: undefined };
+    const answer = (response: Uint8Array): void => void (seen.answer = decodeLeaseResponse(response));
+    this.lessor.receive({ kind: "query", queries, requester: { answer, span: undefined } });
+    return seen;
+  }
+
+  /** Completes the last round: with `fail` no quorum has answered it. */
+  confirm(index = this.#index): void {
+    this.confirms.at(-1)!.settled(index as LogIndex);
+  }
+
+  fail(): void {
+    this.confirms.at(-1)!.settled(undefined);
+  }
+
+  apply(...changes: LeaseChange[]): void {
+    this.#index += 1;
+    this.lessor.receive({ kind: "applied", position: this.position, changes });
+  }
+
+  tick(): void {
+    this.lessor.receive({ kind: "tick" });
+  }
+
+  get proposed(): Command[] {
+    return this.proposals.flatMap(({ data }) => decodeCommandBatch(data));
+  }
+}
+
+function record(fields: Partial<LeaseRecord>): LeaseRecord {
+  return { id: LEASE, ttlSeconds: TTL_MS / 1000, sequence: 4, remainingSeconds: 0, ...fields };
+}
+
+/** Returns the answer to a renewal: the TTL in seconds, or the reason of a refusal. `undefined`: no answer yet. */
+export function ttlOf({ answer }: { answer: NodeAnswer | undefined }): number | string | undefined {
+  if (answer === undefined) return undefined;
+  if (answer.kind === "refused") return answer.refusal.reason;
+  const [result] = answer.results;
+  return result!.ok ? Number(etcdserverpb.LeaseKeepAliveResponse.decode(result!.bytes).TTL) : "failed";
+}
