@@ -1,11 +1,32 @@
 import { repositoryRoot } from "../harness/repository";
-import { importCycles, importGraph } from "./import-graph";
+import { folderGraph, importCycles, importGraph, type ImportGraph } from "./import-graph";
+
+const cyclesIn = (graph: ImportGraph) =>
+  importCycles(graph).map((cycle) => [...cycle, cycle[0]].join(" -> "));
 
 describe("imports", () => {
-  it("have no cycles, not even through types", () => {
-    const graph = importGraph(repositoryRoot, ["libs", "services", "tests"]);
+  const graph = importGraph(repositoryRoot, ["libs", "services", "tests"]);
+
+  it("have no cycles between files, not even through types", () => {
     expect(graph.size).toBeGreaterThan(500);
-    expect(importCycles(graph).map((cycle) => [...cycle, cycle[0]].join(" -> "))).toEqual([]);
+    expect(cyclesIn(graph)).toEqual([]);
+  });
+
+  it("have no cycles between the folders of a project", () => {
+    expect(cyclesIn(folderGraph(graph))).toEqual([]);
+  });
+});
+
+describe("folderGraph", () => {
+  it("shows a cycle of folders whose files have none", () => {
+    const files = new Map([
+      ["p/src/a/top.ts", ["p/src/b/deep/middle.ts"]],
+      ["p/src/b/deep/middle.ts", ["p/src/a/bottom.ts"]],
+      ["p/src/c/x.spec.ts", ["p/src/d.ts"]],
+      ["p/src/d.ts", ["p/src/c/x.ts"]],
+    ]);
+    expect(cyclesIn(files)).toEqual([]);
+    expect(cyclesIn(folderGraph(files))).toEqual(["p/src/a -> p/src/b -> p/src/a"]);
   });
 });
 

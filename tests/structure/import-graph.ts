@@ -21,7 +21,7 @@ function sourcesIn(root: string, folder: string): string[] {
     const path = join(folder, entry.name);
     if (entry.isDirectory())
       return ["node_modules", "dist", "gen"].includes(entry.name) ? [] : sourcesIn(root, path);
-    return path.endsWith(".ts") && !path.endsWith(".d.ts") ? [path] : [];
+    return /\.tsx?$/.test(path) && !path.endsWith(".d.ts") ? [path] : [];
   });
 }
 
@@ -30,9 +30,27 @@ function importsOf(root: string, file: string): string[] {
   return importedFiles
     .filter(({ fileName }) => fileName.startsWith("."))
     .flatMap(({ fileName }) => {
-      const path = relative(root, join(root, dirname(file), fileName));
-      return [`${path}.ts`, join(path, "index.ts")];
+      const path = relative(root, join(root, dirname(file), fileName.replace(/\.js$/, "")));
+      return [`${path}.ts`, `${path}.tsx`, join(path, "index.ts")];
     });
+}
+
+/**
+ * Returns the imports between the folders and files that lie side by side in a project's `src`, at every depth. A folder imports what any
+ * file in it imports. Specs are left out.
+ */
+export function folderGraph(files: ImportGraph): ImportGraph {
+  const graph = new Map<string, string[]>();
+  for (const [file, imported] of files) {
+    if (!file.includes("/src/") || /\.spec\.tsx?$/.test(file)) continue;
+    for (const other of imported) {
+      const [from, to] = [file.split("/"), other.split("/")];
+      const length = from.findIndex((name, index) => name !== to[index]) + 1;
+      const importer = from.slice(0, length).join("/");
+      graph.set(importer, [...(graph.get(importer) ?? []), to.slice(0, length).join("/")]);
+    }
+  }
+  return graph;
 }
 
 /** Returns a shortest cycle for each group of files that import each other (a strongly connected component). */
