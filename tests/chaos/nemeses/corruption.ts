@@ -17,7 +17,7 @@ const LOOK_MS = 2000;
 /** Writes before the damage, so that the log has entries to lose. */
 const WRITES_MS = 500;
 
-/** How a member recovers: by itself, or, if only its state is damaged, by the command in its README. */
+/** How a member recovers: by itself, or, if only its state is damaged, by `quorate member recover`. */
 const DAMAGES: Readonly<Record<string, Damage>> = {
   "a bit of its log": damage.logWalFlip,
   "a bit near the end of its log": damage.logWalFlipNearEnd,
