@@ -5,19 +5,19 @@ import {
   type RangeResult,
   type ResponseHeader,
 } from "@quorate/client";
-import { renderFindings } from "./check/check-output";
+import { renderFindings } from "./admin/check/check-output";
 import { warning } from "@quorate/member";
-import { CommandError } from "./command-error";
+import { CommandError } from "./terminal/command-error";
 import { renderLogLine } from "./dev/log-line";
-import { renderHistory } from "./kv/history-command";
-import { renderRange } from "./kv/kv-output";
-import { renderTimeToLive } from "./kv/lease-output";
-import { renderAddition, renderMembers, renderStatus } from "./kv/member-output";
-import type { OutputFormat } from "./kv/output-format";
-import { shownBy } from "./kv/simple-text";
-import { renderDeleted } from "./kv/undelete-command";
-import { renderEvent } from "./kv/watch-command";
-import { renderDone, renderNames, renderRole, renderUser } from "./users/auth-output";
+import { renderHistory } from "./client/history-command";
+import { renderRange } from "./output/kv-output";
+import { renderTimeToLive } from "./output/lease-output";
+import { renderAddition, renderMembers, renderStatus } from "./admin/members/member-output";
+import type { OutputFormat } from "./output/output-format";
+import { shownBy } from "./output/simple-text";
+import { renderDeleted } from "./admin/restore/undelete-command";
+import { renderEvent } from "./client/watch-command";
+import { renderDone, renderNames, renderRole, renderUser } from "./admin/users/auth-output";
 
 const CHOSEN = "x\x1b[31m\x9b\u202e\r\nFORGED";
 const bytes = Buffer.from(CHOSEN);

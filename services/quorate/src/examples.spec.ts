@@ -1,17 +1,17 @@
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { Command } from "commander";
-import { auditCommand } from "./audit/audit-command";
-import { backupCommand } from "./backup/backup-command";
-import { certsCommand } from "./certs/certs-command";
+import { auditCommand } from "./admin/audit/audit-command";
+import { backupCommand } from "./admin/backup/backup-command";
+import { certsCommand } from "./admin/certs/certs-command";
 import { devProgram } from "./dev/dev-program";
 import { addExamples, EXAMPLES } from "./examples";
-import { doctorCommand } from "./doctor/doctor-command";
-import { exportCommand } from "./export/export-command";
-import { importCommand } from "./import/import-command";
-import { topCommand } from "./inspect/top-command";
-import { usageCommand } from "./inspect/usage-command";
-import { kvCommands } from "./kv/kv-commands";
-import { restoreCommand } from "./restore/restore-command";
+import { doctorCommand } from "./admin/doctor/doctor-command";
+import { exportCommand } from "./admin/export/export-command";
+import { importCommand } from "./admin/import/import-command";
+import { topCommand } from "./admin/inspect/top-command";
+import { usageCommand } from "./admin/inspect/usage-command";
+import { kvCommands } from "./etcdctl-commands";
+import { restoreCommand } from "./admin/restore/restore-command";
 
 describe("the examples in the help", () => {
   const program = new Command("quorate");

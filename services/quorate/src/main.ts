@@ -1,11 +1,11 @@
 import { printable, messageOf } from "@quorate/base";
 import { QuorateError } from "@quorate/client";
-import { CommandError } from "./command-error";
+import { CommandError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
-import type { ConnectionFlags } from "./kv/cluster-address";
+import type { ConnectionFlags } from "./connection/cluster-address";
 import { quorateProgram } from "./program";
 import { systemReason } from "@quorate/service";
-import { givenWords } from "./word-bytes";
+import { givenWords } from "./terminal/word-bytes";
 
 /** The flags of the command that runs. */
 let flags: ConnectionFlags = {};
@@ -36,14 +36,14 @@ async function describe(error: unknown): Promise<string> {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${error.code}: ${printable(error.message)}${hint}`;
     // Loaded only after a failure.
-    const { adviceOn, needsLook } = await import("./kv/error-advice.js");
-    const { reasonForNoAnswer } = await import("./kv/no-answer.js");
+    const { adviceOn, needsLook } = await import("./connection/error-advice.js");
+    const { reasonForNoAnswer } = await import("./connection/no-answer.js");
     const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof CommandError) {
     if (!error.message.startsWith("etcdserver: ")) return `Error: ${error.message}`;
-    const { adviceOn } = await import("./kv/error-advice.js");
+    const { adviceOn } = await import("./connection/error-advice.js");
     return [`Error: ${error.message}`, adviceOn(error) ?? []].flat().join("\n");
   }
   const { syscall, path } = error as NodeJS.ErrnoException;

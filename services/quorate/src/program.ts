@@ -2,28 +2,29 @@ import { QUORATE_VERSION } from "@quorate/service";
 import { Command } from "commander";
 import { addExamples } from "./examples";
 import { explainUsageErrors } from "./usage-errors";
-import { checkTextArguments } from "./word-bytes";
+import { checkTextArguments } from "./terminal/word-bytes";
 
 /** Large commands. Each is loaded only when it is called, because loading all of them takes longer than reading a key. */
 const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   dev: async () => (await import("./dev/dev-program.js")).devProgram(),
-  "broker-config": async () => (await import("./broker/broker-config-command.js")).brokerConfigCommand(),
-  certs: async () => (await import("./certs/certs-command.js")).certsCommand(),
-  check: async () => (await import("./check/check-command.js")).checkProgram(),
-  export: async () => (await import("./export/export-command.js")).exportCommand(),
-  import: async () => (await import("./import/import-command.js")).importCommand(),
-  restore: async () => (await import("./restore/restore-command.js")).restoreCommand(),
-  doctor: async () => (await import("./doctor/doctor-command.js")).doctorCommand(),
-  top: async () => (await import("./inspect/top-command.js")).topCommand(),
-  usage: async () => (await import("./inspect/usage-command.js")).usageCommand(),
-  audit: async () => (await import("./audit/audit-command.js")).auditCommand(),
-  backup: async () => (await import("./backup/backup-command.js")).backupCommand(),
+  "broker-config": async () =>
+    (await import("./admin/broker/broker-config-command.js")).brokerConfigCommand(),
+  certs: async () => (await import("./admin/certs/certs-command.js")).certsCommand(),
+  check: async () => (await import("./admin/check/check-command.js")).checkProgram(),
+  export: async () => (await import("./admin/export/export-command.js")).exportCommand(),
+  import: async () => (await import("./admin/import/import-command.js")).importCommand(),
+  restore: async () => (await import("./admin/restore/restore-command.js")).restoreCommand(),
+  doctor: async () => (await import("./admin/doctor/doctor-command.js")).doctorCommand(),
+  top: async () => (await import("./admin/inspect/top-command.js")).topCommand(),
+  usage: async () => (await import("./admin/inspect/usage-command.js")).usageCommand(),
+  audit: async () => (await import("./admin/audit/audit-command.js")).auditCommand(),
+  backup: async () => (await import("./admin/backup/backup-command.js")).backupCommand(),
 };
 
 async function commandsFor(name: string | undefined): Promise<Command[]> {
   const loadCommand = name === undefined ? undefined : LAZY_COMMANDS[name];
   if (loadCommand !== undefined) return [await loadCommand()];
-  const others = (await import("./kv/kv-commands.js")).kvCommands();
+  const others = (await import("./etcdctl-commands.js")).kvCommands();
   if (others.some((command) => command.name() === name)) return others;
   // The help text and the error for an unknown command need all commands.
   return [...(await Promise.all(Object.values(LAZY_COMMANDS).map((load) => load()))), ...others];

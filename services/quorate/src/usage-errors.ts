@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { commandName } from "./command-name";
+import { commandName } from "./terminal/command-name";
 
 /** What stands in for commands of etcdctl that don't exist here. */
 const INSTEAD: Readonly<Record<string, string>> = {

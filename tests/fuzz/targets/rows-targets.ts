@@ -30,7 +30,7 @@ import {
   encodeKey,
   encodeLease,
   encodeTrailer,
-} from "../../../services/quorate/src/export/export-format";
+} from "../../../services/quorate/src/admin/export/export-format";
 import { ZodError } from "zod";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 

@@ -1,4 +1,4 @@
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import { addressOf, freePort, isPortFree } from "@quorate/broker";
 
 /** @throws {CommandError} An address for a gateway is in use. */

@@ -1,8 +1,8 @@
-import { CommandError } from "../command-error";
-import { tellTerminal, withProgress } from "../progress-notice";
-import { readClusterFile } from "./cluster-file";
+import { CommandError } from "../terminal/command-error";
+import { tellTerminal, withProgress } from "../terminal/progress-notice";
+import { readClusterFile } from "../connection/cluster-file";
 import { requestSupervisor, controlPath, isSupervisorRunning, type ControlRequest } from "./control";
-import { commandFor } from "./hints";
+import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { processTable } from "./summary";
 

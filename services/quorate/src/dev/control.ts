@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import type { Credentials } from "@quorate/client";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 
 /** A request of another command to a running supervisor. */
 export interface ControlRequest {

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { namesIn, systemReason } from "@quorate/service";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import {
   checkChanges,
   newTopology,

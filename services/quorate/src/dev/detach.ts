@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { CommandError } from "../command-error";
-import { tellTerminal, withProgress } from "../progress-notice";
+import { CommandError } from "../terminal/command-error";
+import { tellTerminal, withProgress } from "../terminal/progress-notice";
 import type { DevOptions } from "./dev-options";
 
 /** The one message from the background supervisor to the command that started it. */

@@ -5,9 +5,9 @@ import { SILENT_LOGGER } from "@quorate/service";
 import { loginOf } from "@quorate/transport-nats";
 import { ANONYMOUS_USER, PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
 import { quoted, REFUSED_PREFIX, keepOrWriteCredentials, NatsEntrance, freePort } from "@quorate/broker";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import { localNatsUrl } from "@quorate/member";
-import { brokerConfigPath, serviceCredentialsPath } from "./cluster-file";
+import { brokerConfigPath, serviceCredentialsPath } from "../connection/cluster-file";
 
 export interface DevBrokerOptions {
   readonly cluster: string;

@@ -1,7 +1,7 @@
 import { dirname, resolve } from "node:path";
 import { maxOf, systemClock, messageOf } from "@quorate/base";
-import { CommandError, usageError } from "../command-error";
-import { readClusterFile } from "./cluster-file";
+import { CommandError, usageError } from "../terminal/command-error";
+import { readClusterFile } from "../connection/cluster-file";
 import { controlPath, isSupervisorRunning } from "./control";
 import { NATS_PORTS } from "@quorate/member";
 import { openDataDirectory, readTopology } from "./data-directory";
@@ -16,7 +16,7 @@ import {
   addressOf,
   HeldPorts,
 } from "@quorate/broker";
-import { commandFor } from "./hints";
+import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
 import { checkClientUrls } from "./client-urls";

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { parseDurationMs } from "@quorate/service";
-import { usageError } from "../command-error";
-import { DATA_DIR_DEFAULT } from "./cluster-file";
+import { usageError } from "../terminal/command-error";
+import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 
 /** The flags of `quorate dev`, as text. */
 export interface DevFlags {

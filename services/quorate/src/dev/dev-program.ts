@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
 import { Command } from "commander";
-import { credentialsOf } from "../kv/credentials";
+import { credentialsOf } from "../connection/credentials";
 import { controlCommand, devStatusCommand } from "./control-commands";
 import { devCommand } from "./dev-command";
-import { DATA_DIR_DEFAULT } from "./cluster-file";
+import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import type { DevFlags } from "./dev-options";
 
 const ACTIONS = {

@@ -1,8 +1,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import type { Clock, Timer } from "@quorate/base";
 import { brokerEnvironment, RestartPolicy } from "@quorate/broker";
-import { CommandError } from "../command-error";
-import type { ClusterProcess, ProcessStatus } from "./cluster-file";
+import { CommandError } from "../terminal/command-error";
+import type { ClusterProcess, ProcessStatus } from "../connection/cluster-file";
 import type { ProcessLog } from "./process-log";
 import type { ProcessPlan } from "./process-plan";
 

@@ -2,9 +2,9 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { hexId, parseHexId, pause, messageOf } from "@quorate/base";
 import { QuorateClient, QuorateError, type Credentials, type Member } from "@quorate/client";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import { readTopology, writeTopology } from "./data-directory";
-import { commandFor } from "./hints";
+import { commandFor } from "../connection/hints";
 import { nextName, presentMembers, withMember, withoutMember } from "./topology";
 
 export interface MemberChangeOptions {

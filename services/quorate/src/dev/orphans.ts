@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { pause } from "@quorate/base";
-import type { ClusterFile, ClusterProcess } from "./cluster-file";
+import type { ClusterFile, ClusterProcess } from "../connection/cluster-file";
 
 const STOP_GRACE_MS = 5_000;
 const POLL_MS = 50;

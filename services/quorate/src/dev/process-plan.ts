@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { brokerConfigPath, type ServiceName } from "./cluster-file";
+import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, EventSubjects } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
 

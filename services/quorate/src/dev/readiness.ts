@@ -1,6 +1,6 @@
 import { pause, messageOf } from "@quorate/base";
 import { AccessError, QuorateClient, QuorateError } from "@quorate/client";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import { accepts, addressOf } from "@quorate/broker";
 
 export interface ReadinessOptions {

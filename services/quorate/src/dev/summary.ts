@@ -1,7 +1,7 @@
 import { voterCountAdvice } from "@quorate/service";
 import Table from "cli-table3";
-import type { ClusterProcess } from "./cluster-file";
-import { commandFor, shownPath } from "./hints";
+import type { ClusterProcess } from "../connection/cluster-file";
+import { commandFor, shownPath } from "../connection/hints";
 
 /** Returns a table of the processes and their addresses. */
 export function processTable(processes: readonly ClusterProcess[]): string {

@@ -1,10 +1,10 @@
 import { pause, type Clock, messageOf } from "@quorate/base";
-import { CommandError } from "../command-error";
-import { withProgress } from "../progress-notice";
-import { writeClusterFile, type ClusterProcess } from "./cluster-file";
+import { CommandError } from "../terminal/command-error";
+import { withProgress } from "../terminal/progress-notice";
+import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
 import { serveControl, type ControlRequest, type ControlResponse } from "./control";
 import { markInitialized } from "./data-directory";
-import { commandFor } from "./hints";
+import { commandFor } from "../connection/hints";
 import { ManagedProcess } from "./managed-process";
 import { addMember, removeMember } from "./member-changes";
 import { accepts, addressOf } from "@quorate/broker";

@@ -1,4 +1,4 @@
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import {
   checkChanges,
   initialCluster,

@@ -1,5 +1,5 @@
 import { hexId, parseHexId } from "@quorate/base";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 
 /** The members of a development cluster and their ids, which never change. Stored in `topology.json`. */
 export interface Topology {

@@ -1,4 +1,4 @@
-import { usageError } from "../command-error";
+import { usageError } from "../terminal/command-error";
 
 /** Where a client address leads. */
 export interface EndpointAddress {

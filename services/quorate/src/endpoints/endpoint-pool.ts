@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import { CommandError } from "../command-error";
+import { CommandError } from "../terminal/command-error";
 import type { EndpointAddress } from "./endpoint-address";
 import type { EndpointSettings } from "./endpoint-settings";
 import { GrpcConnection } from "./grpc-connection";

@@ -1,6 +1,6 @@
 import { TlsDialer, type TlsDialerOptions } from "@quorate/tls";
 import { TlsFilesError } from "@quorate/service";
-import { usageError } from "../command-error";
+import { usageError } from "../terminal/command-error";
 import { goBoolean, goDurationMs } from "@quorate/member";
 import { parseEndpoints, type EndpointAddress } from "./endpoint-address";
 import type { EndpointFlags } from "./endpoint-flags";

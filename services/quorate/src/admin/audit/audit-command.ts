@@ -1,0 +1,90 @@
+import { resolve } from "node:path";
+import { keyText } from "@quorate/inspection";
+import { type AuditQuery } from "@quorate/kv-gateway";
+import { parseDurationMs } from "@quorate/service";
+import { Command, Option } from "commander";
+import { AgentConnection } from "../backup/agent-connection";
+import { wordBytes } from "../../terminal/word-bytes";
+import { usageError } from "../../terminal/command-error";
+import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
+import { wholeNumber } from "../../client/range-flags";
+import { entryLine } from "./audit-output";
+import type { AuditSource } from "./audit-source";
+import { fileSource } from "./file-source";
+import { findEntries } from "./find-entries";
+import { gatewaySource } from "./gateway-source";
+import { textLine } from "../../output/output-format";
+
+interface Flags extends Omit<OutputFlags, "key"> {
+  readonly key?: Uint8Array;
+  readonly prefix?: Uint8Array;
+  readonly user?: string;
+  readonly operation?: string;
+  readonly denied?: boolean;
+  readonly since?: string;
+  readonly limit: string;
+  readonly json?: boolean;
+  readonly file?: readonly string[];
+}
+
+/** `quorate audit`: who did what to which keys. */
+export function auditCommand(): Command {
+  return brokerOptions(new Command("audit"))
+    .description("show who did what to which keys, by the audit logs of all members")
+    .option("--key <key>", "only requests for this key, and the end of its lease", wordBytes)
+    .option("--prefix <key>", "only requests for keys that begin like this", wordBytes)
+    .option("--user <name>", "only requests of this user")
+    .option("--operation <name>", "only this operation, such as DeleteRange, or all that delete or put")
+    .option("--denied", "only requests that were refused for lack of permission")
+    .option("--since <time>", "only later ones: 30m, 2h, or a time such as 2026-01-31T12:00:00Z")
+    .option("--limit <count>", "largest number of entries; the newest are shown", "1000")
+    .option("--json", "print the entries as they are in the log")
+    .option("--file <files...>", "read these audit logs on this machine, with the files FILE.1, FILE.2, …")
+    .addOption(new Option("--endpoints <urls>").hideHelp())
+    .action(async (flags: Flags) => {
+      if (flags.endpoints !== undefined)
+        throw usageError(
+          "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
+        );
+      const query = queryOf(flags, Date.now());
+      const { entries, grants, warnings } = await withSource(flags, (source) => findEntries(query, source));
+      const isJson = flags.json === true || flags.writeOut === "json";
+      const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grants)));
+      for (const line of lines) process.stdout.write(textLine(line));
+      if (entries.length === 0 && !isJson) process.stderr.write("No entry fits.\n");
+      for (const warning of new Set(warnings)) process.stderr.write(textLine(`warning: ${warning}.`));
+    });
+}
+
+async function withSource<T>(flags: Flags, work: (source: AuditSource) => Promise<T>): Promise<T> {
+  if (flags.file !== undefined) return await work(fileSource(flags.file.map((path) => resolve(path))));
+  // Here, --user is no login: the broker knows its administrator by a secret.
+  const { user: _user, key: _key, ...connectionFlags } = flags;
+  await using connection = await AgentConnection.open(connectionFlags);
+  const { transport, subjects, denied } = connection;
+  const source = gatewaySource({ transport, subjects, newInbox: () => connection.newInbox() });
+  return await denied.orResultOf(work(source));
+}
+
+/** @throws {CommandError} */
+function queryOf({ key, prefix, user, operation, denied, since, limit }: Flags, now: number): AuditQuery {
+  return {
+    ...(key !== undefined && { key: keyText(key) }),
+    ...(prefix !== undefined && { prefix: keyText(prefix) }),
+    ...(user !== undefined && { user }),
+    ...(operation !== undefined && { operation }),
+    ...(denied === true && { denied }),
+    ...(since !== undefined && { since: timeOf(since, now) }),
+    limit: Math.max(1, wholeNumber("--limit", limit)),
+  };
+}
+
+function timeOf(text: string, now: number): string {
+  const ago = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
+  const time = new Date(ago === undefined ? text : now - ago);
+  if (Number.isNaN(time.getTime()))
+    throw usageError(
+      `--since "${text}" is neither a time such as 2026-01-31T12:00:00Z nor a duration such as 2h.`,
+    );
+  return time.toISOString();
+}

@@ -1,0 +1,35 @@
+import { parseAgentOptions, startAgent } from "@quorate/backup-agent";
+import { runStateless } from "@quorate/service";
+import { Command } from "commander";
+import { clusterAddressOf } from "../../connection/connection";
+
+/** `quorate backup agent`: runs a backup agent in this process, which parses its own options. */
+export function agentCommand(): Command {
+  return new Command("agent")
+    .description("back up the cluster by a schedule, until Ctrl-C (quorate backup agent --help)")
+    .helpOption(false)
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .argument("[flags...]")
+    .action(async (argv: readonly string[]) => {
+      const isAlone = argv.some((word) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(word));
+      const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
+      const found = isAlone || QUORATE_NATS_URL || QUORATE_CLUSTER ? {} : await clusterHere();
+      runStateless(
+        "quorate-backup-agent",
+        (_argv, env) => parseAgentOptions(argv, { ...found, ...env }),
+        startAgent,
+      );
+    });
+}
+
+/** Returns the variables by which the agent reaches the cluster on this machine, with the secret that its member has for agents. */
+async function clusterHere(): Promise<Record<string, string>> {
+  const { servers, cluster, flags } = await clusterAddressOf({}, "backup");
+  const { brokerCredentials } = flags;
+  return {
+    QUORATE_NATS_URL: servers,
+    QUORATE_CLUSTER: cluster,
+    ...(brokerCredentials !== undefined && { QUORATE_BROKER_CREDENTIALS: brokerCredentials }),
+  };
+}

@@ -1,0 +1,118 @@
+import { randomBytes } from "node:crypto";
+import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
+import type { AgentStatus, BackupNotice } from "@quorate/backup-agent";
+import type { InboundMessage, Transport } from "@quorate/transport";
+import { brokerAccess, connectWithRetry, type TransportNotice } from "@quorate/transport-nats";
+import { brokerUserOptions, parseClusterName, Subjects, type BrokerRole } from "@quorate/wire";
+import { CommandError } from "../../terminal/command-error";
+import { commandName } from "../../terminal/command-name";
+import type { ConnectionFlags } from "../../connection/cluster-address";
+import { clusterAddressOf, withFoundLogin } from "../../connection/connection";
+import { DeniedRequest } from "../../connection/denied-request";
+import { brokerError } from "../../connection/unreachable-broker";
+
+/** Longest wait for the next notice of a running backup, in milliseconds. The hash of a large state takes minutes. */
+const SILENCE_MS = 330_000;
+
+/** A connection to the broker of a cluster with permissions for backups, or those of an administrator. */
+export class AgentConnection implements AsyncDisposable {
+  #inboxes = 0;
+
+  private constructor(
+    readonly transport: Transport,
+    readonly cluster: string,
+    /** Ends work that the broker doesn't allow this user. */
+    readonly denied: DeniedRequest,
+    readonly subjects: Subjects,
+    private readonly inbox: string,
+    private readonly timeoutMs: number,
+  ) {}
+
+  /** @param role "admin" to ask the agent; "backup" to read the state of members. @throws {CommandError} The broker can't be reached. */
+  static async open(given: ConnectionFlags, role: BrokerRole = "admin"): Promise<AgentConnection> {
+    const address = await clusterAddressOf(given, role === "backup" ? "backup" : "admin");
+    const denied = new DeniedRequest();
+    try {
+      return await withFoundLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
+        const name = parseClusterName(cluster);
+        const { login, ...access } = brokerAccess({ ...flags, natsUrl: servers.split(",") });
+        const { inboxPrefix, acceptsReply } = brokerUserOptions(name, { roles: [role], user: login });
+        const transport = await connectWithRetry(
+          { ...access, inboxPrefix, acceptsReply, name: "quorate-cli" },
+          { waitMs: 0, logger: { warn: (_message, facts) => noticeDenied(denied, facts) } },
+          { clock: systemClock },
+        );
+        const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}.r.0`;
+        return new AgentConnection(transport, cluster, denied, new Subjects(name), inbox, timeoutMs);
+      });
+    } catch (cause) {
+      throw brokerError(address, cause);
+    }
+  }
+
+  /**
+   * Asks the active agent for its status.
+   *
+   * @param storeFlag The command's flag that makes an agent unnecessary, for the error message.
+   * @throws {CommandError} No agent is active.
+   */
+  async status(storeFlag?: "--from" | "--target"): Promise<AgentStatus> {
+    const { timeoutMs } = this;
+    const answer = new Promise<AgentStatus>((resolve, reject) => {
+      this.transport.request(this.subjects.api("backup", "status"), EMPTY_BYTES, { timeoutMs }, (result) => {
+        if (result.kind === "answer") return resolve(JSON.parse(textOf(result.payload)) as AgentStatus);
+        const why =
+          result.kind === "no-responders" ? "no backup agent is active" : "the agent does not answer";
+        const alternative = storeFlag === undefined ? "" : `, or name the store with ${storeFlag}`;
+        reject(
+          new CommandError(
+            `Cannot ask about the backups of "${this.cluster}": ${why}. Start one with \`${commandName()} backup agent --target DIRECTORY\`${alternative}.`,
+          ),
+        );
+      });
+    });
+    return await this.denied.orResultOf(answer);
+  }
+
+  /** Lets the active agent make a backup. @returns The result. @throws {CommandError} The agent refuses or stops answering. */
+  async backUp(full: boolean, progress: (notice: BackupNotice) => void): Promise<BackupNotice> {
+    await this.status("--target"); // fails at once if no agent is active
+    return await new Promise((resolve, reject) => {
+      const giveUp = (): void =>
+        reject(
+          new CommandError(
+            `The agent sent no further notice about the backup. \`${commandName()} backup status\` shows its result.`,
+          ),
+        );
+      let silence = systemClock.setTimer(SILENCE_MS, giveUp);
+      const receive = ({ payload, headers }: InboundMessage): void => {
+        silence.cancel();
+        const refusal = headers?.["Nats-Service-Error"];
+        if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.`));
+        const notice = JSON.parse(textOf(payload)) as BackupNotice;
+        if (notice.kind !== "progress") return resolve(notice);
+        silence = systemClock.setTimer(SILENCE_MS, giveUp);
+        progress(notice);
+      };
+      this.transport.subscribe(this.inbox, receive);
+      const request = utf8(JSON.stringify({ full }));
+      this.transport.publish(this.subjects.api("backup", "now"), request, { reply: this.inbox });
+    });
+  }
+
+  /** Returns a subject of this connection for the answers to one request. */
+  newInbox(): string {
+    this.#inboxes += 1;
+    return `${this.inbox.slice(0, -1)}${this.#inboxes}`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.transport[Symbol.asyncDispose]();
+  }
+}
+
+/** Other notices, such as a connection that was lost and found again, are nothing for the user. */
+function noticeDenied(denied: DeniedRequest, facts: Readonly<Record<string, unknown>> | undefined): void {
+  const notice = facts?.["notice"] as TransportNotice | undefined;
+  if (notice?.kind === "permission-denied") denied.notice(notice.subject);
+}

@@ -1,0 +1,276 @@
+import {
+  BackupKey,
+  BackupRepository,
+  type BlobStore,
+  chainOf,
+  clustersIn,
+  linksOf,
+  type Manifest,
+  openBlobStore,
+} from "@quorate/backup";
+import {
+  BYTES_PER_SECOND_DEFAULT,
+  makeBackup,
+  SourceError,
+  summaryOf,
+  type BackupNotice,
+} from "@quorate/backup-agent";
+import { sizeText } from "@quorate/inspection";
+import { SILENT_LOGGER } from "@quorate/service";
+import { Command } from "commander";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { clusterAddressOf } from "../../connection/connection";
+import { jsonLine, textLine, type JsonObject } from "../../output/output-format";
+import { jumpNotes } from "../restore/point-notes";
+import { restoreCommand } from "../restore/restore-command";
+import { agentCommand } from "./agent-command";
+import { AgentConnection } from "./agent-connection";
+import { renderBackups, renderStatus, summaryText } from "./backup-output";
+
+/** Time for a backup that was stopped to remove its data, in milliseconds. */
+const STOP_MS = 3000;
+
+interface StoreFlags extends OutputFlags {
+  readonly from?: string;
+  readonly encryptionKeyFile?: string;
+}
+
+/** `quorate backup …`. */
+export function backupCommand(): Command {
+  return new Command("backup")
+    .description("make, list, verify and restore backups of a cluster")
+    .addCommand(nowCommand())
+    .addCommand(listCommand())
+    .addCommand(verifyCommand())
+    .addCommand(statusCommand())
+    .addCommand(agentCommand())
+    .addCommand(restoreCommand());
+}
+
+function nowCommand(): Command {
+  interface Flags extends OutputFlags {
+    readonly full?: boolean;
+    readonly target?: string;
+    readonly encryptionKeyFile?: string;
+  }
+  return clusterCommand("now")
+    .description("make a backup of the changes since the last backup")
+    .option("--full", "make a full backup")
+    .option(
+      "--target <url>",
+      "make the backup without an agent and store it here: a directory, or s3://BUCKET/PREFIX?endpoint=…",
+    )
+    .option("--encryption-key-file <file>", "with --target: file with the encryption key")
+    .action((flags: Flags) =>
+      explained(async () => {
+        const isJson = isJsonWanted(flags);
+        const { target, full = false } = flags;
+        if (target === undefined && flags.encryptionKeyFile !== undefined)
+          throw usageError("--encryption-key-file needs --target. The agent has its own key.");
+        await using connection = await AgentConnection.open(flags, target === undefined ? "admin" : "backup");
+        const notice =
+          target === undefined
+            ? await connection.backUp(full, showProgress)
+            : await backUpHere(connection, target, full, flags.encryptionKeyFile);
+        if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
+        if (isJson)
+          return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(notice)) as JsonObject));
+        if (notice.kind === "made")
+          process.stdout.write(textLine(`Backed up: ${summaryText(notice.backup)}`));
+        if (notice.kind === "nothing-new")
+          process.stdout.write(textLine(`Nothing has changed since ${summaryText(notice.since)}`));
+      }),
+    );
+}
+
+async function backUpHere(
+  { transport, cluster, denied }: AgentConnection,
+  target: string,
+  full: boolean,
+  keyFile: string | undefined,
+): Promise<BackupNotice> {
+  const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
+  await using store = await openBlobStore(target, process.env, { create: true });
+  const abort = new AbortController();
+  const stop = (): void => {
+    abort.abort();
+    // A store that hangs may not hold up the end. What is left is no backup, and is swept later.
+    setTimeout(() => void store[Symbol.asyncDispose](), STOP_MS).unref();
+  };
+  process.once("SIGINT", stop);
+  process.once("SIGTERM", stop);
+  const making = makeBackup(
+    { cluster, key, kind: full ? "full" : "incremental", bytesPerSecondMax: BYTES_PER_SECOND_DEFAULT },
+    { transport, store, logger: SILENT_LOGGER },
+    abort.signal,
+    ({ phase, bytes }) => showProgress({ kind: "progress", phase, bytes }),
+  );
+  const outcome = await denied.orResultOf(making).catch(async (error: unknown) => {
+    abort.abort();
+    await making.catch(() => undefined);
+    throw error;
+  });
+  return outcome.kind === "made"
+    ? { kind: "made", backup: summaryOf(outcome.manifest) }
+    : { kind: "nothing-new", since: summaryOf(outcome.since) };
+}
+
+function listCommand(): Command {
+  return storeCommand("list")
+    .description("list the backups of a cluster")
+    .action((flags: StoreFlags) =>
+      explained(async () => {
+        const isJson = isJsonWanted(flags);
+        const { manifests, problems } = await withRepository(flags, (repository) => repository.list());
+        for (const { error } of problems) process.stderr.write(textLine(error.message));
+        for (const note of jumpNotes(manifests)) process.stderr.write(textLine(note));
+        process.stdout.write(renderBackups(manifests, Date.now(), isJson));
+        if (problems.length > 0) process.exitCode = 1;
+      }),
+    );
+}
+
+function verifyCommand(): Command {
+  interface Flags extends StoreFlags {
+    readonly all?: boolean;
+  }
+  return storeCommand("verify")
+    .description("read a backup and those that it continues, and check that they are undamaged")
+    .argument("[id]", "default: the newest backup")
+    .option("--all", "check all backups")
+    .action((id: string | undefined, flags: Flags) =>
+      explained(async () => {
+        if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
+        await withRepository(flags, (repository) => verify(repository, id, flags.all ?? false));
+      }),
+    );
+}
+
+async function verify(repository: BackupRepository, id: string | undefined, all: boolean): Promise<void> {
+  const { manifests, problems } = await repository.list();
+  const faults = problems.filter((problem) => all || id === undefined || problem.id === id);
+  for (const { error } of faults) process.stderr.write(textLine(error.message));
+  const last = id ?? manifests.at(-1)?.id;
+  if (id !== undefined && faults.length === 0) await repository.find(id);
+  const wanted: readonly Manifest[] = all
+    ? manifests
+    : last === undefined || faults.some((problem) => problem.id === last)
+      ? []
+      : chainOf(manifests, last).chain;
+  const links = linksOf(manifests);
+  let failed = faults.length;
+  for (const manifest of wanted) {
+    try {
+      if (!links.has(manifest.id)) chainOf(manifests, manifest.id); // throws an error that names the missing backup
+      await repository.verify(manifest);
+      process.stdout.write(textLine(`${manifest.id} is whole, ${sizeText(manifest.data.bytes)}`));
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+      failed += 1;
+      process.stderr.write(textLine(error.message));
+    }
+  }
+  if (failed > 0) throw new CommandError(`${failed} of the backups can't be used.`);
+  if (wanted.length === 0) throw new CommandError("There are no backups.");
+}
+
+function statusCommand(): Command {
+  return clusterCommand("status")
+    .description("show the active backup agent, and the last and next backups")
+    .action((flags: OutputFlags) =>
+      explained(async () => {
+        const isJson = isJsonWanted(flags);
+        await using connection = await AgentConnection.open(flags);
+        process.stdout.write(renderStatus(await connection.status(), Date.now(), isJson));
+      }),
+    );
+}
+
+function storeCommand(name: string): Command {
+  return clusterCommand(name)
+    .option("--from <url>", "store of the backups; default: the store of the active agent")
+    .option("--encryption-key-file <file>", "file with the key of the backups");
+}
+
+async function withRepository<T>(
+  flags: StoreFlags,
+  work: (repository: BackupRepository) => Promise<T>,
+): Promise<T> {
+  const { from, encryptionKeyFile } = flags;
+  const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
+  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)), process.env);
+  const cluster = await clusterOf(store, flags);
+  return await work(new BackupRepository({ cluster, key }, { store }));
+}
+
+/**
+ * Returns the cluster whose backups are meant. On the worst day no cluster runs that could tell its name, but the store can.
+ *
+ * @throws {CommandError} There are only backups of others, or of several.
+ */
+async function clusterOf(store: BlobStore, flags: StoreFlags): Promise<string> {
+  if (flags.from === undefined || flags.dataDir !== undefined) return (await clusterAddressOf(flags)).cluster;
+  const wanted = flags.cluster ?? process.env["QUORATE_CLUSTER"];
+  const found = await clustersIn(store);
+  const [only = "none"] = found;
+  if (found.length === 0 || (wanted ? found.includes(wanted) : found.length === 1)) return wanted || only;
+  const names = found.map((name) => `"${name}"`).join(", ");
+  throw wanted
+    ? new CommandError(
+        `There are no backups of the cluster "${wanted}" in ${store.place}, only of ${names}. Give another --cluster.`,
+      )
+    : usageError(
+        `There are backups of several clusters in ${store.place}: ${names}. Choose one with --cluster.`,
+      );
+}
+
+async function targetOfAgent(flags: OutputFlags): Promise<string> {
+  await using connection = await AgentConnection.open(flags).catch((cause: unknown) => {
+    if (!(cause instanceof CommandError) || cause.exitCode === 2) throw cause;
+    const message = `${cause.message} Without a cluster, name the store of the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`;
+    throw new CommandError(message, cause.exitCode, { cause });
+  });
+  return (await connection.status("--from")).target;
+}
+
+function showProgress(notice: BackupNotice): void {
+  if (!process.stderr.isTTY || notice.kind !== "progress") return;
+  const done = notice.phase === "wait" ? "waiting" : notice.phase === "write" ? "written" : "read back";
+  process.stderr.write(`\r${sizeText(notice.bytes)} ${done}\x1b[K`);
+  if (notice.phase === "verify") process.stderr.write("\r");
+}
+
+/** @throws {CommandError} */
+function isJsonWanted({ writeOut = "table" }: OutputFlags): boolean {
+  if (writeOut !== "json" && writeOut !== "table")
+    throw usageError(`-w "${writeOut}" is not one of json, table.`);
+  return writeOut === "json";
+}
+
+/** Codes of errors that are shown without a stack. */
+const EXPECTED: readonly unknown[] = [
+  "backup-damaged",
+  "backup-format",
+  "backup-key",
+  "key-file",
+  "no-such-backup",
+  "blob-store",
+  "backup-aborted",
+];
+
+function isExpected(error: unknown): error is Error {
+  return (
+    error instanceof SourceError ||
+    (error instanceof Error && "code" in error && EXPECTED.includes(error.code))
+  );
+}
+
+async function explained(work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    if (isExpected(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });
+    throw error;
+  }
+}

@@ -1,0 +1,90 @@
+import { linksOf, type BackupLink, type Manifest } from "@quorate/backup";
+import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
+import { hexId } from "@quorate/base";
+import { sizeText } from "@quorate/inspection";
+import { jsonLine, table, type JsonObject } from "../../output/output-format";
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
+
+/** Writes the output of `quorate backup list`, newest backup last. */
+export function renderBackups(manifests: readonly Manifest[], now: number, isJson: boolean): Uint8Array {
+  const links = linksOf(manifests);
+  if (isJson) return jsonLine(manifests.map((manifest) => backupJson(manifest, links.get(manifest.id))));
+  return table(
+    ["ID", "KIND", "REVISION", "TIME", "AGE", "SIZE", "KEYS", "CHAIN", "ENCRYPTED"],
+    manifests.map((manifest) => [
+      manifest.id,
+      manifest.kind,
+      String(manifest.revision),
+      timeText(manifest.createdAt),
+      ageText(now - manifest.createdAt),
+      sizeText(manifest.data.bytes),
+      manifest.kind === "full" ? String(manifest.keys) : "-",
+      String(links.get(manifest.id)?.length ?? "broken"),
+      manifest.encryption === undefined ? "no" : manifest.encryption.keyId,
+    ]),
+  );
+}
+
+export function renderStatus(status: AgentStatus, now: number, isJson: boolean): Uint8Array {
+  if (isJson) return jsonLine(JSON.parse(JSON.stringify(status)) as JsonObject);
+  const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next } = status;
+  const when = (time: number | undefined): string =>
+    time === undefined ? "never" : `${timeText(time)} (${ageText(now - time)})`;
+  return table(
+    ["FIELD", "VALUE"],
+    [
+      ["active agent", `${active.name} ${active.id} since ${timeText(active.startedAt)}`],
+      ["standby", standby.map(({ name, id }) => `${name} ${id}`).join(", ") || "none"],
+      ["target", target],
+      ["running", running ?? "nothing"],
+      ["late", late ? "yes" : "no"],
+      ["last success", when(lastSuccessAt)],
+      ["last backup", last === undefined ? "none" : summaryText(last)],
+      [
+        "last failure",
+        lastFailure === undefined ? "none" : `${timeText(lastFailure.at)}: ${lastFailure.reason}`,
+      ],
+      ["next full", when(next.full)],
+      ["next incremental", when(next.incremental)],
+      ["next verification", when(next.verify)],
+    ],
+  );
+}
+
+export function summaryText({ id, bytes, revision }: BackupSummary): string {
+  return `${id}, revision ${revision}, ${sizeText(bytes)}`;
+}
+
+function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined): JsonObject {
+  const { id, kind, parent, revision, createdAt, data, keys, encryption, clusterId, hashKv } = manifest;
+  return {
+    ...{ id, kind, revision, createdAt, keys },
+    parent: parent?.id,
+    clusterId: hexId(clusterId),
+    bytes: data.bytes,
+    sha256: data.sha256,
+    chain: link?.length ?? null,
+    encryptionKeyId: encryption?.keyId,
+    hashKv: hashKv?.hash,
+  };
+}
+
+function timeText(time: number): string {
+  return new Date(time).toISOString().replace(/\.\d+/, "");
+}
+
+function ageText(ms: number): string {
+  const [size, future] = [Math.abs(ms), ms < 0];
+  const text =
+    size < MINUTE_MS
+      ? `${Math.round(size / 1000)} s`
+      : size < HOUR_MS
+        ? `${Math.round(size / MINUTE_MS)} min`
+        : size < 2 * DAY_MS
+          ? `${Math.round(size / HOUR_MS)} h`
+          : `${Math.round(size / DAY_MS)} d`;
+  return future ? `in ${text}` : `${text} ago`;
+}

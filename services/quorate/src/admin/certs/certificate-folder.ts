@@ -1,0 +1,192 @@
+import { X509Certificate } from "node:crypto";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import { readRevocations, replaceFile, type CertificateRequest } from "@quorate/tls";
+import { CommandError } from "../../terminal/command-error";
+import { CertificateAuthority } from "./certificate-authority";
+
+/** Who has certificates: a member with its hosts, or a client, whose name is that of its user. */
+export type Owner =
+  | { readonly kind: "members"; readonly name: string; readonly hosts: readonly string[] }
+  | { readonly kind: "clients"; readonly name: string };
+
+/** Programs on the member's own machine connect to these. */
+const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
+const PUBLIC = 0o644;
+/** Written last: a folder without it is unfinished. */
+const LAST = "ca.crt";
+
+/** A certificate in the folder of its owner: `NAME.crt` and `NAME.key`. */
+interface Leaf {
+  readonly name: "server" | "peer" | "client";
+  readonly authority: CertificateAuthority;
+  readonly request: Omit<CertificateRequest, "validUntil">;
+}
+
+/**
+ * The files of `quorate certs`. Each owner has a folder with everything that it needs and nothing else. Clients and members have
+ * different CAs: whoever has a certificate of the members' CA can act as a member.
+ */
+export class CertificateFolder {
+  readonly #clients: CertificateAuthority;
+  readonly #members: CertificateAuthority;
+
+  constructor(private readonly path: string) {
+    this.#clients = new CertificateAuthority(join(path, "authorities", "ca"), "quorate clients");
+    this.#members = new CertificateAuthority(join(path, "authorities", "peer-ca"), "quorate members");
+  }
+
+  /** All owners, with the hosts in their certificates. */
+  get owners(): readonly Owner[] {
+    return [
+      ...this.#namesOf("members").map((name) => ({
+        kind: "members" as const,
+        name,
+        hosts: hostsOf(this.#peerCertificateOf(name)),
+      })),
+      ...this.#namesOf("clients").map((name) => ({ kind: "clients" as const, name })),
+    ];
+  }
+
+  /** @throws {CommandError} There is no CA yet. */
+  ensureExists(): void {
+    if (this.#clients.exists && this.#members.exists) return;
+    throw new CommandError(`${this.path} has no CA. Make one with quorate certs create.`);
+  }
+
+  /** Makes the CAs, unless they exist. @returns Whether they are new. */
+  createAuthorities(days: number): boolean {
+    const missing = [this.#clients, this.#members].filter(({ exists }) => !exists);
+    for (const authority of missing) authority.begin(days);
+    if (missing.includes(this.#clients)) this.#writeRevoked([]);
+    return missing.length > 0;
+  }
+
+  folderOf({ kind, name }: Pick<Owner, "kind" | "name">): string {
+    return join(this.path, kind, name);
+  }
+
+  has(owner: Pick<Owner, "kind" | "name">): boolean {
+    return existsSync(join(this.folderOf(owner), LAST));
+  }
+
+  /** The hosts that the existing certificate of a member lacks. */
+  missingHosts(owner: Owner): string[] {
+    if (owner.kind === "clients" || !this.has(owner)) return [];
+    const certificate = this.#peerCertificateOf(owner.name);
+    const names = hostsOf(certificate);
+    return owner.hosts.filter((host) =>
+      isIP(host) > 0 ? certificate.checkIP(host) === undefined : !names.includes(host),
+    );
+  }
+
+  /** Makes new keys and certificates for an owner, in place of those that it has. */
+  issue(owner: Owner, days: number): void {
+    const folder = this.folderOf(owner);
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    for (const { name, authority, request } of this.#leavesOf(owner)) {
+      const { cert, key } = authority.issue(request, days);
+      if (owner.kind === "clients") this.#noteClient(owner.name, cert);
+      // Members use neither until both match.
+      replaceFile(join(folder, `${name}.key`), key);
+      replaceFile(join(folder, `${name}.crt`), cert, PUBLIC);
+    }
+    this.#share(owner);
+  }
+
+  /** Begins to replace both CAs. From now on, all owners trust the old and the new ones. */
+  beginNewAuthorities(days: number): void {
+    for (const authority of [this.#clients, this.#members]) authority.begin(days);
+    this.#shareWithAll();
+  }
+
+  /** @throws {CommandError} No CA is being replaced, or somebody still has a certificate of an old one. */
+  finishNewAuthorities(): void {
+    if (!this.#clients.isChanging && !this.#members.isChanging)
+      throw new CommandError("No CA is being replaced. Begin with quorate certs renew-ca.");
+    for (const owner of this.owners)
+      for (const { name, authority } of this.#leavesOf(owner)) {
+        const path = join(this.folderOf(owner), `${name}.crt`);
+        if (authority.hasSigned(readFileSync(path, "utf8"))) continue;
+        throw new CommandError(`${path} is signed by the old CA. Replace it first: quorate certs renew.`);
+      }
+    for (const authority of [this.#clients, this.#members]) authority.finish();
+    this.#shareWithAll();
+  }
+
+  /** Revokes all certificates that a client has ever got here. Its folder goes, so that it isn't renewed with the others. */
+  revoke(client: string): void {
+    const issued = readFileSync(this.#issuedPath, "utf8")
+      .split("\n")
+      .map((line) => line.split(" "))
+      .flatMap(([serial = "", name]) => (name === client ? [serial] : []));
+    const revoked = readRevocations(readFileSync(this.#revokedPath)).serials;
+    this.#writeRevoked([...new Set([...revoked, ...issued])]);
+    rmSync(this.folderOf({ kind: "clients", name: client }), { recursive: true });
+    this.#shareWithAll();
+  }
+
+  #namesOf(kind: Owner["kind"]): string[] {
+    const folder = join(this.path, kind);
+    if (!existsSync(folder)) return [];
+    return readdirSync(folder)
+      .filter((name) => this.has({ kind, name }))
+      .sort();
+  }
+
+  #peerCertificateOf(member: string): X509Certificate {
+    return new X509Certificate(readFileSync(join(this.path, "members", member, "peer.crt")));
+  }
+
+  #leavesOf(owner: Owner): readonly Leaf[] {
+    const commonName = owner.name;
+    if (owner.kind === "clients")
+      return [
+        { name: "client", authority: this.#clients, request: { commonName, hosts: [], uses: "client" } },
+      ];
+    const { hosts } = owner;
+    return [
+      {
+        name: "server",
+        authority: this.#clients,
+        request: { commonName, hosts: [...hosts, ...LOCAL_HOSTS], uses: "server" },
+      },
+      { name: "peer", authority: this.#members, request: { commonName, hosts, uses: "both" } },
+    ];
+  }
+
+  /** Gives an owner the CAs to trust and, for a member, the list of revoked certificates. */
+  #share(owner: Owner): void {
+    const folder = this.folderOf(owner);
+    if (owner.kind === "members") {
+      replaceFile(join(folder, "peer-ca.crt"), this.#members.trusted, PUBLIC);
+      replaceFile(join(folder, "revoked.crl"), readFileSync(this.#revokedPath, "utf8"), PUBLIC);
+    }
+    replaceFile(join(folder, LAST), this.#clients.trusted, PUBLIC);
+  }
+
+  #shareWithAll(): void {
+    for (const owner of this.owners) this.#share(owner);
+  }
+
+  get #issuedPath(): string {
+    return join(this.path, "authorities", "issued");
+  }
+
+  get #revokedPath(): string {
+    return join(this.path, "authorities", "revoked.crl");
+  }
+
+  #noteClient(name: string, cert: string): void {
+    appendFileSync(this.#issuedPath, `${new X509Certificate(cert).serialNumber} ${name}\n`, { mode: 0o600 });
+  }
+
+  #writeRevoked(serials: readonly string[]): void {
+    replaceFile(this.#revokedPath, this.#clients.revoke(serials), PUBLIC);
+  }
+}
+
+function hostsOf({ subjectAltName = "" }: X509Certificate): string[] {
+  return subjectAltName.split(", ").map((name) => name.replace(/^(?:DNS|IP Address):/, ""));
+}

@@ -1,0 +1,175 @@
+import { isIP } from "node:net";
+import { Command } from "commander";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { CertificateFolder, type Owner } from "./certificate-folder";
+import { optionsText } from "./option-texts";
+
+interface FolderFlags {
+  readonly dir: string;
+}
+
+interface CreateFlags extends FolderFlags {
+  readonly member: readonly string[];
+  readonly clients?: string;
+  readonly days: string;
+  readonly caDays: string;
+}
+
+const DAYS = "365";
+const AUTHORITY_DAYS = "3650";
+const DAYS_MAX = 36_500;
+const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
+const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
+const PURPOSE =
+  "For development and small clusters: the keys of the CAs are in DIR/authorities, without a password. Keep them off the members.";
+
+/** `quorate certs`: makes CAs, and certificates for members and clients. */
+export function certsCommand(): Command {
+  const group = new Command("certs")
+    .description("make and renew certificates for a development or small cluster")
+    .addHelpText("after", `\n${PURPOSE}`);
+  group.addCommand(createCommand());
+  group.addCommand(renewCommand());
+  group.addCommand(renewAuthorityCommand());
+  group.addCommand(revokeCommand());
+  return group;
+}
+
+function createCommand(): Command {
+  return withFolder(new Command("create"))
+    .description("make certificates, and the CAs that sign them; existing ones are kept")
+    .option(
+      "--member <name=hosts>",
+      "a member with its host names and addresses: NAME=HOST,HOST; repeat it for each member",
+      (given: string, others: readonly string[]) => [...others, given],
+      [],
+    )
+    .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd")
+    .option("--days <days>", "how long new certificates are valid", DAYS)
+    .option("--ca-days <days>", "how long a new CA is valid", AUTHORITY_DAYS)
+    .action((flags: CreateFlags) => {
+      const [days, caDays] = [daysOf("--days", flags.days), daysOf("--ca-days", flags.caDays)];
+      const owners = plannedOwners(flags);
+      const folder = new CertificateFolder(flags.dir);
+      for (const owner of owners) checkHosts(owner, folder);
+      if (folder.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${PURPOSE}`);
+      for (const owner of owners) {
+        const isKept = folder.has(owner);
+        if (!isKept) folder.issue(owner, days);
+        print(`\n# ${folder.folderOf(owner)}: ${isKept ? "kept; quorate certs renew replaces it" : "new"}`);
+        print(optionsText(owner, folder.folderOf(owner)).trimEnd());
+      }
+    });
+}
+
+function renewCommand(): Command {
+  return withFolder(new Command("renew"))
+    .description("replace the certificates and keys of members and clients, by new ones for the same hosts")
+    .argument("[names...]", "members and clients; all unless given")
+    .option("--days <days>", "how long the new certificates are valid", DAYS)
+    .action((names: readonly string[], flags: FolderFlags & { readonly days: string }) => {
+      const days = daysOf("--days", flags.days);
+      const folder = existing(flags);
+      for (const name of names) ownerNamed(name, folder.owners);
+      for (const owner of folder.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
+        folder.issue(owner, days);
+        print(`${folder.folderOf(owner)}: renewed`);
+      }
+      print("Copy the folders to their machines. Members use replaced files without a restart.");
+    });
+}
+
+function renewAuthorityCommand(): Command {
+  return withFolder(new Command("renew-ca"))
+    .description(
+      "replace the CAs: run it, then `quorate certs renew`, then this with --finish, and copy all folders after each",
+    )
+    .option("--finish", "trust the old CAs no longer")
+    .option("--ca-days <days>", "how long the new CAs are valid", AUTHORITY_DAYS)
+    .action((flags: FolderFlags & { readonly finish?: boolean; readonly caDays: string }) => {
+      const folder = existing(flags);
+      if (flags.finish === true) {
+        folder.finishNewAuthorities();
+        return print("Only the new CAs are trusted. Copy the folders to their machines.");
+      }
+      folder.beginNewAuthorities(daysOf("--ca-days", flags.caDays));
+      print(
+        "Old and new CAs are trusted. Copy the folders to their machines, then run quorate certs renew, copy them again, and end with " +
+          "quorate certs renew-ca --finish.",
+      );
+    });
+}
+
+function revokeCommand(): Command {
+  return withFolder(new Command("revoke"))
+    .description("revoke all certificates that clients have got so far, and remove their folders")
+    .argument("<clients...>")
+    .action((names: readonly string[], flags: FolderFlags) => {
+      const folder = existing(flags);
+      for (const name of names)
+        if (ownerNamed(name, folder.owners).every(({ kind }) => kind === "members"))
+          throw new CommandError(
+            `${name} is a member. To shut out a member, remove it from the cluster and replace the CAs: quorate certs renew-ca.`,
+          );
+      for (const name of names) folder.revoke(name);
+      print("Copy revoked.crl to the members. It counts for new connections, without a restart.");
+    });
+}
+
+function withFolder(command: Command): Command {
+  return command.option("--dir <dir>", "folder of the certificates", "certs");
+}
+
+function existing({ dir }: FolderFlags): CertificateFolder {
+  const folder = new CertificateFolder(dir);
+  folder.ensureExists();
+  return folder;
+}
+
+/** @throws {CommandError} Nobody has this name. */
+function ownerNamed(name: string, owners: readonly Owner[]): readonly Owner[] {
+  const found = owners.filter((owner) => owner.name === name);
+  if (found.length > 0) return found;
+  throw usageError(`No member and no client is called ${name}.`);
+}
+
+/** @throws {CommandError} A flag is invalid. */
+export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): readonly Owner[] {
+  const members = flags.member.map((given) => {
+    const [, name = "", list = ""] = /^([^=]*)=(.*)$/.exec(given) ?? [];
+    const hosts = list.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
+    if (!NAME.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST.test(host)))
+      throw usageError(`--member "${given}" is not NAME=HOST,HOST with host names or IP addresses.`);
+    return { kind: "members" as const, name, hosts };
+  });
+  const clients = (flags.clients?.split(",") ?? []).map((name) => {
+    if (!NAME.test(name))
+      throw usageError(`--clients "${name}" is not a name of letters, digits, _ . @ and -.`);
+    return { kind: "clients" as const, name };
+  });
+  const owners = [...members, ...clients];
+  if (owners.length === 0) throw usageError("Nobody is named. Give --member or --clients.");
+  const keys = owners.map(({ kind, name }) => `${kind}/${name}`);
+  const doubled = keys.find((key, at) => keys.indexOf(key) < at);
+  if (doubled !== undefined) throw usageError(`${doubled} is named twice.`);
+  return owners;
+}
+
+/** @throws {CommandError} The member has a certificate for other hosts, which is never replaced unasked. */
+function checkHosts(owner: Owner, folder: CertificateFolder): void {
+  const missing = folder.missingHosts(owner);
+  if (missing.length === 0) return;
+  throw new CommandError(
+    `${owner.name} has a certificate already, without ${missing.join(", ")}. To replace it, first move ${folder.folderOf(owner)} away.`,
+  );
+}
+
+function daysOf(flag: string, text: string): number {
+  const days = Number(text);
+  if (Number.isInteger(days) && days > 0 && days <= DAYS_MAX) return days;
+  throw usageError(`${flag} "${text}" is not a number of days up to ${DAYS_MAX}.`);
+}
+
+function print(text: string): void {
+  process.stdout.write(`${text}\n`);
+}

@@ -1,0 +1,101 @@
+import { ConfigurationError, InformationRequest } from "@quorate/service";
+import { parseGatewayOptions } from "@quorate/kv-gateway";
+import { parseNodeOptions } from "@quorate/raft-node";
+import { parseFanoutOptions } from "@quorate/watch-fanout";
+import { Command } from "commander";
+import { usageError } from "../../terminal/command-error";
+import {
+  parseMemberOptions,
+  natsWeaknesses,
+  planOfFanout,
+  planOfGateway,
+  planOfMember,
+  planOfNode,
+  type CheckPlan,
+  ok,
+  warning,
+  type Finding,
+  runChecks,
+} from "@quorate/member";
+import { exitCodeOf, renderFindings } from "./check-output";
+
+const SYNC_MS = 1000;
+
+interface Planned {
+  readonly plan: CheckPlan;
+  readonly findings: readonly Finding[];
+}
+
+/** Reads the options of each process, from the same flags, variables and files as the process itself. */
+const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => Planned>> = {
+  member: (argv) => {
+    const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
+    const findings = warnings.map((text) =>
+      warning("options", { text, remedy: "Remove it, unless another program needs it." }),
+    );
+    for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
+      findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
+    const plan = planOfMember(options);
+    // The member takes another port if nobody set this one.
+    const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
+    return { plan: { ...plan, listens }, findings: [ok("options", "understood"), ...findings] };
+  },
+  "raft-node": (argv) => understood(planOfNode(parseNodeOptions(argv, process.env))),
+  "kv-gateway": (argv) => understood(planOfGateway(parseGatewayOptions(argv, process.env))),
+  "watch-fanout": (argv) => understood(planOfFanout(parseFanoutOptions(argv, process.env))),
+};
+
+/** `quorate check`. Its own options come first; the words after them are the process and its flags. */
+export function checkProgram(): Command {
+  return new Command("check")
+    .description(
+      "check whether a process can start: [member|raft-node|kv-gateway|watch-fanout] and its flags",
+    )
+    .option("-o, --output <format>", "table or json", "table")
+    .option(
+      "--sync-ms <milliseconds>",
+      "time for measuring the sync latency of the disk; 0: no measurement",
+      String(SYNC_MS),
+    )
+    .allowUnknownOption()
+    .passThroughOptions()
+    .argument("[process and its flags...]")
+    .action(async (words: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
+      const format = formatOf(flags.output);
+      const syncMs = syncMsOf(flags.syncMs);
+      const [first = ""] = words;
+      const isNamed = Object.keys(PLANS).includes(first);
+      const service = isNamed ? (first as CheckPlan["service"]) : "member";
+      const { plan, findings } = planned(service, isNamed ? words.slice(1) : words);
+      const all = [...findings, ...(await runChecks(plan, { syncMs }))];
+      process.stdout.write(renderFindings(all, format));
+      process.exitCode = exitCodeOf(all);
+    });
+}
+
+/** @throws {CommandError} The options are invalid. The exit code is 2, as that of the process itself. */
+function planned(service: CheckPlan["service"], argv: readonly string[]): Planned {
+  try {
+    return PLANS[service](argv);
+  } catch (error) {
+    if (error instanceof ConfigurationError) throw usageError(error.message.split("\n"));
+    if (error instanceof InformationRequest)
+      throw usageError([`quorate check ${service} takes the flags below.`, ...error.text.split("\n")]);
+    throw error;
+  }
+}
+
+function understood(plan: CheckPlan): Planned {
+  return { plan, findings: [ok("options", "understood")] };
+}
+
+function formatOf(text: string): "table" | "json" {
+  if (text === "table" || text === "json") return text;
+  throw usageError(`-o "${text}" is neither table nor json.`);
+}
+
+function syncMsOf(text: string): number {
+  const given = Number(text);
+  if (Number.isInteger(given) && given >= 0 && given <= 60_000) return given;
+  throw usageError(`--sync-ms "${text}" is not a number of milliseconds up to 60000.`);
+}

@@ -1,0 +1,31 @@
+import { printable } from "@quorate/base";
+import { jsonLine, table } from "../../output/output-format";
+import type { Finding } from "@quorate/member";
+
+/** Returns 1 if the process could not start; warnings don't count. */
+export function exitCodeOf(findings: readonly Finding[]): 0 | 1 {
+  return findings.some(({ state }) => state === "error") ? 1 : 0;
+}
+
+export function renderFindings(findings: readonly Finding[], format: "table" | "json"): Uint8Array {
+  if (format === "json")
+    return jsonLine({
+      ok: exitCodeOf(findings) === 0,
+      findings: findings.map(({ subject, state, text, remedy }) => ({ subject, state, text, remedy })),
+    });
+  const rows = findings.map(({ subject, state, text, remedy }) => [
+    subject,
+    state,
+    (remedy === undefined ? [text] : [`${text}.`, remedy]).flatMap(wrapped),
+  ]);
+  return table(["WHAT", "STATE", "WHY, AND WHAT TO DO"], rows);
+}
+
+const WIDTH = 80;
+
+/** Breaks lines after up to {@link WIDTH} characters. Longer words stay whole. */
+function wrapped(text: string): string[] {
+  return printable(text)
+    .replace(new RegExp(`(?!.{1,${WIDTH}}$)(.{1,${WIDTH}})\\s`, "g"), "$1\n")
+    .split("\n");
+}

@@ -1,0 +1,127 @@
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { everyKey, type KeyRange, type LeaseTimeToLive, type QuorateClient } from "@quorate/client";
+import type { Command } from "commander";
+import { withRetries, CALL_TIMEOUT_MS, forEachConcurrently } from "../../connection/retries";
+import { wordBytes } from "../../terminal/word-bytes";
+import { ProgressLine } from "../../terminal/progress-line";
+import { clusterCommand, keyOptions, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, renderCounts } from "../../output/output-format";
+import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
+import {
+  encodeHeader,
+  encodeKey,
+  encodeLease,
+  encodeTrailer,
+  encodeUsers,
+  type ExportedLease,
+  type ExportedUsers,
+} from "./export-format";
+import { keyPages, type KeyPage } from "./key-pages";
+import { OutputFile, type Output } from "./output-file";
+import { readUsers } from "./read-users";
+
+interface ExportFlags extends OutputFlags, KeyFlags {
+  readonly rev?: string;
+  readonly output?: string;
+  readonly force?: boolean;
+}
+
+interface Exported {
+  readonly revision: number;
+  readonly keys: number;
+  readonly leases: number;
+}
+
+/** `quorate export`: writes keys at one revision as lines of JSON, which `quorate import` reads. */
+export function exportCommand(): Command {
+  return keyOptions(clusterCommand("export").argument("[key]", "", wordBytes))
+    .description("write all keys or a range of keys at one revision as lines of JSON")
+    .option("--rev <revision>", "the revision; default: the newest")
+    .option("--output <file>", "the file to write; default: standard output")
+    .option("--force", "replace an existing file")
+    .action(async (key: Uint8Array | undefined, flags: ExportFlags) => {
+      const range = key === undefined ? everyKey() : keyRange(key, flags);
+      const revision = wholeNumber("--rev", flags.rev);
+      await withClient(flags, (client) =>
+        exportTo(flags, async (output) => {
+          const users = key === undefined ? await readUsers(client) : undefined;
+          return exportKeys(client, { range, revision, users }, output);
+        }),
+      );
+    });
+}
+
+async function exportTo(flags: ExportFlags, work: (output: Output) => Promise<Exported>): Promise<void> {
+  if (flags.output === undefined) {
+    await work({
+      write: async (text) => {
+        if (!process.stdout.write(text)) await once(process.stdout, "drain");
+      },
+    });
+    return;
+  }
+  const format = parseOutputFormat(flags.writeOut);
+  await using file = await OutputFile.create(flags.output, { replace: flags.force === true });
+  const { keys, leases, revision } = await work(file);
+  await file.finish();
+  const sentence = `Exported ${keys} keys and ${leases} leases as of revision ${revision} to ${flags.output}.`;
+  process.stdout.write(renderCounts(sentence, { keys, leases, revision }, format));
+}
+
+async function exportKeys(
+  client: QuorateClient,
+  wanted: {
+    readonly range: KeyRange;
+    readonly revision: number;
+    readonly users: ExportedUsers | undefined;
+  },
+  output: Output,
+): Promise<Exported> {
+  const hash = createHash("sha256");
+  const write = async (text: string): Promise<void> => {
+    hash.update(text);
+    await output.write(text);
+  };
+  const leases = new Set<bigint>();
+  const progress = new ProgressLine(process.stderr);
+  let [revision, keys, total] = [0, 0, 0];
+  for await (const page of keyPages(client, wanted.range, wanted.revision)) {
+    if (revision === 0) {
+      ({ revision, left: total } = page);
+      const { users } = wanted;
+      const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
+      await write(encodeHeader(header, users !== undefined));
+      if (users !== undefined) await write(encodeUsers(users));
+    }
+    await write(await linesOf(client, page, leases));
+    keys += page.keyValues.length;
+    progress.add("exported", page.keyValues.length, total);
+  }
+  progress.end();
+  await output.write(encodeTrailer({ keys, leases: leases.size, sha256: hash.digest("hex") }));
+  return { revision, keys, leases: leases.size };
+}
+
+/**
+ * Encodes a page of keys, after the leases that no earlier page had.
+ *
+ * @param known Leases of earlier pages; those of this page are added.
+ */
+async function linesOf(client: QuorateClient, { keyValues }: KeyPage, known: Set<bigint>): Promise<string> {
+  const lines: string[] = [];
+  const unknown = new Set(
+    keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !known.has(lease)),
+  );
+  await forEachConcurrently(unknown, async (id) => {
+    const left = await withRetries(() => client.timeToLive(id, { timeoutMs: CALL_TIMEOUT_MS }));
+    lines.push(encodeLease(leaseOf(id, left)));
+  });
+  for (const id of unknown) known.add(id);
+  return [...lines.sort(), ...keyValues.map(encodeKey)].join("");
+}
+
+function leaseOf(id: bigint, left: LeaseTimeToLive | undefined): ExportedLease {
+  return { id, grantedTtl: left?.grantedSeconds ?? 0, remainingTtl: left?.remainingSeconds ?? 0 };
+}

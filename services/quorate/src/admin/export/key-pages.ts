@@ -1,0 +1,81 @@
+import {
+  QuorateError,
+  type KeyRange,
+  type KeyValue,
+  type QuorateClient,
+  type RangeResult,
+} from "@quorate/client";
+import { successorOf } from "@quorate/base";
+import { CommandError } from "../../terminal/command-error";
+import { withRetries, CALL_TIMEOUT_MS } from "../../connection/retries";
+
+export interface KeyPage {
+  /** The same for all pages. */
+  readonly revision: number;
+  readonly clusterId: bigint;
+  /** Number of remaining keys, including this page. */
+  readonly left: number;
+  readonly keyValues: readonly KeyValue[];
+}
+
+const PAGE_KEYS_MAX = 1000;
+/** Small, because the size of the values is not known yet. */
+const FIRST_PAGE_KEYS = 32;
+const PAGE_BYTES = 2 * 1024 * 1024;
+
+/**
+ * Reads the keys of a range at one revision, in pages of about 2 MiB.
+ *
+ * @param revision 0: the newest.
+ * @throws {CommandError} The revision has been compacted, or doesn't exist yet.
+ */
+export async function* keyPages(
+  client: Pick<QuorateClient, "range">,
+  range: KeyRange,
+  revision: number,
+): AsyncGenerator<KeyPage> {
+  let [from, at, limit] = [range, revision, FIRST_PAGE_KEYS];
+  let isBegun = false;
+  for (;;) {
+    // The first call isn't repeated, so that a user without a cluster hears of it at once.
+    const page = isBegun
+      ? await withRetries(() => pageOf(client, from, { revision: at, limit, timeoutMs: CALL_TIMEOUT_MS }))
+      : await pageOf(client, from, { revision: at, limit });
+    isBegun = true;
+    if (page === undefined) {
+      limit = Math.ceil(limit / 8);
+      continue;
+    }
+    const { header, keyValues, count: left } = page;
+    if (at === 0) at = page.revision;
+    yield { revision: at, clusterId: header.clusterId, left, keyValues };
+    const last = keyValues.at(-1);
+    if (!page.more || last === undefined || from.end === undefined) return;
+    from = { start: successorOf(last.key), end: from.end };
+    limit = limitFor(keyValues);
+  }
+}
+
+function limitFor(keyValues: readonly KeyValue[]): number {
+  const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / (bytes + 1))));
+}
+
+/** Returns `undefined` if the answer would be too large. Then the limit must be lower. */
+async function pageOf(
+  client: Pick<QuorateClient, "range">,
+  range: KeyRange,
+  options: { readonly revision: number; readonly limit: number; readonly timeoutMs?: number },
+): Promise<RangeResult | undefined> {
+  try {
+    return await client.range(range, options);
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    if (error.code === "RESOURCE_EXHAUSTED" && options.limit > 1) return undefined;
+    if (error.code !== "OUT_OF_RANGE") throw error;
+    const why = error.message.includes("compacted")
+      ? "has been compacted. Start again, and pause compaction during the export."
+      : "does not exist yet. Leave out --rev for the newest one.";
+    throw new CommandError(`Revision ${options.revision} ${why}`, 1, { cause: error });
+  }
+}

@@ -1,0 +1,55 @@
+import { open, rename, rm, type FileHandle } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { CommandError } from "../../terminal/command-error";
+import { systemReason } from "@quorate/service";
+
+export interface Output {
+  write(text: string): Promise<void>;
+}
+
+/** A file that appears only when it is complete: it is written under another name, synced and then renamed. Only its owner can read it. */
+export class OutputFile implements Output, AsyncDisposable {
+  #isWhole = false;
+
+  private constructor(
+    private readonly path: string,
+    private readonly partial: string,
+    private readonly handle: FileHandle,
+  ) {}
+
+  /** @throws {CommandError} The file exists already, or can't be created. */
+  static async create(path: string, options: { readonly replace: boolean }): Promise<OutputFile> {
+    if (!options.replace && existsSync(path))
+      throw new CommandError(`${path} exists already. Choose another file, or replace it with --force.`);
+    const partial = `${path}.${process.pid}.partial`;
+    try {
+      return new OutputFile(path, partial, await open(partial, "w", 0o600));
+    } catch (cause) {
+      throw new CommandError(
+        `Cannot write ${path}: ${systemReason(cause, path)}. Choose another --output.`,
+        1,
+        { cause },
+      );
+    }
+  }
+
+  async write(text: string): Promise<void> {
+    await this.handle.writeFile(text);
+  }
+
+  /** Completes the file. Call this after the last write. */
+  async finish(): Promise<void> {
+    await this.handle.sync();
+    await rename(this.partial, this.path);
+    this.#isWhole = true;
+    const directory = await open(dirname(this.path), "r");
+    await directory.sync();
+    await directory.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.handle.close();
+    if (!this.#isWhole) await rm(this.partial, { force: true });
+  }
+}

@@ -1,0 +1,133 @@
+import { createHash } from "node:crypto";
+import type { KeyValueFields } from "@quorate/client";
+import { compareBytes } from "@quorate/base";
+import { CommandError } from "../../terminal/command-error";
+import {
+  decodeHeader,
+  decodeLine,
+  EXPORT_VERSION,
+  type ExportHeader,
+  type ExportedUsers,
+  type ExportLine,
+  type ExportTrailer,
+} from "../export/export-format";
+import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
+import type { CurrentKey, ImportedLease, ImportSource } from "./import-source";
+import type { InputFile } from "@quorate/etcd-data";
+
+/** TTL for a lease that ended during the export. It is short, because the lease's keys must end here too. */
+const ENDED_LEASE_TTL_SECONDS = 60;
+
+/**
+ * Reads a file of `quorate export`. The file is read twice: first to check it, then for its keys. That takes memory for all leases and one
+ * line.
+ */
+export class ExportedContents implements ImportSource {
+  readonly revision: number;
+  readonly leases: readonly ImportedLease[];
+  readonly keyCount: number;
+  readonly users: ExportedUsers | undefined;
+
+  /** @param options.checkHash False for a file that was edited by hand. @throws {CommandError} The file is damaged. */
+  constructor(
+    private readonly file: InputFile,
+    options: { readonly checkHash: boolean },
+  ) {
+    const leases = new Map<bigint, ImportedLease>();
+    const hash = createHash("sha256");
+    let header: ExportHeader | undefined;
+    let trailer: ExportTrailer | undefined;
+    let previous: Uint8Array | undefined;
+    let users: ExportedUsers | undefined;
+    let keys = 0;
+    for (const numbered of linesOf(file)) {
+      const { number, text } = numbered;
+      if (trailer !== undefined) throw this.#damaged(number, "something follows the last line");
+      if (header === undefined) {
+        header = this.#header(text);
+        hash.update(`${text}\n`);
+        continue;
+      }
+      const line = this.#line(numbered);
+      if (line.kind === "trailer") {
+        ({ trailer } = line);
+        continue;
+      }
+      hash.update(`${text}\n`);
+      if (line.kind === "lease") {
+        const { id, grantedTtl } = line.lease;
+        leases.set(id, { id, ttlSeconds: grantedTtl === 0 ? ENDED_LEASE_TTL_SECONDS : grantedTtl });
+        continue;
+      }
+      if (line.kind === "users") {
+        ({ users } = line);
+        continue;
+      }
+      const { key, lease } = line.key;
+      if (lease !== 0n && !leases.has(lease)) throw this.#damaged(number, "its lease is missing before it");
+      if (previous !== undefined && compareBytes(previous, key) >= 0)
+        throw this.#damaged(number, "keys are not in order, or a key appears twice");
+      previous = key;
+      keys += 1;
+    }
+    if (header === undefined || trailer === undefined)
+      throw new CommandError(`${file.path} is cut short: its last line is missing. Nothing was imported`);
+    if (options.checkHash) this.#check(trailer, { keys, leases: leases.size, sha256: hash.digest("hex") });
+    this.revision = header.revision;
+    this.leases = [...leases.values()];
+    this.keyCount = keys;
+    this.users = users;
+  }
+
+  *keys(): Generator<CurrentKey> {
+    const lines = linesOf(this.file);
+    lines.next(); // the header
+    for (const numbered of lines) {
+      const line = this.#line(numbered);
+      if (line.kind === "key") yield line.key satisfies KeyValueFields;
+    }
+  }
+
+  #header(text: string): ExportHeader {
+    let header: ExportHeader;
+    try {
+      header = decodeHeader(text);
+    } catch (cause) {
+      throw new CommandError(`${this.file.path} is not an export: ${reasonOf(cause)}`, 1, { cause });
+    }
+    if (header.version > EXPORT_VERSION) {
+      throw new CommandError(
+        `${this.file.path} was made by a newer version of quorate: its format is ${header.version}, and this version reads up to ${EXPORT_VERSION}. ` +
+          "Import it with the newer version",
+      );
+    }
+    return header;
+  }
+
+  #line({ number, text, isEnded }: NumberedLine): ExportLine {
+    try {
+      return decodeLine(text);
+    } catch (cause) {
+      if (!isEnded && cause instanceof SyntaxError)
+        throw new CommandError(
+          `${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`,
+        );
+      throw this.#damaged(number, reasonOf(cause), cause);
+    }
+  }
+
+  #check(expected: ExportTrailer, found: ExportTrailer): void {
+    const { keys, leases, sha256 } = expected;
+    if (keys === found.keys && leases === found.leases && sha256 === found.sha256) return;
+    throw new CommandError(
+      `${this.file.path} was changed after the export: it has ${found.keys} keys and ${found.leases} leases with hash ${found.sha256}, but its ` +
+        `last line says ${keys} and ${leases} with ${sha256}. If it was changed on purpose, add --skip-hash-check`,
+    );
+  }
+
+  #damaged(line: number, why: string, cause?: unknown): CommandError {
+    return new CommandError(`${this.file.path} is damaged at line ${line}: ${why}. Nothing was imported`, 1, {
+      cause,
+    });
+  }
+}

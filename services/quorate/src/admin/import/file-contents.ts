@@ -1,0 +1,58 @@
+import { editedText, FILE_HEAD_BYTES, fileKindOf } from "@quorate/base";
+import { DamagedDatabaseError, DatabaseReader, isDatabase, type InputFile } from "@quorate/etcd-data";
+import { DecodeError } from "@quorate/wire";
+import { CommandError } from "../../terminal/command-error";
+import { EtcdContents } from "./etcd-contents";
+import { ExportedContents } from "./exported-contents";
+import { linesOf } from "./file-lines";
+import type { ImportSource } from "./import-source";
+import { checkSnapshotDigest } from "./snapshot-digest";
+import { TypedContents } from "./typed-contents";
+
+/** Finds out what a file is, and checks it. @throws {CommandError} It is damaged, or of a kind that can't be imported. */
+export function contentsOf(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
+  // A pipe has no size, and can't be read twice.
+  if (file.size === 0) throw otherKind(file, "empty, or a pipe");
+  const head = file.readAt(0, FILE_HEAD_BYTES);
+  const text = editedText(head).trimStart();
+  const kind = fileKindOf(head);
+  if (kind === undefined && text.startsWith("{")) return jsonContents(file, options);
+  // A tar archive may have a database at the place of the second meta page.
+  if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
+    if (options.checkHash) checkSnapshotDigest(file);
+    return readable(file.path, () => new EtcdContents(new DatabaseReader(file)));
+  }
+  if (kind !== undefined) throw otherKind(file, kind);
+  if (/[^\P{Cc}\s]/u.test(text)) throw otherKind(file, "binary data of an unknown kind");
+  if (text === "") throw otherKind(file, "blank");
+  throw otherKind(
+    file,
+    text.startsWith("[") ? "text that begins like a JSON array" : "text, but not lines of JSON",
+  );
+}
+
+function jsonContents(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
+  const [first] = linesOf(file);
+  const line = first?.text.trim() ?? "";
+  if (/^\{\s*"header"\s*:/.test(line)) throw otherKind(file, "the output of `get -w json`");
+  if (line === "{") throw otherKind(file, "JSON that is spread over several lines");
+  const isExport = /[{,]\s*"format"\s*:/.test(line) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(line);
+  return isExport ? new ExportedContents(file, options) : new TypedContents(file);
+}
+
+function otherKind({ path }: InputFile, kind: string): CommandError {
+  return new CommandError([
+    `Cannot import ${path}: it is ${kind}.`,
+    'Give a file of `quorate export` or `etcdctl snapshot save`, or one with {"key": "…", "value": "…"} on each line.',
+  ]);
+}
+
+/** @throws {CommandError} The file is damaged. */
+function readable<T>(path: string, read: () => T): T {
+  try {
+    return read();
+  } catch (cause) {
+    if (!(cause instanceof DamagedDatabaseError || cause instanceof DecodeError)) throw cause;
+    throw new CommandError(`Cannot import ${path}: ${cause.message}`, 1, { cause });
+  }
+}

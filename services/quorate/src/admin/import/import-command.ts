@@ -1,0 +1,122 @@
+import type { QuorateClient } from "@quorate/client";
+import type { Command } from "commander";
+import { CommandError } from "../../terminal/command-error";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, renderCounts, textLine } from "../../output/output-format";
+import { contentsOf } from "./file-contents";
+import type { CurrentKey, ImportSource } from "./import-source";
+import { ImportTarget } from "./import-target";
+import { systemReason } from "@quorate/service";
+import { InputFile } from "@quorate/etcd-data";
+import { LeaseRenewer } from "./lease-renewer";
+import { ProgressLine } from "../../terminal/progress-line";
+import { forEachConcurrently } from "../../connection/retries";
+import { writeUsers } from "./write-users";
+
+interface ImportFlags extends OutputFlags {
+  readonly skipHashCheck?: boolean;
+  readonly intoNonEmpty?: boolean;
+}
+
+/** etcd's limit of operations in a transaction. */
+const BATCH_KEYS = 128;
+/** Size of keys and values in a transaction. A request may have 1.5 MiB. */
+const BATCH_BYTES = 512 * 1024;
+
+/** `quorate import`: writes the keys and leases of an etcd snapshot or an export to a running cluster. */
+export function importCommand(): Command {
+  return clusterCommand("import")
+    .description(
+      "write the keys and leases of an etcd snapshot or an export to a cluster, and read them back",
+    )
+    .argument(
+      "<file>",
+      'a file of `etcdctl snapshot save` or `quorate export`, or with {"key": …, "value": …} on each line',
+    )
+    .option(
+      "--skip-hash-check",
+      "don't check the file's hash; for the database file of a stopped etcd, which has none, and for an export that was edited",
+    )
+    .option(
+      "--into-non-empty",
+      "import into a cluster that has keys; existing keys with the same name are overwritten",
+    )
+    .action(async (path: string, flags: ImportFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      using file = openInput(path);
+      const contents = contentsOf(file, { checkHash: flags.skipHashCheck !== true });
+      await withClient(flags, (client) => importContents(contents, client, flags));
+      const { keyCount: keys, revision } = contents;
+      const leases = contents.leases.length;
+      const asOf = revision === 0 ? "" : ` as of revision ${revision}`;
+      const sentence = `Imported ${keys} keys and ${leases} leases${asOf}, and read all of them back.`;
+      process.stdout.write(renderCounts(sentence, { keys, leases, revision }, format));
+    });
+}
+
+async function importContents(
+  contents: ImportSource,
+  client: QuorateClient,
+  flags: ImportFlags,
+): Promise<void> {
+  const target = new ImportTarget(client);
+  const { keyCount, leases, users } = contents;
+  const before = await target.firstKeyCount();
+  if (before > 0 && flags.intoNonEmpty !== true) {
+    throw new CommandError(
+      `The cluster holds ${before} keys already. Import into an empty one, or add --into-non-empty, which overwrites keys with the ` +
+        "same name",
+    );
+  }
+  await using renewer = new LeaseRenewer(target);
+  const progress = new ProgressLine(process.stderr);
+  await forEachConcurrently(leases, async (lease) => {
+    await target.grant(lease);
+    renewer.granted(lease);
+  });
+  const inAll = async (what: string, work: (keys: readonly CurrentKey[]) => Promise<void>): Promise<void> => {
+    await forEachConcurrently(batchesOf(contents.keys()), async (keys) => {
+      await work(keys);
+      progress.add(what, keys.length, keyCount);
+    });
+    progress.end();
+  };
+  await inAll("written", (keys) => target.put(keys));
+  await inAll("read back", (keys) => target.compare(keys));
+  await renewer.finish();
+  const after = await target.keyCount();
+  if (before === 0 && after !== keyCount)
+    throw new CommandError(
+      `The cluster holds ${after} keys, not the ${keyCount} of the file. Another client may be writing`,
+    );
+  if (users === undefined) return;
+  const kept = await writeUsers(client, users);
+  if (kept.length > 0)
+    process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
+  if (users.authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");
+}
+
+function* batchesOf(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]> {
+  let batch: CurrentKey[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    const size = key.key.length + key.value.length;
+    if (batch.length === BATCH_KEYS || (batch.length > 0 && bytes + size > BATCH_BYTES)) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(key);
+    bytes += size;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+function openInput(path: string): InputFile {
+  try {
+    return new InputFile(path);
+  } catch (cause) {
+    throw new CommandError(`Cannot read ${path}: ${systemReason(cause)}.`, 1, { cause });
+  }
+}

@@ -1,0 +1,42 @@
+import { binaryString } from "@quorate/base";
+import { CommandError } from "../../terminal/command-error";
+import { decodeTypedKey } from "../export/export-format";
+import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
+import type { CurrentKey, ImportSource } from "./import-source";
+import type { InputFile } from "@quorate/etcd-data";
+
+/** Reads a file with `{"key": …, "value": …}` on each line, in any order. It has no header and no hash. */
+export class TypedContents implements ImportSource {
+  readonly revision = 0;
+  readonly leases = [];
+  readonly users = undefined;
+  readonly keyCount: number;
+
+  /** @throws {CommandError} A line is wrong, or a key appears twice. */
+  constructor(private readonly file: InputFile) {
+    const lineOfKey = new Map<string, number>();
+    for (const line of linesOf(file)) {
+      const name = binaryString(this.#key(line).key);
+      const earlier = lineOfKey.get(name);
+      if (earlier !== undefined) throw this.#wrong(line, `its key is also on line ${earlier}`);
+      lineOfKey.set(name, line.number);
+    }
+    this.keyCount = lineOfKey.size;
+  }
+
+  *keys(): Generator<CurrentKey> {
+    for (const line of linesOf(this.file)) yield this.#key(line);
+  }
+
+  #key(line: NumberedLine): CurrentKey {
+    try {
+      return { ...decodeTypedKey(line.text), lease: 0n };
+    } catch (cause) {
+      throw this.#wrong(line, reasonOf(cause));
+    }
+  }
+
+  #wrong({ number }: NumberedLine, why: string): CommandError {
+    return new CommandError(`${this.file.path} is wrong at line ${number}: ${why}. Nothing was imported`);
+  }
+}

@@ -1,0 +1,30 @@
+import { QuorateError } from "@quorate/client";
+import { CommandError, usageError } from "../../terminal/command-error";
+import type { OutputFlags } from "../../connection/cluster-command";
+import { parseOutputFormat } from "../../output/output-format";
+import { wholeNumber } from "../../client/range-flags";
+
+/** @throws {CommandError} The format is neither a table nor JSON. */
+export function wantsJson({ writeOut }: OutputFlags): boolean {
+  const format = parseOutputFormat(writeOut);
+  if (format === "fields") throw usageError('-w "fields" is not one of simple, json, table.');
+  return format === "json";
+}
+
+/** @throws {CommandError} */
+export function numberUpTo(flag: string, text: string, max: number): number {
+  const value = wholeNumber(flag, text);
+  if (value < 1 || value > max) throw usageError(`${flag} must be from 1 to ${max}.`);
+  return value;
+}
+
+/** True if the cluster is an etcd, or an earlier build. */
+export function lacksInspection(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === "UNIMPLEMENTED";
+}
+
+export function explainLack(error: unknown): never {
+  if (!lacksInspection(error)) throw error;
+  const text = "This cluster can't answer that: it runs etcd, or an earlier build of Quorate.";
+  throw new CommandError(text, 1, { cause: error });
+}

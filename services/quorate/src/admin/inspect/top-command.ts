@@ -1,0 +1,55 @@
+import { pause, printable } from "@quorate/base";
+import { QuorateError, type QuorateClient } from "@quorate/client";
+import { ROWS_MAX } from "@quorate/inspection";
+import type { Command } from "commander";
+import { CommandError } from "../../terminal/command-error";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
+import { topLines } from "./top-output";
+import { textLines } from "../../output/output-format";
+
+interface TopFlags extends OutputFlags {
+  readonly once?: boolean;
+  readonly limit: string;
+}
+
+const EVERY_MS = 1000;
+const CLEAR_SCREEN = "\x1b[H\x1b[J";
+
+/** `quorate top`: who loads the cluster. */
+export function topCommand(): Command {
+  return clusterCommand("top")
+    .description("show who loads the cluster: requests by client, user and prefix, until Ctrl-C")
+    .option("--once", "print once and end; the default outside of a terminal, and with -w json")
+    .option("--limit <count>", "lines of each table", "5")
+    .action(async (flags: TopFlags) => {
+      const isJson = wantsJson(flags);
+      const rowsMax = numberUpTo("--limit", flags.limit, ROWS_MAX);
+      const look = async (client: QuorateClient): Promise<string[]> => {
+        const overview = await client.inspection.overview().catch(explainLack);
+        if (overview.details === undefined)
+          throw new CommandError("Only users with the role root may see the load. Give such a --user.");
+        return isJson ? [JSON.stringify(overview)] : topLines(overview, overview.details.activity, rowsMax);
+      };
+      const { stdout } = process;
+      await withClient(flags, async (client) => {
+        let lines = await look(client);
+        if (isJson || flags.once === true || !stdout.isTTY) return void stdout.write(textLines(lines));
+        for (;;) {
+          const fitting = lines
+            .slice(0, (stdout.rows || Infinity) - 1)
+            .map((line) => line.slice(0, stdout.columns || Infinity));
+          stdout.write(`${CLEAR_SCREEN}${fitting.join("\n")}\n`);
+          await pause(EVERY_MS);
+          lines = await look(client).catch(failureLines);
+        }
+      });
+    });
+}
+
+/** The display goes on while the cluster is in trouble, because people watch it exactly then. */
+function failureLines(error: unknown): string[] {
+  if (!(error instanceof QuorateError)) throw error;
+  return [`No answer: ${printable(error.message)}. Asking again.`];
+}

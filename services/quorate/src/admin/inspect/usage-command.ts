@@ -1,0 +1,95 @@
+import { utf8 } from "@quorate/base";
+import {
+  growthText,
+  historyText,
+  keyOfText,
+  keyText,
+  numberText,
+  shareText,
+  shortened,
+  sizeText,
+  USAGE_ORDERS,
+  usageTree,
+  type UsageRow,
+  type UsageTreeOptions,
+} from "@quorate/inspection";
+import { Option, type Command } from "commander";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { wordBytes } from "../../terminal/word-bytes";
+import { withClient } from "../../connection/connection";
+import { table, textLine } from "../../output/output-format";
+import { tellTerminal, withProgress } from "../../terminal/progress-notice";
+import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
+
+interface UsageFlags extends OutputFlags {
+  readonly depth: string;
+  readonly limit: string;
+  readonly sortBy: UsageTreeOptions["order"];
+}
+
+const DEPTH_MAX = 16;
+const LIMIT_MAX = 200;
+/** A member that has just started must count its keys first. */
+const ANSWER_MS = 300_000;
+
+/** `quorate usage`: what fills the store. */
+export function usageCommand(): Command {
+  return clusterCommand("usage")
+    .description("show what fills the store: size, number of keys and growth of the largest prefixes")
+    .argument("[prefix]", "default: all keys", wordBytes)
+    .option("--depth <levels>", "levels of prefixes", "3")
+    .option("--limit <count>", "lines for the parts of each prefix", "10")
+    .addOption(
+      new Option("--sort-by <what>", "order of the lines").choices(Object.keys(USAGE_ORDERS)).default("size"),
+    )
+    .action(async (prefix: Uint8Array | undefined, flags: UsageFlags) => {
+      const isJson = wantsJson(flags);
+      const options = {
+        depthMax: numberUpTo("--depth", flags.depth, DEPTH_MAX),
+        entriesMax: numberUpTo("--limit", flags.limit, LIMIT_MAX),
+        order: flags.sortBy,
+      };
+      const wait = (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: ANSWER_MS } : {};
+      await withClient(flags, async (client) => {
+        // These calls have the short timeout, so a cluster without a majority is reported soon.
+        const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
+        const rows = await withProgress(
+          (seconds) => tellTerminal(`The member is still counting its keys (${seconds} s).`),
+          usageTree(keyText(prefix ?? utf8("")), options, (name) =>
+            client.inspection.usage(keyOfText(name), wait).catch(explainLack),
+          ),
+        );
+        if (isJson) return void process.stdout.write(textLine(JSON.stringify({ usedBytes, rows })));
+        process.stdout.write(renderUsage(rows));
+        const notes = [
+          ...restNotes(rows),
+          `These are current keys and values. With history, the whole store has ${sizeText(usedBytes)}.`,
+          historyText(await client.inspection.overview()),
+        ];
+        for (const note of notes) process.stdout.write(textLine(note));
+      });
+    });
+}
+
+/** Tells what the table leaves out. */
+function restNotes([total, ...parts]: readonly UsageRow[]): string[] {
+  const { name, keys } = total!;
+  if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${shortened(name)}".`];
+  const rest = parts.reduce((left, part) => (part.depth === 1 ? left - part.keys : left), keys);
+  return rest > 0
+    ? [`Other parts hold ${numberText(rest)} of these keys. A higher --limit shows more of them.`]
+    : [];
+}
+
+function renderUsage(rows: readonly UsageRow[]): Uint8Array {
+  return table(
+    ["PREFIX OR KEY", "SIZE", "SHARE", "KEYS", "GROWTH"],
+    rows.map((row) => [
+      "  ".repeat(row.depth) + (shortened(row.name) || "(all keys)"),
+      sizeText(row.bytes),
+      shareText(row.bytes, rows[0]!.bytes),
+      numberText(row.keys),
+      growthText(row),
+    ]),
+  );
+}

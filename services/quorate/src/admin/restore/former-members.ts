@@ -1,0 +1,41 @@
+import { textOf } from "@quorate/base";
+import { decodeSnapshotRows } from "@quorate/wire";
+import { CommandError } from "../../terminal/command-error";
+
+interface MembershipRow {
+  readonly members: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly peerUrls: readonly string[];
+  }[];
+  readonly learners: readonly string[];
+}
+
+/**
+ * Reads who the voters were when a backup was made.
+ *
+ * @param chunks The contents of the backup. Only their beginning is read, since `meta` is the first column.
+ * @returns The voters in the form of `--initial-cluster`: `NAME=PEER_URL,…`.
+ * @throws {CommandError} The backup doesn't tell their peer URLs.
+ */
+export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const row = await membershipIn(chunks);
+  const voters = row?.members.filter(({ id }) => !row.learners.includes(id)) ?? [];
+  const isWhole = voters.every(({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""));
+  if (voters.length > 0 && isWhole)
+    return voters.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join();
+  throw new CommandError(
+    "The backup doesn't have the peer URLs of all members, since it is not of `quorate member` processes. Give --initial-cluster in place of --same-members.",
+  );
+}
+
+async function membershipIn(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
+  for await (const chunk of chunks) {
+    for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
+      if (column !== "meta") return undefined;
+      const at = keys.findIndex((key) => textOf(key) === "membership");
+      if (at >= 0) return JSON.parse(textOf(values[at]!)) as MembershipRow;
+    }
+  }
+  return undefined;
+}

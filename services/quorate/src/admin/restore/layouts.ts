@@ -1,0 +1,195 @@
+import { randomBytes } from "node:crypto";
+import { join, resolve } from "node:path";
+import { hexId, parseHexId, messageOf } from "@quorate/base";
+import type { RestoredMember } from "@quorate/raft-node";
+import { parseClusterName } from "@quorate/wire";
+import { usageError } from "../../terminal/command-error";
+import { commandName, programRoot } from "../../terminal/command-name";
+import { writeTopology } from "../../dev/data-directory";
+import { commandFor } from "../../connection/hints";
+import { CLUSTER_DEFAULT, MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
+import { writeMember, foundedClusterId, founderId, parseInitialCluster } from "@quorate/member";
+import { countOf, type RestoreFlags } from "./restore-flags";
+
+/** The contents of a restored data directory. */
+export interface Layout {
+  readonly cluster: string;
+  readonly clusterId: bigint;
+  readonly members: readonly RestoredMember[];
+  /** The members whose data are restored, each with its folder in the data directory. */
+  readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
+  /** Writes the other files of the data directory, after the members' data. */
+  finish(directory: string): void | Promise<void>;
+  /** The command that starts the restored member, for the user. */
+  readonly next: string;
+}
+
+const MEMBERS_MAX = 9;
+const PEER_URL_DEFAULT = "http://localhost:2380";
+
+/** @throws {CommandError} A flag is missing or invalid. */
+export function layoutOf(flags: RestoreFlags): Layout {
+  switch (flags.layout) {
+    case "member":
+      return memberLayout(flags);
+    case "raft-node":
+      return raftNodeLayout(flags);
+    case "dev":
+      return devLayout(flags);
+    default:
+      throw usageError(`--layout "${flags.layout}" is not one of member, raft-node, dev`);
+  }
+}
+
+/** The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster. */
+function memberLayout(flags: RestoreFlags): Layout {
+  const name = flags.name ?? "default";
+  // A cluster of one member needs a token that was never used before, and nobody else must know it.
+  const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
+  const token = clusterName("--initial-cluster-token", flags.initialClusterToken ?? newToken());
+  const advertised = advertisedBy(name, flags);
+  const founders = parseInitialCluster(
+    flags.initialCluster ?? advertised.map((url) => `${name}=${url}`).join(),
+  );
+  const own = founders.find((founder) => founder.name === name);
+  if (own === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
+  if (own.peerUrls.join() !== advertised.join())
+    throw usageError(
+      `--initial-cluster has ${own.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
+    );
+  const members = founders.map((founder) => ({ ...founder, id: founderId(founder.peerUrls, token) }));
+  const memberId = founderId(own.peerUrls, token);
+  const clusterId = foundedClusterId(members.map(({ id }) => id));
+  const peers = founders.filter((founder) => founder !== own).flatMap(({ peerUrls }) => peerUrls);
+  return {
+    cluster: token,
+    clusterId,
+    members: distinct(members),
+    places: [{ memberId, directory: "member" }],
+    finish: (directory) => {
+      const identity = {
+        name,
+        memberId,
+        clusterId,
+        cluster: token,
+        origin: "founder",
+        hasRun: true,
+        peers,
+      } as const;
+      return writeMember(directory, identity);
+    },
+    next: startOf(name, flags.dataDir, advertised),
+  };
+}
+
+/** Returns the command that starts the member. Its directory knows the cluster and the other members. */
+function startOf(name: string, dataDir: string, advertised: readonly string[]): string {
+  const words = [
+    `${commandName()} member`,
+    ...(name === "default" ? [] : [`--name ${name}`]),
+    ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${dataDir}`]),
+  ];
+  const [own = PEER_URL_DEFAULT] = advertised;
+  if (advertised.join() === PEER_URL_DEFAULT) return words.join(" ");
+  const { protocol, hostname, port } = new URL(own);
+  const client = `${protocol}//${hostname}:2379`;
+  return [
+    ...words,
+    `--initial-advertise-peer-urls ${advertised.join()}`,
+    `--listen-peer-urls ${protocol}//0.0.0.0:${port}`,
+    `--advertise-client-urls ${client} --listen-client-urls ${protocol}//0.0.0.0:2379`,
+    ...(protocol === "https:" ? ["(and the flags for its certificates)"] : []),
+  ].join(" ");
+}
+
+/** Returns the peer URLs of this member, which `--initial-cluster` names, too. */
+function advertisedBy(name: string, { initialAdvertisePeerUrls, initialCluster }: RestoreFlags): string[] {
+  if (initialAdvertisePeerUrls !== undefined) return initialAdvertisePeerUrls.split(",").sort();
+  const own = parseInitialCluster(initialCluster ?? `${name}=${PEER_URL_DEFAULT}`).find(
+    (founder) => founder.name === name,
+  );
+  return [...(own?.peerUrls ?? [])];
+}
+
+function raftNodeLayout(flags: RestoreFlags): Layout {
+  const cluster = clusterName("--cluster", needed(flags, "cluster"));
+  const clusterId = idOf("--cluster-id", needed(flags, "clusterId"));
+  const memberId = idOf("--member-id", needed(flags, "memberId"));
+  const name = needed(flags, "name");
+  const members = needed(flags, "initialCluster")
+    .split(",")
+    .map((part) => {
+      const [memberName = "", id = ""] = part.split("=");
+      return { name: memberName.trim(), id: idOf("--initial-cluster", id.trim()), peerUrls: [] };
+    });
+  if (!members.some((member) => member.id === memberId && member.name === name))
+    throw usageError(
+      `--initial-cluster does not name ${name}=${hexId(memberId)}, which is --name and --member-id`,
+    );
+  return {
+    cluster,
+    clusterId,
+    members: distinct(members),
+    places: [{ memberId, directory: "." }],
+    finish: () => undefined,
+    next: `node ${join(programRoot(), "services/raft-node/dist/main.js")} --name ${name} --member-id ${hexId(memberId)} --initial-cluster-state existing --data-dir ${flags.dataDir} with the cluster given here`,
+  };
+}
+
+/** The layout for `quorate dev`, with the data of all members. */
+function devLayout(flags: RestoreFlags): Layout {
+  const cluster = clusterName("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
+  const size = flags.members === undefined ? MEMBERS_DEFAULT : countOf("--members", flags.members);
+  if (size > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
+  const topology = { ...newTopology({ cluster, members: size }, randomId), initialized: true };
+  const members = topology.members.map(({ name, memberId }) => ({
+    name,
+    id: parseHexId(memberId),
+    peerUrls: [],
+  }));
+  return {
+    cluster,
+    clusterId: parseHexId(topology.clusterId),
+    members,
+    places: members.map(({ id, name }) => ({ memberId: id, directory: name })),
+    finish: (directory) => writeTopology(directory, topology),
+    next: commandFor(flags.dataDir, "dev"),
+  };
+}
+
+/** Returns the members' folders with their whole paths. */
+export function placesIn(layout: Layout, directory: string): Layout["places"] {
+  return layout.places.map((place) => ({ ...place, directory: join(directory, place.directory) }));
+}
+
+function distinct(members: readonly RestoredMember[]): readonly RestoredMember[] {
+  for (const values of [members.map(({ name }) => name), members.map(({ id }) => hexId(id))])
+    if (new Set(values).size < values.length) throw usageError("--initial-cluster names a member twice");
+  return members;
+}
+
+function needed(flags: RestoreFlags, name: keyof RestoreFlags): string {
+  const value = flags[name];
+  if (typeof value === "string" && value !== "") return value;
+  const flag = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  throw usageError(`--layout ${flags.layout} needs --${flag}`);
+}
+
+function idOf(flag: string, text: string): bigint {
+  const isId = /^[0-9a-f]{1,16}$/.test(text) && parseHexId(text) !== 0n;
+  if (!isId)
+    throw usageError(`${flag}: "${text}" is not an id, which has 1 to 16 hexadecimal digits and is not 0`);
+  return parseHexId(text);
+}
+
+function clusterName(flag: string, text: string): string {
+  try {
+    return parseClusterName(text);
+  } catch (error) {
+    throw usageError(`${flag}: ${messageOf(error)}`);
+  }
+}
+
+function randomId(): bigint {
+  return randomBytes(8).readBigUInt64BE() || randomId();
+}

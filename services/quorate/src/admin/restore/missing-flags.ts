@@ -1,0 +1,65 @@
+import { usageError } from "../../terminal/command-error";
+import { commandName } from "../../terminal/command-name";
+import { DATA_DIR_DEFAULT } from "../../connection/cluster-file";
+import type { RestoreFlags } from "./restore-flags";
+
+/** The flags as given on the command line. Some of the missing ones can be derived. */
+export type GivenRestoreFlags = Partial<RestoreFlags> & Pick<RestoreFlags, "layout">;
+
+/** For each layout, the flags that nothing can stand in for. */
+const NEEDED: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> = {
+  "raft-node": ["from", "dataDir", "name", "memberId", "cluster", "clusterId", "initialCluster"],
+};
+
+/**
+ * Derives the missing flags that can be derived.
+ *
+ * @throws {CommandError} Others are missing. All of them are named at once.
+ */
+export function completed(given: GivenRestoreFlags): RestoreFlags {
+  const hasOthers = given.layout === "member" && (given.initialCluster?.split(",").length ?? 1) > 1;
+  const needed = [
+    ...(NEEDED[given.layout] ?? ["from"]),
+    // All members of a new cluster need the same token, so none of them can choose it.
+    ...(hasOthers ? (["name", "initialClusterToken"] as const) : []),
+  ];
+  if (given.sameMembers === true && (given.layout !== "member" || given.initialCluster !== undefined))
+    throw usageError("--same-members stands in place of --initial-cluster, and is only for --layout member.");
+  if (needed.join() === "from" && !given.from)
+    throw usageError(
+      `Say where the backups are: --from DIRECTORY, or --from s3://BUCKET/PREFIX. \`${commandName()} restore --help\` has examples.`,
+    );
+  const missing = needed.filter((flag) => (given[flag] ?? "") === "").map(flagOf);
+  if (missing.length > 0)
+    throw usageError(
+      `restore with --layout ${given.layout} also needs ${missing.join(", ")}. See the examples of \`restore --help\`.`,
+    );
+  const { from = "", name = "default", layout } = given;
+  const dataDir = given.dataDir ?? (layout === "dev" ? DATA_DIR_DEFAULT : `${name}.quorate`);
+  return { ...given, from, dataDir };
+}
+
+/**
+ * Completes the flags by the members that the cluster had.
+ *
+ * @param initialCluster In the form of that flag.
+ * @throws {CommandError} There were several, and it is not clear which one this is, or what they all call the new cluster.
+ */
+export function withMembers(flags: RestoreFlags, initialCluster: string): RestoreFlags {
+  const names = [...new Set(initialCluster.split(",").map((part) => part.slice(0, part.indexOf("="))))];
+  const [only] = names;
+  const name = flags.name ?? (names.length === 1 ? only : undefined);
+  if (name === undefined || !names.includes(name))
+    throw usageError(
+      `The members at the time of the backup were ${names.join(", ")}. Say with --name which one this is.`,
+    );
+  if (names.length > 1 && flags.initialClusterToken === undefined)
+    throw usageError(
+      "The new cluster needs a name that was never used before, the same for all members: --initial-cluster-token NAME.",
+    );
+  return { ...flags, name, initialCluster };
+}
+
+function flagOf(name: string): string {
+  return `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}

@@ -1,0 +1,147 @@
+import { resolve } from "node:path";
+import { printable } from "@quorate/base";
+import type { RestorePoint } from "@quorate/backup";
+import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
+import { Command } from "commander";
+import { CommandError } from "../../terminal/command-error";
+import { systemReason } from "@quorate/service";
+import { ProgressLine } from "../../terminal/progress-line";
+import { formerMembers } from "./former-members";
+import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
+import { commandsForOthers } from "./other-members";
+import { timeText } from "./point-notes";
+import { layoutOf, placesIn, type Layout } from "./layouts";
+import { bumpOf, selectionOf, type RestoreFlags } from "./restore-flags";
+import { openRestorePoint } from "./restore-point";
+
+/** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
+export function restoreCommand(): Command {
+  return new Command("restore")
+    .description(
+      "create the data directory of a new cluster's member from a backup; needs no running cluster",
+    )
+    .option("--from <url>", "store of the backups: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…")
+    .option("--cluster-of <name>", "name of the cluster that was backed up (the only one in the store)")
+    .option(
+      "--data-dir <dir>",
+      "directory to create; may exist if it is empty (NAME.quorate, or .quorate/dev)",
+    )
+    .option("--backup <id>", "restore the state of this backup")
+    .option("--to-revision <revision>", "restore the state at this revision")
+    .option("--to-time <time>", "restore the state at this time, such as 2026-01-31T12:00:00Z")
+    .option("--encryption-key-file <file>", "file with the key of the backups")
+    .option(
+      "--layout <layout>",
+      "program that will use the directory: member (quorate member), raft-node, or dev (all members, for quorate dev)",
+      "member",
+    )
+    .option("--name <name>", "name of the member")
+    .option("--initial-cluster <list>", "all members: NAME=PEER_URL,… (member), NAME=ID,… (raft-node)")
+    .option(
+      "--same-members",
+      "in place of --initial-cluster: the names and peer URLs that the members had at the time of the backup (member)",
+    )
+    .option("--initial-cluster-token <name>", "name of the new cluster, which was never used before (member)")
+    .option(
+      "--initial-advertise-peer-urls <urls>",
+      "addresses at which the others reach this member (member)",
+    )
+    .option("--member-id <id>", "id of the member (raft-node)")
+    .option("--cluster <name>", "name of the new cluster (raft-node, dev)")
+    .option("--cluster-id <id>", "id of the new cluster (raft-node)")
+    .option("--members <count>", "number of members (dev)")
+    .option(
+      "--bump-revision <count>",
+      "raise the revision by this number, so that no revision is used again that clients have seen",
+    )
+    .option("--mark-compacted", "with --bump-revision: cancel watches that start at earlier revisions")
+    .action(async (given: GivenRestoreFlags) => {
+      const flags = completed(given);
+      const dataDir = resolve(flags.dataDir);
+      await expected(dataDir, () => restore({ ...flags, dataDir }));
+    });
+}
+
+async function restore(given: RestoreFlags): Promise<void> {
+  const [wanted, bumpRevision] = [selectionOf(given), bumpOf(given)];
+  // Wrong flags are refused before the store is read, unless their meaning depends on it.
+  const ownLayout = given.sameMembers === true ? undefined : layoutOf(given);
+  checkTarget(given.dataDir);
+  await using opened = await openRestorePoint(given, wanted);
+  const { clusterOf, repository, point } = opened;
+  const { chain } = point;
+  const last = chain.at(-1)!;
+  const flags =
+    ownLayout === undefined ? withMembers(given, await formerMembers(repository.read(last))) : given;
+  const layout = ownLayout ?? layoutOf(flags);
+  const total = chain.reduce((sum, { rows }) => sum + rows, 0);
+  const progress = new ProgressLine(process.stderr, "rows");
+  let shown = 0;
+  const { position, hash } = await fillDirectory(flags.dataDir, async (directory) => {
+    const restored = await restoreMembers({
+      cluster: {
+        cluster: layout.cluster,
+        clusterId: layout.clusterId,
+        members: layout.members,
+        bumpRevision,
+        source: last.id,
+        formerIds: chain.flatMap(({ clusterId, members }) => [clusterId, ...members.map(({ id }) => id)]),
+      },
+      places: placesIn(layout, directory),
+      ...opened.state,
+      progress: (rows) => {
+        progress.add("restored", rows - shown, total);
+        shown = rows;
+      },
+    });
+    await layout.finish(directory);
+    return restored;
+  });
+  progress.end();
+  process.stdout.write(report({ clusterOf, flags, layout, point, hash, newest: position.revision }));
+}
+
+function report(result: {
+  readonly clusterOf: string;
+  readonly flags: RestoreFlags;
+  readonly layout: Layout;
+  readonly point: RestorePoint;
+  readonly hash: number;
+  readonly newest: number;
+}): string {
+  const { clusterOf, flags, layout, point, hash, newest } = result;
+  const { chain, revision, time } = point;
+  const bumped =
+    newest === revision
+      ? ""
+      : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
+  const commands = commandsForOthers(flags, layout, chain.at(-1)!.id);
+  const others =
+    layout.places.length === layout.members.length
+      ? ""
+      : ` Every other member must be restored from the same backup, with the same flags${commands.map((line, at) => `${at === 0 ? ":" : ""}\n  ${printable(line)}`).join("") || "."}`;
+  return (
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${chain.map(({ id }) => id).join(", ")}.\n` +
+    `It had been written by ${timeText(time)}.\n` +
+    `${bumped}HashKV at revision ${revision}: ${hash}.${others}\n` +
+    `Start it:\n  ${printable(layout.next)}\n`
+  );
+}
+
+/** Shows an error with a code in one line. Any other error is unexpected, and its stack is shown. */
+async function expected(dataDir: string, work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    if (error instanceof CommandError || !(error instanceof Error)) throw error;
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    if (typeof code !== "string") throw error;
+    if (syscall !== undefined)
+      throw new CommandError(
+        `Cannot restore into ${dataDir}: ${systemReason(error, dataDir)}. Choose another --data-dir.`,
+        1,
+        { cause: error },
+      );
+    throw new CommandError(error.message, 1, { cause: error });
+  }
+}

@@ -1,0 +1,28 @@
+import type { CallOptions, ClusterAuth, ResponseHeader } from "@quorate/client";
+import type { OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, type OutputFormat } from "../../output/output-format";
+
+const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
+
+/** Makes a call, and returns its result with the header of the answer. */
+export async function withHeader<T>(
+  call: (options: CallOptions) => Promise<T>,
+): Promise<{ readonly result: T; readonly header: ResponseHeader }> {
+  let header = NO_HEADER;
+  const result = await call({ onHeader: (received) => void (header = received) });
+  return { result, header };
+}
+
+/** Calls the cluster, and prints the result. */
+export async function printAuthCall<T>(
+  flags: OutputFlags,
+  call: (auth: ClusterAuth, options: CallOptions) => Promise<T>,
+  render: (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array,
+): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const { result, header } = await withClient(flags, ({ auth }) =>
+    withHeader((options) => call(auth, options)),
+  );
+  process.stdout.write(render(result, format, header));
+}

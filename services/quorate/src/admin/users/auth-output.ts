@@ -1,0 +1,155 @@
+import { afterPrefix, equalBytes, printable } from "@quorate/base";
+import type { AuthStatus, KeyPermission, KeyRange, ResponseHeader } from "@quorate/client";
+import { goQuoted } from "../../output/go-quote";
+import { headerFields } from "../../output/kv-fields";
+import { base64, headerJson } from "../../output/kv-json";
+import {
+  fieldLines,
+  jsonLine,
+  table,
+  textLine,
+  textLines,
+  withoutZeros,
+  type JsonObject,
+  type OutputFormat,
+} from "../../output/output-format";
+
+// The output is that of etcdctl, which has no tables here.
+
+/** Writes a sentence for people, and the header of the response for scripts. */
+export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
+  if (format === "json") return jsonLine({ header: headerJson(header) });
+  return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);
+}
+
+/** @param kind The name of the list in JSON: `users` or `roles`. */
+export function renderNames(
+  kind: "users" | "roles",
+  names: readonly string[],
+  format: OutputFormat,
+  header: ResponseHeader,
+): Uint8Array {
+  switch (format) {
+    case "json":
+      return jsonLine({ header: headerJson(header), ...withoutZeros({ [kind]: names }) });
+    case "fields": {
+      const title = kind === "users" ? "Users" : "Roles";
+      const line = [`"${title}" :`, ...names.map((name) => goQuoted(name))].join(" ");
+      return Buffer.concat([fieldLines(headerFields(header)), textLine(line)]);
+    }
+    case "table":
+      return table(
+        [kind === "users" ? "USER" : "ROLE"],
+        names.map((name) => [name]),
+      );
+    case "simple":
+      return textLines(names);
+  }
+}
+
+export function renderUser(
+  user: string,
+  roles: readonly string[],
+  format: OutputFormat,
+  header: ResponseHeader,
+): Uint8Array {
+  if (format === "table") return table(["USER", "ROLES"], [[user, roles]]);
+  if (format !== "simple") return renderNames("roles", roles, format, header);
+  return textLines([`User: ${user}`, ["Roles:", ...roles].join(" ")]);
+}
+
+export function renderRole(
+  role: string,
+  permissions: readonly KeyPermission[],
+  format: OutputFormat,
+  header: ResponseHeader,
+): Uint8Array {
+  switch (format) {
+    case "json":
+      return jsonLine({
+        header: headerJson(header),
+        ...withoutZeros({ perm: permissions.map(permissionJson) }),
+      });
+    case "fields":
+      return Buffer.concat([
+        fieldLines(headerFields(header)),
+        ...permissions.flatMap(({ access, range: { start, end = "" } }) => [
+          textLine(`"PermType" :  ${access.toUpperCase()}`), // with two spaces, as in etcdctl
+          fieldLines([
+            ["Key", start],
+            ["RangeEnd", end],
+          ]),
+        ]),
+      ]);
+    case "table":
+      return table(
+        ["ACCESS", "KEYS"],
+        permissions.map(({ access, range }) => [access, rangeText(range)]),
+      );
+    case "simple": {
+      const linesFor = (access: "read" | "write"): string[] =>
+        permissions
+          .filter((permission) => permission.access === access || permission.access === "readwrite")
+          .map(({ range }) => `\t${permissionLine(range)}`);
+      const lines = [
+        `Role ${printable(role)}`,
+        "KV Read:",
+        ...linesFor("read"),
+        "KV Write:",
+        ...linesFor("write"),
+      ];
+      return Buffer.from(`${lines.join("\n")}\n`);
+    }
+  }
+}
+
+export function renderAuthStatus(
+  { enabled, revision }: AuthStatus,
+  format: OutputFormat,
+  header: ResponseHeader,
+): Uint8Array {
+  switch (format) {
+    case "json":
+      return jsonLine({
+        header: headerJson(header),
+        ...withoutZeros({ enabled, authRevision: revision }),
+      });
+    case "fields":
+      return fieldLines([...headerFields(header), ["Enabled", enabled], ["AuthRevision", revision]]);
+    case "table":
+      return table(["ENABLED", "AUTH REVISION"], [[`${enabled}`, `${revision}`]]);
+    case "simple":
+      return textLines([`Authentication Status: ${enabled}`, `AuthRevision: ${revision}`]);
+  }
+}
+
+/** Writes `a`, `[a, b)` or `[a, <open ended>`, as etcdctl does. */
+export function rangeText({ start, end }: KeyRange): string {
+  const key = Buffer.from(start).toString();
+  if (end === undefined) return key;
+  return isOpen(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
+}
+
+/** The range of all keys begins with a zero byte. Nobody chose it, so it stays as in etcdctl. */
+function permissionLine(range: KeyRange): string {
+  const text = rangeText(range) + prefixNote(range);
+  return text === "[\0, <open ended>" ? text : printable(text);
+}
+
+function prefixNote({ start, end }: KeyRange): string {
+  const after = start.length === 0 || end === undefined ? undefined : afterPrefix(start);
+  const isPrefix = after !== undefined && end !== undefined && equalBytes(after, end);
+  return isPrefix ? ` (prefix ${Buffer.from(start).toString()})` : "";
+}
+
+function isOpen(end: Uint8Array): boolean {
+  return end.length === 1 && end[0] === 0;
+}
+
+function permissionJson({ access, range: { start, end } }: KeyPermission): JsonObject {
+  return withoutZeros({
+    permType: ["read", "write", "readwrite"].indexOf(access),
+    key: base64(start),
+    range_end: end === undefined ? "" : base64(end),
+  });
+}

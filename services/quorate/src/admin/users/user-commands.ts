@@ -1,0 +1,154 @@
+import { Command, Option } from "commander";
+import { usageError } from "../../terminal/command-error";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, textLine } from "../../output/output-format";
+import { printAuthCall, withHeader } from "./auth-call";
+import { renderDone, renderNames, renderRole, renderUser } from "./auth-output";
+import { readNewPassword } from "./new-password";
+
+interface PasswordFlags extends OutputFlags {
+  readonly interactive?: boolean;
+}
+
+/** `quorate user …`, with the commands of `etcdctl user`. */
+export function userCommand(): Command {
+  return new Command("user")
+    .description("manage users, and the roles that they have")
+    .addCommand(addCommand())
+    .addCommand(
+      clusterCommand("delete")
+        .description("delete a user")
+        .argument("<user>")
+        .action((user: string, flags: OutputFlags) =>
+          printAuthCall(
+            flags,
+            (auth, options) => auth.removeUser(user, options),
+            (_done, format, header) => renderDone(`User ${user} deleted`, format, header),
+          ),
+        ),
+    )
+    .addCommand(getCommand())
+    .addCommand(
+      clusterCommand("list")
+        .description("list the users")
+        .action((flags: OutputFlags) =>
+          printAuthCall(
+            flags,
+            (auth, options) => auth.users(options),
+            (names, format, header) => renderNames("users", names, format, header),
+          ),
+        ),
+    )
+    .addCommand(passwordCommand())
+    .addCommand(
+      clusterCommand("grant-role")
+        .description("give a user a role")
+        .argument("<user>")
+        .argument("<role>")
+        .action((user: string, role: string, flags: OutputFlags) =>
+          printAuthCall(
+            flags,
+            (auth, options) => auth.grantRole(user, role, options),
+            (_done, format, header) => renderDone(`Role ${role} is granted to user ${user}`, format, header),
+          ),
+        ),
+    )
+    .addCommand(
+      clusterCommand("revoke-role")
+        .description("take a role from a user")
+        .argument("<user>")
+        .argument("<role>")
+        .action((user: string, role: string, flags: OutputFlags) =>
+          printAuthCall(
+            flags,
+            (auth, options) => auth.revokeRole(user, role, options),
+            (_done, format, header) =>
+              renderDone(`Role ${role} is revoked from user ${user}`, format, header),
+          ),
+        ),
+    );
+}
+
+function addCommand(): Command {
+  interface Flags extends PasswordFlags {
+    readonly newUserPassword?: string;
+    readonly noPassword?: boolean;
+  }
+  const noPassword = new Option("--no-password", "the user can only log in by the name in a certificate");
+  noPassword.negate = false; // it is no opposite of --password, which belongs to the user who runs the command
+  return interactiveOption(clusterCommand("add"))
+    .description("add a user; the password is asked for if it is missing")
+    .argument("<user>", "NAME or NAME:PASSWORD")
+    .option("--new-user-password <password>", "password of the new user")
+    .addOption(noPassword)
+    .action(async (text: string, flags: Flags) => {
+      const { user, password } = await newUser(text, flags);
+      await printAuthCall(
+        flags,
+        (auth, options) => auth.addUser(user, password, options),
+        (_done, format, header) => renderDone(`User ${user} created`, format, header),
+      );
+    });
+
+  async function newUser(
+    text: string,
+    { newUserPassword, noPassword: hasNone = false, interactive = true }: Flags,
+  ): Promise<{ readonly user: string; readonly password: string | undefined }> {
+    if (hasNone) return { user: text, password: undefined };
+    if (newUserPassword) return { user: text, password: newUserPassword };
+    const colon = text.indexOf(":");
+    if (colon === 0) throw usageError("There is no name before the colon.");
+    if (colon > 0) return { user: text.slice(0, colon), password: text.slice(colon + 1) };
+    return { user: text, password: await readNewPassword(text, interactive) };
+  }
+}
+
+function getCommand(): Command {
+  return clusterCommand("get")
+    .description("show the roles of a user")
+    .argument("<user>")
+    .option("--detail", "show what the roles may do")
+    .action(async (user: string, flags: OutputFlags & { readonly detail?: boolean }) => {
+      if (flags.detail === true) return printRolesOf(user, flags);
+      await printAuthCall(
+        flags,
+        (auth, options) => auth.rolesOf(user, options),
+        (roles, format, header) => renderUser(user, roles, format, header),
+      );
+    });
+}
+
+async function printRolesOf(user: string, flags: OutputFlags): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const roles = await withClient(flags, async ({ auth }) => {
+    const names = await auth.rolesOf(user);
+    return await Promise.all(
+      names.map(async (role) => {
+        const { result, header } = await withHeader((options) => auth.permissionsOf(role, options));
+        return [textLine(""), renderRole(role, result, format, header)];
+      }),
+    );
+  });
+  process.stdout.write(Buffer.concat([textLine(`User: ${user}`), ...roles.flat()]));
+}
+
+function passwordCommand(): Command {
+  return interactiveOption(clusterCommand("passwd"))
+    .description("change the password of a user, which ends the user's logins")
+    .argument("<user>")
+    .action(async (user: string, flags: PasswordFlags) => {
+      const password = await readNewPassword(user, flags.interactive ?? true);
+      await printAuthCall(
+        flags,
+        (auth, options) => auth.changePassword(user, password, options),
+        (_done, format, header) => renderDone("Password updated", format, header),
+      );
+    });
+}
+
+function interactiveOption(command: Command): Command {
+  return command
+    .addOption(new Option("--interactive").hideHelp())
+    .option("--no-interactive", "read the new password from standard input, like --interactive=false");
+}

@@ -1,0 +1,75 @@
+import { messageOf } from "@quorate/base";
+import { exactly, type QuorateClient, type RangeResult } from "@quorate/client";
+import type { Command } from "commander";
+import { CommandError, usageError } from "../terminal/command-error";
+import { wordBytes } from "../terminal/word-bytes";
+import { clusterCommand, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
+import { withClient } from "../connection/connection";
+import { anyAborted, interruptible } from "../terminal/interruption";
+import { renderRange } from "../output/kv-output";
+import { parseOutputFormat, type OutputFormat } from "../output/output-format";
+import { shownBy } from "../output/simple-text";
+
+interface ElectFlags extends OutputFlags {
+  readonly listen?: boolean;
+  readonly ttl: string;
+}
+
+/** `quorate elect`. It can take part in the same elections as `etcdctl elect`. */
+export function electCommand(): Command {
+  return clusterCommand("elect")
+    .description("campaign until elected and lead until Ctrl-C, or print each leader")
+    .argument("<election>", "", wordBytes)
+    .argument("[value]", "the value that observers see while this process leads", wordBytes)
+    .option("-l, --listen", "only print each leader")
+    .option("--ttl <seconds>", "time until another leader is elected if this process crashes", "10")
+    .action(async (name: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const ttlSeconds = ttlSecondsOf("--ttl", flags.ttl);
+      if ((value === undefined) !== (flags.listen === true)) {
+        throw usageError("elect takes either a value to campaign with, or --listen.");
+      }
+      process.exitCode = await withClient(flags, (client) =>
+        interruptible((signal) =>
+          value === undefined
+            ? listen(client, name, format, signal)
+            : campaign(client, { name, value, ttlSeconds }, format, signal),
+        ),
+      );
+    });
+}
+
+async function campaign(
+  client: QuorateClient,
+  {
+    name,
+    value,
+    ttlSeconds,
+  }: { readonly name: Uint8Array; readonly value: Uint8Array; readonly ttlSeconds: number },
+  format: OutputFormat,
+  signal: AbortSignal,
+): Promise<number> {
+  await using leadership = await client.election(name, { ttlSeconds }).campaign(value, { signal });
+  printLeader(await client.range(exactly(leadership.key), { signal }), format);
+  await anyAborted(signal, leadership.lost);
+  if (leadership.lost.aborted) throw new CommandError(messageOf(leadership.lost.reason));
+  return 0;
+}
+
+async function listen(
+  client: QuorateClient,
+  name: Uint8Array,
+  format: OutputFormat,
+  signal: AbortSignal,
+): Promise<number> {
+  for await (const leader of client.election(name).observe({ signal })) {
+    const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
+    const result = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
+    printLeader(result, format);
+  }
+  return 0;
+}
+
+function printLeader(result: RangeResult, format: OutputFormat): void {
+  process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
+}

@@ -1,0 +1,90 @@
+import type { KeyHistory, KeyVersion } from "@quorate/client";
+import type { Command } from "commander";
+import { usageError } from "../terminal/command-error";
+import { wordBytes } from "../terminal/word-bytes";
+import type { OutputFlags } from "../connection/cluster-command";
+import { withClient } from "../connection/connection";
+import { keyValueFields } from "../output/kv-fields";
+import { keyValueJson } from "../output/kv-json";
+import {
+  fieldLines,
+  jsonLine,
+  parseOutputFormat,
+  table,
+  textLine,
+  withoutZeros,
+  type OutputFormat,
+} from "../output/output-format";
+import { wholeNumber } from "./range-flags";
+import { hexOption, shownBy, type HexFlags } from "../output/simple-text";
+
+interface HistoryFlags extends OutputFlags, HexFlags {
+  readonly limit?: string;
+}
+
+/** `quorate history`. @param command Has the flags of all commands for a cluster. */
+export function historyCommand(command: Command): Command {
+  return hexOption(command)
+    .description("print the versions of a key that are still kept, newest first")
+    .argument("<key>", "", wordBytes)
+    .option("--limit <count>", "largest number of versions (1000)")
+    .action(async (key: Uint8Array, flags: HistoryFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
+      if (limit === 0) throw usageError("--limit must be at least 1.");
+      const history = await withClient(flags, (client) =>
+        client.history(key, limit === undefined ? {} : { limit }),
+      );
+      const versions = history.versions.map(shownBy(flags, format));
+      process.stdout.write(renderHistory({ ...history, versions }, format));
+      const end = endOf(history);
+      // Not on standard output, which scripts read.
+      if (format === "simple" && end !== undefined) process.stderr.write(`${end}\n`);
+    });
+}
+
+export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8Array {
+  const { versions, revision, compactRevision, more } = history;
+  switch (format) {
+    case "simple":
+      return Buffer.concat(versions.flatMap(versionLines));
+    case "json":
+      return jsonLine({
+        header: { revision },
+        versions: versions.map(({ type, keyValue }) => ({ type, kv: keyValueJson(keyValue) })),
+        ...withoutZeros({ compact_revision: compactRevision, more }),
+      });
+    case "fields":
+      return Buffer.concat([
+        fieldLines([
+          ["Revision", revision],
+          ["CompactRevision", compactRevision],
+          ["More", more],
+        ]),
+        ...versions.map(({ type, keyValue }) => fieldLines([["Type", type], ...keyValueFields(keyValue)])),
+      ]);
+    case "table":
+      return table(
+        ["REVISION", "CHANGE", "VALUE", "VERSION"],
+        versions.map(({ type, revision: at, keyValue }) => [
+          String(at),
+          type,
+          keyValue.text.split("\n"),
+          type === "put" ? String(keyValue.version) : "",
+        ]),
+      );
+  }
+}
+
+/** Tells why the history ends there, if it may have begun earlier. */
+export function endOf({ versions, compactRevision, more }: KeyHistory): string | undefined {
+  if (more) return "There are older versions. Raise --limit to see them.";
+  if (compactRevision > 0)
+    return `Older versions are gone: the history up to revision ${compactRevision} was compacted.`;
+  return versions.length === 0 ? "This key never existed." : undefined;
+}
+
+function versionLines({ type, revision, keyValue }: KeyVersion): Uint8Array[] {
+  if (type === "delete") return [textLine(`DELETE at revision ${revision}`)];
+  return [textLine(`PUT at revision ${revision}`), keyValue.value, Buffer.from("\n")];
+}

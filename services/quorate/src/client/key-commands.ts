@@ -1,0 +1,134 @@
+import { Option, type Command } from "commander";
+import { usageError } from "../terminal/command-error";
+import { wordBytes } from "../terminal/word-bytes";
+import { clusterCommand, keyOptions, type OutputFlags } from "../connection/cluster-command";
+import { withClient } from "../connection/connection";
+import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
+import { parseOutputFormat } from "../output/output-format";
+import { putOptions, type PutFlags } from "./put-flags";
+import { keyRange, rangeOptions, wholeNumber, type GetFlags, type KeyFlags } from "./range-flags";
+import { hexOption, shownBy, valueLines, type HexFlags } from "../output/simple-text";
+import { readTransaction, readValue } from "./standard-input";
+import { parseTransaction } from "./txn-text";
+
+type KvFlags = OutputFlags & HexFlags;
+
+export function putCommand(): Command {
+  return hexOption(clusterCommand("put"))
+    .description("write a key; without a value, read it from standard input")
+    .argument("<key>", "", wordBytes)
+    .argument("[value]", "", wordBytes)
+    .option("--lease <hex>", "attach the key to this lease")
+    .option("--prev-kv", "also print the previous key and value")
+    .option("--ignore-value", "keep the value of the key; only its lease changes")
+    .option("--ignore-lease", "keep the lease of the key; only its value changes")
+    .action(async (key: Uint8Array, value: Uint8Array | undefined, flags: PutFlags & KvFlags) => {
+      const options = putOptions(flags, value);
+      const format = parseOutputFormat(flags.writeOut);
+      const content = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
+      const result = await withClient(flags, (client) => client.put(key, content, options));
+      process.stdout.write(renderPut(shownBy(flags, format)(result), format));
+    });
+}
+
+export function getCommand(): Command {
+  return keyOptions(
+    hexOption(clusterCommand("get"))
+      .description("read a key or a range of keys")
+      .argument("<key>", "", wordBytes)
+      .argument("[range-end]", "", wordBytes),
+  )
+    .option("--rev <revision>", "read the state at this revision")
+    .option("--limit <count>", "largest number of keys")
+    .option("--keys-only", "leave out the values")
+    .option("--count-only", "print only the number of keys")
+    .option("--print-value-only", "print only the values; only with -w simple")
+    .option("--sort-by <target>", "CREATE, KEY, MODIFY, VALUE or VERSION")
+    .option("--order <order>", "ASCEND or DESCEND")
+    .option("--consistency <mode>", "l: linearizable; s: serializable, faster and possibly stale", "l")
+    .action(
+      async (
+        key: Uint8Array,
+        end: Uint8Array | undefined,
+        flags: GetFlags & KvFlags & { readonly printValueOnly?: boolean },
+      ) => {
+        const format = parseOutputFormat(flags.writeOut);
+        const onlyValues = flags.printValueOnly ?? false;
+        if (onlyValues && format !== "simple") throw usageError("--print-value-only is only for -w simple.");
+        if (onlyValues && flags.countOnly === true)
+          throw usageError("--print-value-only and --count-only exclude one another.");
+        const range = keyRange(key, withEnd(flags, end));
+        const options = rangeOptions(flags);
+        const result = await withClient(flags, (client) => client.range(range, options));
+        const shown = shownBy(flags, format)(result);
+        process.stdout.write(
+          onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true),
+        );
+      },
+    );
+}
+
+export function delCommand(): Command {
+  return keyOptions(
+    hexOption(clusterCommand("del"))
+      .description("delete a key or a range of keys")
+      .argument("<key>", "", wordBytes)
+      .argument("[range-end]", "", wordBytes),
+  )
+    .option("--prev-kv", "also print the deleted keys and values")
+    .action(
+      async (
+        key: Uint8Array,
+        end: Uint8Array | undefined,
+        flags: KeyFlags & KvFlags & { prevKv?: boolean },
+      ) => {
+        const format = parseOutputFormat(flags.writeOut);
+        const range = keyRange(key, withEnd(flags, end));
+        const result = await withClient(flags, (client) =>
+          client.deleteRange(range, { previous: flags.prevKv ?? false }),
+        );
+        process.stdout.write(renderDelete(shownBy(flags, format)(result), format));
+      },
+    );
+}
+
+export function txnCommand(): Command {
+  return hexOption(clusterCommand("txn"))
+    .description(
+      "run a transaction from standard input: conditions, operations if they hold, operations if not; an empty line after each part",
+    )
+    .option("-i, --interactive", "print a title before each part")
+    .addOption(new Option("--no-interactive").hideHelp())
+    .action(async (flags: KvFlags & { readonly interactive?: boolean }) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const plan = parseTransaction(await readTransaction(flags.interactive ?? false));
+      const result = await withClient(flags, (client) =>
+        client
+          .txn()
+          .if(...plan.conditions)
+          .then(...plan.then)
+          .else(...plan.otherwise)
+          .commit(),
+      );
+      process.stdout.write(renderTransaction(shownBy(flags, format)(result), format));
+    });
+}
+
+export function compactCommand(): Command {
+  return clusterCommand("compact")
+    .alias("compaction")
+    .description("delete the history before a revision")
+    .argument("<revision>")
+    .option("--physical", "wait until a member has also freed the space")
+    .action(async (text: string, flags: OutputFlags & { readonly physical?: boolean }) => {
+      const revision = wholeNumber("revision", text);
+      await withClient(flags, (client) => client.compact(revision, { physical: flags.physical ?? false }));
+      process.stdout.write(`compacted revision ${revision}\n`);
+    });
+}
+
+function withEnd<T extends KeyFlags>(flags: T, end: Uint8Array | undefined): T {
+  if (end === undefined) return flags;
+  if (flags.rangeEnd !== undefined) throw usageError("The end of the range is given twice.");
+  return { ...flags, rangeEnd: end };
+}

@@ -1,0 +1,60 @@
+import { messageOf } from "@quorate/base";
+import { exactly, type HeldLock, type QuorateClient } from "@quorate/client";
+import type { Command } from "commander";
+import { CommandError } from "../terminal/command-error";
+import { wordBytes } from "../terminal/word-bytes";
+import { clusterCommand, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
+import { withClient } from "../connection/connection";
+import { runCommand } from "./run-command";
+import { anyAborted, interruptible } from "../terminal/interruption";
+import { renderRange } from "../output/kv-output";
+import { parseOutputFormat, type OutputFormat } from "../output/output-format";
+import { shownBy } from "../output/simple-text";
+
+interface LockFlags extends OutputFlags {
+  readonly ttl: string;
+}
+
+/** `quorate lock`. It uses the same locks as `etcdctl lock`. */
+export function lockCommand(): Command {
+  return clusterCommand("lock")
+    .description("wait for a lock, then run a command, or hold the lock until Ctrl-C")
+    .argument("<name>", "", wordBytes)
+    .argument("[command...]", "command after --, whose exit code is returned")
+    .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
+    .action(async (name: Uint8Array, words: readonly string[], flags: LockFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const ttlSeconds = ttlSecondsOf("--ttl", flags.ttl);
+      process.exitCode = await withClient(flags, (client) =>
+        interruptible(async (signal) => {
+          await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });
+          const [program, ...args] = words;
+          if (program === undefined) await hold(client, lock, format, signal);
+          const exitCode = program === undefined ? 0 : await runUnder(lock, [program, ...args]);
+          if (lock.lost.aborted) throw new CommandError(messageOf(lock.lost.reason));
+          return exitCode;
+        }),
+      );
+    });
+}
+
+async function hold(
+  client: QuorateClient,
+  lock: HeldLock,
+  format: OutputFormat,
+  signal: AbortSignal,
+): Promise<void> {
+  const result = await client.range(exactly(lock.key), { signal });
+  process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
+  await anyAborted(signal, lock.lost);
+}
+
+/** Sets etcdctl's variables for the command. The fencing token is additional: the command can pass it on to protect other systems. */
+function runUnder(lock: HeldLock, command: readonly [string, ...string[]]): Promise<number> {
+  const environment = {
+    ETCD_LOCK_KEY: lock.keyText,
+    ETCD_LOCK_REV: `${lock.revision}`,
+    QUORATE_FENCING_TOKEN: `${lock.fencingToken}`,
+  };
+  return runCommand(command, environment, lock.lost);
+}

@@ -1,0 +1,20 @@
+import type { PutOptions } from "@quorate/client";
+import { usageError } from "../terminal/command-error";
+import { leaseIdOf } from "../connection/cluster-command";
+
+export interface PutFlags {
+  readonly lease?: string;
+  readonly prevKv?: boolean;
+  readonly ignoreValue?: boolean;
+  readonly ignoreLease?: boolean;
+}
+
+/** @throws {CommandError} The flags contradict each other or the value. */
+export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutOptions {
+  const { prevKv: previous = false, ignoreValue = false, ignoreLease = false } = flags;
+  if (ignoreValue && value !== undefined)
+    throw usageError("--ignore-value keeps the value of the key. Leave out the new one.");
+  const lease = flags.lease === undefined ? 0n : leaseIdOf("--lease", flags.lease);
+  if (ignoreLease && lease !== 0n) throw usageError("--ignore-lease and --lease exclude one another.");
+  return { lease, previous, ignoreValue, ignoreLease };
+}

@@ -1,0 +1,95 @@
+import {
+  between,
+  exactly,
+  prefix,
+  startingAt,
+  type Bytes,
+  type KeyRange,
+  type RangeOptions,
+  type SortTarget,
+} from "@quorate/client";
+import { usageError } from "../terminal/command-error";
+
+export interface KeyFlags {
+  readonly prefix?: boolean;
+  readonly fromKey?: boolean;
+  readonly rangeEnd?: Bytes;
+}
+
+export interface GetFlags extends KeyFlags {
+  readonly rev?: string;
+  readonly limit?: string;
+  readonly keysOnly?: boolean;
+  readonly countOnly?: boolean;
+  readonly sortBy?: string;
+  readonly order?: string;
+  readonly consistency?: string;
+}
+
+const SORT_TARGETS: Readonly<Record<string, SortTarget>> = {
+  CREATE: "create",
+  KEY: "key",
+  MODIFY: "mod",
+  VALUE: "value",
+  VERSION: "version",
+};
+
+/** @throws {CommandError} The flags contradict each other, or the key is empty. */
+export function keyRange(key: Bytes, flags: KeyFlags): KeyRange {
+  const ways = [flags.prefix === true, flags.fromKey === true, flags.rangeEnd !== undefined].filter(Boolean);
+  if (ways.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
+  if (flags.prefix === true) return prefix(key);
+  if (flags.fromKey === true) return startingAt(key);
+  if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.");
+  // An empty end is no end, as in etcdctl. To the cluster it would mean all keys from this one on.
+  return flags.rangeEnd?.length ? between(key, flags.rangeEnd) : exactly(key);
+}
+
+/** @throws {CommandError} A flag has an invalid value. */
+export function rangeOptions(flags: GetFlags): RangeOptions {
+  if (flags.keysOnly === true && flags.countOnly === true) {
+    throw usageError("--keys-only and --count-only exclude one another.");
+  }
+  const sortBy = flags.sortBy === undefined ? undefined : SORT_TARGETS[flags.sortBy.toUpperCase()];
+  if (flags.sortBy !== undefined && sortBy === undefined) {
+    throw usageError(`--sort-by "${flags.sortBy}" is not one of ${Object.keys(SORT_TARGETS).join(", ")}.`);
+  }
+  const order = orderOf(flags.order);
+  return {
+    revision: wholeNumber("--rev", flags.rev),
+    limit: wholeNumber("--limit", flags.limit),
+    keysOnly: flags.keysOnly ?? false,
+    countOnly: flags.countOnly ?? false,
+    serializable: isSerializable(flags.consistency),
+    ...(sortBy === undefined ? {} : { sortBy }),
+    ...(order === undefined ? {} : { order }),
+  };
+}
+
+function orderOf(text: string | undefined): RangeOptions["order"] {
+  switch (text?.toUpperCase()) {
+    case undefined:
+      return undefined;
+    case "ASCEND":
+      return "ascending";
+    case "DESCEND":
+      return "descending";
+    default:
+      throw usageError(`--order "${text ?? ""}" is neither ASCEND nor DESCEND.`);
+  }
+}
+
+function isSerializable(consistency = "l"): boolean {
+  if (consistency !== "l" && consistency !== "s") {
+    throw usageError(`--consistency "${consistency}" is neither l (linearizable) nor s (serializable).`);
+  }
+  return consistency === "s";
+}
+
+export function wholeNumber(flag: string, text: string | undefined): number {
+  if (text === undefined) return 0;
+  const value = Number(text);
+  if (!/^\d+$/.test(text) || !Number.isSafeInteger(value))
+    throw usageError(`${flag} "${text}" is not a whole number.`);
+  return value;
+}

@@ -1,0 +1,169 @@
+import {
+  compare,
+  operation,
+  type CompareOperator,
+  type Condition,
+  type Operation,
+  type TransactionPlan,
+} from "@quorate/client";
+import { CommandError, usageError } from "../terminal/command-error";
+import { goBoolean } from "@quorate/member";
+import { wordBytes } from "../terminal/word-bytes";
+import { leaseIdOf } from "../connection/cluster-command";
+import { putOptions, type PutFlags } from "./put-flags";
+import { keyRange, rangeOptions, type GetFlags } from "./range-flags";
+import { trimmed, unquoted, words } from "./txn-words";
+
+/**
+ * Parses a transaction in etcdctl's format. It has three blocks, each followed by an empty line: conditions, operations if all
+ * conditions hold, and operations if not.
+ *
+ * ```text
+ * mod("lock") = "0"
+ *
+ * put lock "me"
+ *
+ * get lock
+ * ```
+ *
+ * @throws {CommandError} A line is invalid. The message quotes it.
+ */
+export function parseTransaction(text: string): TransactionPlan {
+  const blocks: string[][] = [[]];
+  for (const line of text
+    .replace(/^\ufeff/, "")
+    .split("\n")
+    .map(trimmed)) {
+    if (line !== "") blocks.at(-1)!.push(line);
+    else blocks.push([]);
+  }
+  const [conditions = [], then = [], otherwise = [], ...rest] = blocks;
+  const surplus = rest.flat()[0];
+  if (surplus !== undefined) {
+    throw usageError(`txn: "${surplus}" comes after the third block. An empty line ends a block.`);
+  }
+  return {
+    conditions: parseLines(conditions, parseCondition),
+    then: parseLines(then, parseOperation),
+    otherwise: parseLines(otherwise, parseOperation),
+  };
+}
+
+function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[] {
+  return lines.map((line) => {
+    try {
+      return parse(line);
+    } catch (error) {
+      throw error instanceof CommandError ? usageError(`txn: "${line}": ${error.message}`) : error;
+    }
+  });
+}
+
+/** A value doesn't begin like an operator, so that `>=` isn't read as `>`. */
+const CONDITION =
+  /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
+
+function parseCondition(line: string): Condition {
+  const [, target, quotedKey = "", sign, quotedValue = ""] = CONDITION.exec(line) ?? [];
+  if (target === undefined)
+    throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
+  const [key, operator, value] = [
+    wordBytes(operand(quotedKey)),
+    sign as CompareOperator,
+    operand(quotedValue),
+  ];
+  switch (target.toLowerCase()) {
+    case "ver":
+    case "version":
+      return compare.version(key, operator, wholeNumber(value));
+    case "c":
+    case "create":
+      return compare.createRevision(key, operator, wholeNumber(value));
+    case "m":
+    case "mod":
+      return compare.modRevision(key, operator, wholeNumber(value));
+    case "val":
+    case "value":
+      return compare.value(key, operator, wordBytes(value));
+    case "lease":
+      return compare.lease(key, operator, leaseIdOf("The value", value));
+    default:
+      throw usageError(`"${target}" in this condition is not one of version, create, mod, value, lease.`);
+  }
+}
+
+/** etcdctl takes Go's backquotes in conditions, but not in operations. */
+function operand(text: string): string {
+  return /^`([^`]*)`$/.exec(text)?.[1] ?? unquoted(text);
+}
+
+function wholeNumber(text: string): number {
+  const value = Number(text);
+  if (!/^[+-]?\d+$/.test(text) || !Number.isSafeInteger(value))
+    throw usageError(`"${text}" is not a whole number.`);
+  return value;
+}
+
+/** Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`. */
+const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency"]);
+const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
+  [
+    "get",
+    ["prefix", "from-key", "limit", "rev", "keys-only", "count-only", "sort-by", "order", "consistency"],
+  ],
+  ["del", ["prefix", "from-key", "prev-kv"]],
+]);
+
+function parseOperation(line: string): Operation {
+  const [verb = "", ...rest] = words(line);
+  const allowed = OPERATION_FLAGS.get(verb);
+  if (allowed === undefined) throw usageError("It does not begin with put, get or del.");
+  const { flags, positional, dashed } = split(rest, allowed);
+  const [key, second, ...surplus] = positional.map(wordBytes);
+  if (key === undefined) throw usageError("It names no key.");
+  if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
+  if (verb === "put") {
+    if (second === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
+    return operation.put(key, second ?? "", putOptions(flags, second));
+  }
+  // A misspelt flag must not become the start of a range.
+  if (second !== undefined && dashed !== undefined)
+    throw usageError(`${dashed} is not a flag. If it is a key, write -- before it.`);
+  const range = keyRange(key, second === undefined ? flags : { ...flags, rangeEnd: second });
+  if (verb === "del") return operation.deleteRange(range, { previous: flags.prevKv ?? false });
+  return operation.range(range, rangeOptions(flags));
+}
+
+interface SplitWords {
+  readonly flags: PutFlags & GetFlags;
+  readonly positional: readonly string[];
+  /** The first positional word before `--` that begins with a dash. */
+  readonly dashed: string | undefined;
+}
+
+function split(given: readonly string[], allowed: readonly string[]): SplitWords {
+  const flags: Record<string, string | boolean> = {};
+  const positional: string[] = [];
+  let at = 0;
+  for (; at < given.length && given[at] !== "--"; at += 1) {
+    const [, name, value] = /^--([a-z][a-z-]*)(?:=(.*))?$/s.exec(given[at]!) ?? [];
+    if (name === undefined) {
+      positional.push(given[at]!);
+      continue;
+    }
+    if (!allowed.includes(name)) throw usageError(`--${name} is not one of --${allowed.join(", --")}.`);
+    const takesNext = value === undefined && VALUE_FLAGS.has(name);
+    if (takesNext) at += 1;
+    const field = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+    flags[field] = flagValue(name, takesNext ? (given[at] ?? "") : value);
+  }
+  const dashed = positional.find((word) => /^-./s.test(word));
+  return { flags, positional: [...positional, ...given.slice(at + 1)], dashed };
+}
+
+function flagValue(name: string, text = "true"): string | boolean {
+  const value = VALUE_FLAGS.has(name) ? unquoted(text) : goBoolean(text);
+  if (value === undefined) throw usageError(`--${name} "${text}" is neither true nor false.`);
+  return value;
+}

@@ -1,0 +1,70 @@
+import { parseHexId } from "@quorate/base";
+import { Command, Option } from "commander";
+import { usageError } from "../terminal/command-error";
+import { wordBytes } from "../terminal/word-bytes";
+import { endpointOptions } from "../endpoints/endpoint-flags";
+import type { ConnectionFlags } from "./cluster-address";
+
+export interface OutputFlags extends ConnectionFlags {
+  readonly writeOut?: string;
+}
+
+/** Makes a command for a running cluster, with the flags that all such commands have. */
+export function clusterCommand(name: string): Command {
+  return brokerOptions(endpointOptions(new Command(name)))
+    .option(
+      "--user <name[:password]>",
+      "user of the cluster; the password is asked for if it is missing (env ETCDCTL_USER)",
+    )
+    .option("--password <password>", "password of that user (env ETCDCTL_PASSWORD)");
+}
+
+/** Adds the flags of a command that reaches the cluster through a broker. */
+export function brokerOptions(of: Command): Command {
+  return of
+    .option("--nats-url <url>", "addresses of the cluster's brokers, with commas (env QUORATE_NATS_URL)")
+    .option("--cluster <name>", "name of the cluster (env QUORATE_CLUSTER)")
+    .option(
+      "--data-dir <dir>",
+      "data directory of a development cluster, instead of --nats-url and --cluster",
+    )
+    .option(
+      "--broker-credentials <file>",
+      "file with this user's secret for the broker (env QUORATE_BROKER_CREDENTIALS)",
+    )
+    .option("--broker-trusted-ca-file <file>", "file with the CA of the brokers' certificates")
+    .option("--broker-cert-file <file>", "file with this user's certificate, for brokers that ask for one")
+    .option("--broker-key-file <file>", "file with the key of that certificate")
+    .option("--timeout <seconds>", "longest wait for an answer (5)")
+    .addOption(
+      new Option("-w, --write-out <format>", "simple, json, fields or table (simple)").env(
+        "ETCDCTL_WRITE_OUT",
+      ),
+    );
+}
+
+/** Adds the flags that select a range of keys. */
+export function keyOptions(of: Command): Command {
+  return of
+    .option("--prefix", "all keys that begin with <key>")
+    .option("--from-key", "<key> and all keys after it")
+    .option("--range-end <key>", "up to, but without, this key", wordBytes);
+}
+
+/** @throws {CommandError} */
+export function leaseIdOf(what: string, text: string): bigint {
+  try {
+    return BigInt.asIntN(64, parseHexId(text));
+  } catch {
+    throw usageError(`${what} "${text}" is not a lease id in hexadecimal.`);
+  }
+}
+
+/** @throws {CommandError} */
+export function ttlSecondsOf(what: string, text: string): number {
+  const seconds = Number(text);
+  if (!/^-?\d+$/.test(text) || !Number.isSafeInteger(seconds)) {
+    throw usageError(`${what} "${text}" is not a whole number of seconds.`);
+  }
+  return seconds;
+}

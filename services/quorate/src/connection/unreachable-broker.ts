@@ -1,0 +1,59 @@
+import { resolve } from "node:path";
+import { messageOf } from "@quorate/base";
+import { BrokerAccessError } from "@quorate/transport-nats";
+import { CommandError } from "../terminal/command-error";
+import { DATA_DIR_DEFAULT, readClusterFile } from "./cluster-file";
+import { commandFor, shownPath } from "./hints";
+import type { ClusterAddress } from "./cluster-address";
+
+/** Makes the error for a broker that doesn't take the connection, with what to do about it. */
+export function brokerError(address: ClusterAddress, cause: unknown): CommandError {
+  if (cause instanceof BrokerAccessError) return new CommandError(`${cause.message}.`, 2, { cause });
+  const options = { cause };
+  const { code } = cause as { code?: unknown };
+  if (
+    code === "broker-refused" &&
+    address.flags.brokerCredentials === undefined &&
+    !address.servers.includes("@")
+  )
+    return new CommandError(
+      `The broker at ${address.servers} lets nobody in without a secret. Give --endpoints for a client address, ` +
+        "--data-dir for a member on this machine, or --broker-credentials.",
+      1,
+      options,
+    );
+  if (code !== "broker-unreachable") return new CommandError(`${messageOf(cause)}.`, 1, options);
+  const where = withoutLogin(address.servers);
+  if (address.isDevelopment) return new CommandError(developmentText(address, where), 1, options);
+  const servers = address.servers.split(",");
+  const isClientAddress = servers.some((url) => /:2379$/.test(url));
+  const advice = isClientAddress
+    ? "Port 2379 is usually a client address: give it with --endpoints."
+    : "Start the broker, or correct --nats-url. To reach a member at its client address, give --endpoints HOST:2379.";
+  return new CommandError(`No broker answers at ${where}${reasonOf(cause as Error)}. ${advice}`, 1, options);
+}
+
+function developmentText({ flags }: ClusterAddress, where: string): string {
+  const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
+  const file = readClusterFile(dataDir);
+  const cluster = `the development cluster in ${shownPath(dataDir)}`;
+  if (file?.supervisor === undefined)
+    return `Cannot reach ${cluster}: it is stopped. Start it with \`${commandFor(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
+  const broker = file.processes.find(({ service }) => service === "nats-server");
+  const remedy =
+    broker === undefined
+      ? "Start it again."
+      : `Start it with \`${commandFor(dataDir, `dev start ${broker.name}`)}\`.`;
+  return `Cannot reach ${cluster}: its broker doesn't answer at ${where}. ${remedy}`;
+}
+
+function reasonOf({ cause }: Error): string {
+  if (cause === undefined) return "";
+  const text = messageOf(cause);
+  return text.includes("CONNECTION_REFUSED") ? ": nothing listens there" : `: ${text}`;
+}
+
+/** Removes users and passwords from the addresses. */
+export function withoutLogin(urls: string): string {
+  return urls.replaceAll(/[^@/,]*@/g, "");
+}
