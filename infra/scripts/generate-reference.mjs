@@ -17,14 +17,14 @@ import {
 import { declaredRpcs } from "../../libs/wire/dist/index.js";
 import { AgentMetrics } from "../../services/backup-agent/dist/agent-metrics.js";
 import { parseAgentOptions } from "../../services/backup-agent/dist/options.js";
-import { LimitCounters } from "../../services/kv-gateway/dist/limits/limit-counters.js";
-import { registerAuditMetrics } from "../../services/kv-gateway/dist/metrics/audit-metrics.js";
-import { CallMeters } from "../../services/kv-gateway/dist/metrics/call-meters.js";
-import { GatewayMetrics } from "../../services/kv-gateway/dist/metrics/gateway-metrics.js";
+import { LimitCounters } from "../../services/kv-gateway/dist/middleware/limits/limit-counters.js";
+import { registerAuditMetrics } from "../../services/kv-gateway/dist/monitoring/audit-metrics.js";
+import { CallMeters } from "../../services/kv-gateway/dist/middleware/metrics/call-meters.js";
+import { GatewayMetrics } from "../../services/kv-gateway/dist/monitoring/gateway-metrics.js";
 import {
   registerCertificateMetrics,
   registerNamedMetrics,
-} from "../../services/kv-gateway/dist/metrics/inspection-metrics.js";
+} from "../../services/kv-gateway/dist/monitoring/inspection-metrics.js";
 import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
 import { parseGatewayOptions } from "../../services/kv-gateway/dist/options.js";
 import { parseMemberOptions } from "../../services/member/dist/options/member-options.js";

@@ -1,6 +1,6 @@
 import { invariant } from "@quorate/base";
-import { statusOf } from "../../services/kv-gateway/src/grpc/status";
-import type { CallOutcome } from "../../services/kv-gateway/src/routing/routed-call";
+import { statusOf } from "../../services/kv-gateway/src/call/status";
+import type { CallOutcome } from "../../services/kv-gateway/src/call/routed-call";
 import { answerOf, type Outcome, type Subject } from "../compatibility/outcome";
 import type { KvRequest } from "../compatibility/request-generator";
 import { etcdMethods } from "../harness/etcd-client";

@@ -1,5 +1,5 @@
 import { type Prng, randomInteger, type VirtualTime } from "@quorate/base";
-import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/routing/routed-call";
+import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import {
   mayChange,
   type Operation,

@@ -4,8 +4,8 @@ import { NO_TRACER } from "@quorate/service";
 import type { LeaseId } from "@quorate/lease";
 import type { Transport } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead, Subjects } from "@quorate/wire";
-import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/routing/routed-call";
-import type { ApiMethod } from "../../services/kv-gateway/src/operations/api-method";
+import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
+import type { ApiMethod } from "../../services/kv-gateway/src/call/api-method";
 import { Gateway } from "../../services/kv-gateway/src/gateway";
 import { LARGE_LIMITS, type SmallLimits } from "./small-limits";
 

@@ -9,7 +9,7 @@ import {
 } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { etcdserverpb, type mvccpb, saturatingNumber, signedId, type WireInt64 } from "@quorate/wire";
-import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/watch/watch-stream";
+import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
 import type { KeySpan } from "../checkers/history";
 import { HistoryViolation } from "../checkers/violation";
 import type { WatchRecord } from "../checkers/watches";

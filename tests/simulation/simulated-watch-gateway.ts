@@ -5,8 +5,8 @@ import type { MemoryNetwork } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../services/kv-gateway/src/routing/leader-tracker";
 import { NodeQueries } from "../../services/kv-gateway/src/routing/node-queries";
-import { WatchApi } from "../../services/kv-gateway/src/services/watch-api";
-import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/watch/watch-stream";
+import { WatchApi } from "../../services/kv-gateway/src/api/watch/watch-api";
+import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
 
 export interface SimulatedWatchGatewayOptions {
   readonly name: string;

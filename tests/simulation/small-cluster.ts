@@ -2,7 +2,7 @@ import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "@quorate/transport";
 import { etcdserverpb, parseClusterName, Subjects, type RawCommand } from "@quorate/wire";
-import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/routing/routed-call";
+import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import { SimulatedGateway } from "./simulated-gateway";
 import { SimulatedMember } from "./simulated-member";
 import type { SimulatedMemberOptions } from "./simulated-member-options";

@@ -1,8 +1,8 @@
 import { QuorateError } from "./errors";
-import { between, everyKey, exactly, prefix, startingAt } from "./key-range";
+import { between, everyKey, exactly, prefix, startingAt } from "./values/key-range";
 import type { QuorateClient } from "./quorate-client";
 import { RecipeBench } from "../testing/recipe-bench";
-import { compare, operation } from "./transaction";
+import { compare, operation } from "./kv/transaction";
 
 // What TypeScript can't catch: data without types, and programs in JavaScript.
 const NOT_BYTES: [string, unknown][] = [

@@ -1,5 +1,5 @@
 import "./missing-features";
-export { ClusterAuth, type AuthStatus, type KeyAccess, type KeyPermission } from "./auth/cluster-auth";
+export { ClusterAuth, type AuthStatus, type KeyAccess, type KeyPermission } from "./admin/cluster-auth";
 export {
   Bucket,
   type BucketDeleteOptions,
@@ -11,7 +11,12 @@ export type { BucketEntry } from "./bucket/bucket-entry";
 export { BucketWatch, type BucketEvent } from "./bucket/bucket-watch";
 export { InvalidValueError } from "./bucket/invalid-value-error";
 export type { InputOf, OutputOf, ParseSchema, Schema, StandardSchema } from "./bucket/schema";
-export type { ClientTransport, EndpointConnection, WatchListener, WatchStream } from "./client-transport";
+export type {
+  ClientTransport,
+  EndpointConnection,
+  WatchListener,
+  WatchStream,
+} from "./calls/client-transport";
 export type { BrokerOptions, SharedConnectionOptions } from "./connection/connect";
 export type {
   NatsConnectionLike,
@@ -24,7 +29,7 @@ export type {
 export { BrokerAccessError, BrokerRefusedError, BrokerUnreachableError } from "@quorate/transport-nats";
 export { ClusterNameError } from "@quorate/wire";
 export { KeyConflictError, QuorateError, type Outcome, type QuorateErrorCode } from "./errors";
-export type { TimeToLiveOptions } from "./expiring-leases";
+export type { TimeToLiveOptions } from "./kv/expiring-leases";
 export type { DeletedKey, DeletedKeys } from "./history/deleted-keys";
 export type { HistoryOptions, KeyHistory, KeyVersion } from "./history/key-history";
 export {
@@ -37,20 +42,20 @@ export type { Decode } from "./informer/informer-cache";
 export type { InformerEntry, InvalidEntry } from "./informer/informer-entry";
 export type { InformerEvent } from "./informer/informer-event";
 export type { InformerEvents } from "./informer/informer-events";
-export type { Bytes } from "./bytes";
-export { between, everyKey, exactly, prefix, startingAt, type KeyRange } from "./key-range";
-export { KeyValue, type KeyValueFields } from "./key-value";
-export { Lease, LeaseLostError, type LeaseCalls, type LeaseFields } from "./lease";
-export { AccessError, accessReasonOf, type AccessErrorReason } from "./login/access-error";
+export type { Bytes } from "./values/bytes";
+export { between, everyKey, exactly, prefix, startingAt, type KeyRange } from "./values/key-range";
+export { KeyValue, type KeyValueFields } from "./values/key-value";
+export { Lease, LeaseLostError, type LeaseCalls, type LeaseFields } from "./kv/lease";
+export { AccessError, accessReasonOf, type AccessErrorReason } from "./calls/access-error";
 export type { Credentials, CredentialsSource } from "./login/credentials";
-export type { LoginSession, RequestLogin } from "./login/login-session";
+export type { LoginSession, RequestLogin } from "./calls/login-session";
 export {
   ClusterMembership,
   type MemberAddition,
   type MembershipChange,
   type NewMember,
-} from "./membership/cluster-membership";
-export type { CallOptions } from "./pending-call";
+} from "./admin/cluster-membership";
+export type { CallOptions } from "./calls/pending-call";
 export {
   QuorateClient,
   type ClientDependencies,
@@ -72,7 +77,7 @@ export { Election, Leadership } from "./recipes/election";
 export { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./recipes/leader-events";
 export { HeldLock, Mutex } from "./recipes/mutex";
 export type { RecipeOptions, WaitOptions } from "./recipes/recipe-dependencies";
-export type { ListOptions } from "./range-pages";
+export type { ListOptions } from "./kv/range-pages";
 export {
   rangeRequest,
   type CreateOptions,
@@ -81,7 +86,7 @@ export {
   type RangeOptions,
   type ReadOptions,
   type SortTarget,
-} from "./requests";
+} from "./kv/requests";
 export {
   keyValueOf,
   rangeResult,
@@ -99,7 +104,7 @@ export {
   type RangeResult,
   type ResponseHeader,
   type TransactionResult,
-} from "./results";
+} from "./values/results";
 export { Session } from "./session/session";
 export type { TransactOptions } from "./transact/transact";
 export type { Transaction } from "./transact/transaction-scope";
@@ -112,12 +117,12 @@ export {
   type Condition,
   type Operation,
   type TransactionPlan,
-} from "./transaction";
+} from "./kv/transaction";
 export {
   WatchConnection,
   type WatchConnectionDependencies,
   type WatchConnectionOptions,
-} from "./watch/watch-connection";
+} from "./calls/watch-connection";
 export {
   Watch,
   WatchCompactedError,
@@ -125,7 +130,7 @@ export {
   type WatchEvent,
   type WatchOptions,
 } from "./watch/watch";
-export { ClusterInspection, type UsageOptions } from "./cluster-inspection";
+export { ClusterInspection, type UsageOptions } from "./admin/cluster-inspection";
 export type {
   Activity,
   BackupFacts,

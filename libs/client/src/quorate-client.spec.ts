@@ -9,9 +9,9 @@ import {
   type BatchCall,
 } from "@quorate/wire";
 import { QuorateError } from "./errors";
-import { between, prefix } from "./key-range";
+import { between, prefix } from "./values/key-range";
 import { QuorateClient } from "./quorate-client";
-import { compare, operation } from "./transaction";
+import { compare, operation } from "./kv/transaction";
 
 const BATCH_SUBJECT = "quorate.test.kv.batch";
 

@@ -11,14 +11,14 @@ import {
   wireId,
   type BatchCall,
 } from "@quorate/wire";
-import { ClusterAuth } from "./auth/cluster-auth";
-import { kept, type Bytes } from "./bytes";
+import { ClusterAuth } from "./admin/cluster-auth";
+import { kept, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import type { Schema } from "./bucket/schema";
-import { CallSender } from "./call-sender";
-import type { ClientTransport } from "./client-transport";
-import { ClusterInspection } from "./cluster-inspection";
-import { writeIf, type ConditionalWrite } from "./conditional-write";
+import { CallSender } from "./calls/call-sender";
+import type { ClientTransport } from "./calls/client-transport";
+import { ClusterInspection } from "./admin/cluster-inspection";
+import { writeIf, type ConditionalWrite } from "./kv/conditional-write";
 import {
   checkConnectOptions,
   connectToBroker,
@@ -27,25 +27,25 @@ import {
   type SharedConnectionOptions,
 } from "./connection/connect";
 import { QuorateError } from "./errors";
-import { ExpiringLeases, type TimeToLiveOptions } from "./expiring-leases";
+import { ExpiringLeases, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { deletedKeysOf, type DeletedKeys } from "./history/deleted-keys";
 import { historyOf, type HistoryOptions, type KeyHistory, type Past } from "./history/key-history";
 import { PastEvents } from "./history/past-events";
 import { Informer, type InformerOptions } from "./informer/informer";
-import { exactly, type KeyRange, rangeOf } from "./key-range";
-import type { KeyValue } from "./key-value";
-import { Lease } from "./lease";
+import { exactly, type KeyRange, rangeOf } from "./values/key-range";
+import type { KeyValue } from "./values/key-value";
+import { Lease } from "./kv/lease";
 import { checkCredentialsSource, type CredentialsSource } from "./login/credentials";
 import { Login } from "./login/login";
-import { ClusterMembership } from "./membership/cluster-membership";
-import { KeySpace } from "./namespace/key-space";
-import { checkOptions } from "./options";
-import type { CallOptions } from "./pending-call";
+import { ClusterMembership } from "./admin/cluster-membership";
+import { KeySpace } from "./kv/key-space";
+import { checkOptions } from "./calls/options";
+import type { CallOptions } from "./calls/pending-call";
 import { Election } from "./recipes/election";
 import { Mutex } from "./recipes/mutex";
 import type { RecipeOptions } from "./recipes/recipe-dependencies";
-import { rangePages, type ListOptions } from "./range-pages";
-import { repeat } from "./repeat";
+import { rangePages, type ListOptions } from "./kv/range-pages";
+import { repeat } from "./calls/repeat";
 import {
   deleteRangeRequest,
   putRequest,
@@ -55,7 +55,7 @@ import {
   type PutOptions,
   type RangeOptions,
   type ReadOptions,
-} from "./requests";
+} from "./kv/requests";
 import {
   alarmList,
   deleteResult,
@@ -77,7 +77,7 @@ import {
   type PutResult,
   type RangeResult,
   type TransactionResult,
-} from "./results";
+} from "./values/results";
 import { Session } from "./session/session";
 import { Markers } from "./transact/markers";
 import { transact, type TransactDependencies, type TransactOptions } from "./transact/transact";
@@ -89,9 +89,9 @@ import {
   transactionRequest,
   writes,
   type TransactionPlan,
-} from "./transaction";
+} from "./kv/transaction";
 import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
-import { givenId, givenWholeNumber } from "./whole-number";
+import { givenId, givenWholeNumber } from "./values/whole-number";
 
 export interface ClientOptions {
   /** The cluster's name. */

@@ -1,9 +1,9 @@
 import { utf8 } from "@quorate/base";
-import type { Bytes } from "./bytes";
+import type { Bytes } from "./values/bytes";
 import type { QuorateClient } from "./quorate-client";
-import { keyValueOf } from "./results";
-import { prefix } from "./key-range";
-import { compare, operation, type Operation } from "./transaction";
+import { keyValueOf } from "./values/results";
+import { prefix } from "./values/key-range";
+import { compare, operation, type Operation } from "./kv/transaction";
 import { RecipeBench } from "../testing/recipe-bench";
 
 type Call = (client: QuorateClient, key: Bytes, value: Bytes) => Promise<unknown>;

@@ -4,7 +4,7 @@ import { parseClusterName, Subjects } from "@quorate/wire";
 import type { Informer, InformerOptions } from "../src/informer/informer";
 import type { InformerEvent } from "../src/informer/informer-event";
 import type { InformerEvents } from "../src/informer/informer-events";
-import { prefix } from "../src/key-range";
+import { prefix } from "../src/values/key-range";
 import { QuorateClient } from "../src/quorate-client";
 import { ScriptedStore } from "./scripted-store";
 

@@ -1,6 +1,6 @@
 import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
 import { lastingPayload } from "./lasting-payload";
-import { MemoryNetwork } from "./memory-network";
+import { MemoryNetwork } from "./memory/memory-network";
 import { ProcessExchange } from "./process-exchange";
 import type { RequestResult, Transport } from "./transport";
 import { transportContract } from "../testing/transport.contract";

@@ -1,15 +1,15 @@
-export type { AuditedKey, AuditEntry } from "./audit/audit-entry";
-export { entryMatcher, type AuditQuery } from "./audit/audit-query";
-export { entryOf, searchAuditLog, type AuditSearchResult } from "./audit/audit-search";
-export type { AuditMessage } from "./audit/audit-server";
-export { AUDIT_SETTINGS, checkAuditSettings } from "./audit/audit-settings";
-export { isSelected, selectKey } from "./audit/key-selection";
-export { AUTH_SETTINGS } from "./auth/auth-settings";
-export { openAddresses } from "./client-port/open-addresses";
-export { ACCESS_SETTINGS } from "./http/access-settings";
+export type { AuditedKey, AuditEntry } from "./middleware/audit/audit-entry";
+export { entryMatcher, type AuditQuery } from "./middleware/audit/audit-query";
+export { entryOf, searchAuditLog, type AuditSearchResult } from "./middleware/audit/audit-search";
+export type { AuditMessage } from "./middleware/audit/audit-server";
+export { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";
+export { isSelected, selectKey } from "./middleware/audit/key-selection";
+export { AUTH_SETTINGS } from "./settings/auth-settings";
+export { openAddresses } from "./monitoring/open-addresses";
+export { ACCESS_SETTINGS } from "./settings/access-settings";
 export { Gateway, type GatewayDependencies, type GatewayOptions } from "./gateway";
-export { checkInspectionSettings, INSPECTION_SETTINGS } from "./inspection/inspection-settings";
-export { LIMIT_SETTINGS } from "./limits/limit-settings";
+export { checkInspectionSettings, INSPECTION_SETTINGS } from "./settings/inspection-settings";
+export { LIMIT_SETTINGS } from "./settings/limit-settings";
 export {
   KEEPALIVE_MS_MAX,
   parseGatewayOptions,

@@ -15,11 +15,11 @@ import {
   TLS_SETTINGS,
 } from "@quorate/service";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
-import { AUDIT_SETTINGS, checkAuditSettings } from "./audit/audit-settings";
-import { AUTH_SETTINGS } from "./auth/auth-settings";
-import { ACCESS_SETTINGS } from "./http/access-settings";
-import { checkInspectionSettings, INSPECTION_SETTINGS } from "./inspection/inspection-settings";
-import { LIMIT_SETTINGS } from "./limits/limit-settings";
+import { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";
+import { AUTH_SETTINGS } from "./settings/auth-settings";
+import { ACCESS_SETTINGS } from "./settings/access-settings";
+import { checkInspectionSettings, INSPECTION_SETTINGS } from "./settings/inspection-settings";
+import { LIMIT_SETTINGS } from "./settings/limit-settings";
 
 /** The default of `--max-request-bytes`, as in etcd. */
 export const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;

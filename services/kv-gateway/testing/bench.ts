@@ -11,7 +11,7 @@ import {
   type CallOutcome,
   type ReadCall,
   type WriteCall,
-} from "../src/routing/routed-call";
+} from "../src/call/routed-call";
 import { TimeoutCause } from "../src/routing/timeout-cause";
 import { ScriptedNode } from "./scripted-node";
 

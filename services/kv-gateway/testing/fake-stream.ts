@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@quorate/wire";
-import type { CallContext } from "../src/operations/api-method";
-import type { StreamCall, StreamMethod, StreamSink } from "../src/operations/stream-method";
+import type { CallContext } from "../src/call/api-method";
+import type { StreamCall, StreamMethod, StreamSink } from "../src/call/stream-method";
 
 /** One stream as its method sees it. */
 export interface FakeStream {

@@ -1,9 +1,9 @@
 import { systemClock } from "@quorate/base";
 import { MetricRegistry } from "@quorate/service";
 import type { ApiMethods } from "../src/operations/methods";
-import { GrpcServer, type GrpcServerOptions } from "../src/grpc/server";
-import type { FailureListener } from "../src/grpc/call";
-import { CallMeters } from "../src/metrics/call-meters";
+import { GrpcServer, type GrpcServerOptions } from "../src/front/grpc/server";
+import type { FailureListener } from "../src/front/grpc/call";
+import { CallMeters } from "../src/middleware/metrics/call-meters";
 
 /** Returns a gRPC server without a gateway around it. */
 export function grpcServer(

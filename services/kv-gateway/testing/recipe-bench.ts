@@ -1,10 +1,10 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, wireId } from "@quorate/wire";
 import { ScriptedFanout } from "../../../libs/client/testing/scripted-fanout";
-import type { CallOutcome } from "../src/routing/routed-call";
-import type { Abandonable, ApiMethod, CallContext } from "../src/operations/api-method";
+import type { CallOutcome } from "../src/call/routed-call";
+import type { Abandonable, ApiMethod, CallContext } from "../src/call/api-method";
 import type { GatewayOptions } from "../src/gateway";
-import { grpcStatusOf } from "../src/grpc/status";
+import { grpcStatusOf } from "../src/call/status";
 import { SharedStore } from "./shared-store";
 import { testGateway, type TestGateway } from "./test-gateway";
 

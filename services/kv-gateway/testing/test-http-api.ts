@@ -1,12 +1,12 @@
 import { systemClock, systemScheduler } from "@quorate/base";
 import { MetricRegistry, StopNotice } from "@quorate/service";
 import { apiMethods } from "../src/operations/methods";
-import type { StreamMethod } from "../src/operations/stream-method";
-import type { ClientPort, ClientPortOptions } from "../src/client-port/client-port";
-import { ClientPortServer } from "../src/client-port/client-port-server";
-import { httpApi, type HttpApi } from "../src/http/http-api";
-import { IncompleteRequests } from "../src/limits/incomplete-requests";
-import { CallMeters } from "../src/metrics/call-meters";
+import type { StreamMethod } from "../src/call/stream-method";
+import type { ClientPort, ClientPortOptions } from "../src/front/client-port/client-port";
+import { ClientPortServer } from "../src/front/client-port/client-port-server";
+import { httpApi, type HttpApi } from "../src/front/http/http-api";
+import { IncompleteRequests } from "../src/middleware/limits/incomplete-requests";
+import { CallMeters } from "../src/middleware/metrics/call-meters";
 import { memberId } from "./bench";
 import { RawConnection } from "./http-client";
 import { testGateway, type TestGateway } from "./test-gateway";

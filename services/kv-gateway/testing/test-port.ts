@@ -3,7 +3,7 @@ import {
   type ClientPortOptions,
   type ConnectionTaker,
   type ProtocolServers,
-} from "../src/client-port/client-port";
+} from "../src/front/client-port/client-port";
 
 /** Opens a free port. Connections of protocols without a server are closed. */
 export function testPort(

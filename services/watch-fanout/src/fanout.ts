@@ -29,14 +29,14 @@ import {
   SERVICE_QUEUE,
   type Subjects,
 } from "@quorate/wire";
-import type { Application } from "./access/watch-permissions";
-import { FanoutActor, type FanoutMessage } from "./actors/fanout-actor";
-import { FeedFollower } from "./actors/feed-follower";
-import { HistoryReader } from "./actors/history-reader";
+import type { Application } from "./watch-permissions";
+import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
+import { FeedFollower } from "./feed/feed-follower";
+import { HistoryReader } from "./feed/history-reader";
 import { JsonRequests } from "./json/json-requests";
 import type { JsonHeartbeat } from "./json/json-watches";
-import { PublisherCandidate } from "./actors/publisher-candidate";
-import { RevisionReader } from "./actors/revision-reader";
+import { PublisherCandidate } from "./publishing/publisher-candidate";
+import { RevisionReader } from "./feed/revision-reader";
 
 export interface FanoutOptions {
   /** The cluster's name, shown by discovery. */

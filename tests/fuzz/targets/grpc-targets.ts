@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { concatBytes, utf8 } from "@quorate/base";
-import { framed, MessageReader } from "../../../services/kv-gateway/src/grpc/messages";
+import { framed, MessageReader } from "../../../services/kv-gateway/src/call/grpc-messages";
 import { encodeHeaders, HeaderDecoder } from "@quorate/http2";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 

@@ -7,7 +7,7 @@ import {
   parseJson,
   type JsonValue,
 } from "@quorate/wire";
-import { JsonSplitter, JsonStreamError } from "../../../services/kv-gateway/src/http/json-splitter";
+import { JsonSplitter, JsonStreamError } from "../../../services/kv-gateway/src/front/http/json-splitter";
 import { exactText } from "../engine/shape";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 import { samplesOf } from "./message-sample";

@@ -1,4 +1,4 @@
-import type { KeyValue } from "../key-value";
+import type { KeyValue } from "../values/key-value";
 
 /** A key of a bucket with its value. */
 export interface BucketEntry<T> {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { KeyConflictError } from "../errors";
-import { prefix } from "../key-range";
+import { prefix } from "../values/key-range";
 import type { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { InvalidValueError } from "./invalid-value-error";

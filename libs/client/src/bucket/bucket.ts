@@ -1,10 +1,10 @@
 import { invalidArgument } from "../errors";
-import { everyKey, type KeyRange } from "../key-range";
-import type { KeyValue } from "../key-value";
-import type { CallOptions } from "../pending-call";
-import type { ListOptions } from "../range-pages";
-import type { ReadOptions } from "../requests";
-import type { DeleteResult, PutResult } from "../results";
+import { everyKey, type KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
+import type { CallOptions } from "../calls/pending-call";
+import type { ListOptions } from "../kv/range-pages";
+import type { ReadOptions } from "../kv/requests";
+import type { DeleteResult, PutResult } from "../values/results";
 import { during, type Transaction } from "../transact/transaction-scope";
 import type { Watch, WatchOptions } from "../watch/watch";
 import { entryOf, type BucketEntry } from "./bucket-entry";

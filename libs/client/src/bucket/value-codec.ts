@@ -1,4 +1,4 @@
-import type { KeyValue } from "../key-value";
+import type { KeyValue } from "../values/key-value";
 import { InvalidValueError } from "./invalid-value-error";
 import { parseWith, type InputOf, type OutputOf, type Schema } from "./schema";
 

@@ -5,7 +5,7 @@ import { NatsTransport } from "@quorate/transport-nats";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { connect as connectSuccessor } from "@nats-io/transport-node";
 import { connect } from "nats";
-import { everyKey, prefix } from "../key-range";
+import { everyKey, prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";
 import { MemoryCluster } from "../../testing/memory-cluster";
 

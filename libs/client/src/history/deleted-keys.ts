@@ -1,6 +1,6 @@
 import { binaryString, compareBytes, pushAll, successorOf } from "@quorate/base";
-import { between, exactly, type KeyRange } from "../key-range";
-import type { KeyValue } from "../key-value";
+import { between, exactly, type KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
 import type { HistoryOptions, Past } from "./key-history";
 
 /** A key that was deleted, and doesn't exist now. */

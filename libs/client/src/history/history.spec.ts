@@ -1,4 +1,4 @@
-import { everyKey, prefix } from "../key-range";
+import { everyKey, prefix } from "../values/key-range";
 import { QuorateError } from "../errors";
 import { RecipeBench } from "../../testing/recipe-bench";
 import type { KeyHistory } from "./key-history";

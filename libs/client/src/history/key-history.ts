@@ -1,5 +1,5 @@
-import type { Bytes } from "../bytes";
-import { exactly } from "../key-range";
+import type { Bytes } from "../values/bytes";
+import { exactly } from "../values/key-range";
 import type { WatchEvent } from "../watch/watch";
 import type {
   PastEvents,

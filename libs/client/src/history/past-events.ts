@@ -1,13 +1,13 @@
 import type { Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
-import type { WatchStream } from "../client-transport";
-import { deferred } from "../deferred";
+import type { WatchStream } from "../calls/client-transport";
+import { deferred } from "../calls/deferred";
 import { QuorateError } from "../errors";
-import type { KeyRange } from "../key-range";
-import type { CallOptions } from "../pending-call";
-import type { RangeOptions } from "../requests";
-import type { RangeResult } from "../results";
+import type { KeyRange } from "../values/key-range";
+import type { CallOptions } from "../calls/pending-call";
+import type { RangeOptions } from "../kv/requests";
+import type { RangeResult } from "../values/results";
 import { newWatchConnection, type WatchPorts } from "../watch/new-watch-connection";
 import { watchEvent, type WatchEvent, type WatchOptions } from "../watch/watch";
 

@@ -1,5 +1,5 @@
 import { binaryString, bytesOfBinaryString } from "@quorate/base";
-import type { KeyValue } from "../key-value";
+import type { KeyValue } from "../values/key-value";
 import { InformerEntry, InvalidEntry, type AnyEntry } from "./informer-entry";
 import type { Change } from "./informer-event";
 

@@ -1,5 +1,5 @@
 import { textOf } from "@quorate/base";
-import type { KeyValue } from "../key-value";
+import type { KeyValue } from "../values/key-value";
 
 /** The fields of a key-value except its value. */
 class EntryHead {

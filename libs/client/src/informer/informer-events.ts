@@ -1,5 +1,5 @@
 import { binaryString, Deque } from "@quorate/base";
-import { deferred, type Deferred } from "../deferred";
+import { deferred, type Deferred } from "../calls/deferred";
 import { eventsOf, type Change, type InformerEvent } from "./informer-event";
 
 export interface InformerEventsOptions {

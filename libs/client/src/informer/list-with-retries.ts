@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { QuorateError, type QuorateErrorCode } from "../errors";
-import { retryDelayMs } from "../pending-call";
-import { delay } from "../repeat";
+import { retryDelayMs } from "../calls/pending-call";
+import { delay } from "../calls/repeat";
 
 export interface RetryOptions {
   /** The page size of the first attempt. It is halved after a timeout. */

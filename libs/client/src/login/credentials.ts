@@ -1,4 +1,4 @@
-import { described } from "../bytes";
+import { described } from "../values/bytes";
 import { invalidArgument } from "../errors";
 
 /** A user of the cluster with the password, or a token that `authenticate` has returned or that you have signed yourself. */

@@ -10,7 +10,7 @@ import {
 } from "@quorate/wire";
 import { QuorateClient, type ClientOptions } from "../quorate-client";
 import { ScriptedFanout } from "../../testing/scripted-fanout";
-import { AccessError } from "./access-error";
+import { AccessError } from "../calls/access-error";
 
 const DENIED = "etcdserver: permission denied";
 const INVALID = "etcdserver: invalid auth token";

@@ -1,12 +1,12 @@
 import type { Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb } from "@quorate/wire";
-import type { ClientTransport } from "../client-transport";
+import type { ClientTransport } from "../calls/client-transport";
 import type { SecrecyCheck } from "../connection/broker-privacy";
 import { QuorateError } from "../errors";
-import { PendingCall } from "../pending-call";
-import { attempt } from "../transport-failure";
+import { PendingCall } from "../calls/pending-call";
+import { attempt } from "../calls/transport-failure";
 import { checkCredentials, type Credentials, type CredentialsSource } from "./credentials";
-import { ANONYMOUS, sessionOf, type LoginSession, type RequestLogin } from "./login-session";
+import { ANONYMOUS, sessionOf, type LoginSession, type RequestLogin } from "../calls/login-session";
 
 export interface LoginOptions {
   readonly credentials: CredentialsSource;

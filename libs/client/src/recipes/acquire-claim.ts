@@ -1,8 +1,8 @@
-import { bytesOf, kept, type Bytes } from "../bytes";
-import { FirstAbort } from "../first-abort";
-import { checkOptions } from "../options";
-import { cancelled } from "../repeat";
-import { withDeadline } from "../with-deadline";
+import { bytesOf, kept, type Bytes } from "../values/bytes";
+import { FirstAbort } from "../calls/first-abort";
+import { checkOptions } from "../calls/options";
+import { cancelled } from "../calls/repeat";
+import { withDeadline } from "../calls/with-deadline";
 import { ClaimLostError, type ClaimFields } from "./claim";
 import type { ClaimLease } from "./claim-source";
 import { ContenderQueue } from "./contender-queue";

@@ -1,5 +1,5 @@
-import type { Bytes } from "../bytes";
-import type { Lease } from "../lease";
+import type { Bytes } from "../values/bytes";
+import type { Lease } from "../kv/lease";
 import type { ContenderStore } from "./contender-queue";
 
 /** What a claim needs of its lease: one of its own, or its part of a session's. `revoke` ends the claim and deletes its key. */

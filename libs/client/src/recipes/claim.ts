@@ -1,6 +1,6 @@
 import { textOf } from "@quorate/base";
 import { QuorateError } from "../errors";
-import type { Condition } from "../transaction";
+import type { Condition } from "../kv/transaction";
 import type { ClaimLease } from "./claim-source";
 import { isQueued } from "./contender-queue";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";

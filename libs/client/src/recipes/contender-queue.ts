@@ -1,10 +1,10 @@
 import { concatBytes, utf8 } from "@quorate/base";
-import { bytesOf, type Bytes } from "../bytes";
-import { prefix, type KeyRange } from "../key-range";
-import type { KeyValue } from "../key-value";
-import type { RangeOptions } from "../requests";
-import type { OperationResult, ResponseHeader, TransactionResult } from "../results";
-import { compare, operation, type Condition, type TransactionPlan } from "../transaction";
+import { bytesOf, type Bytes } from "../values/bytes";
+import { prefix, type KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
+import type { RangeOptions } from "../kv/requests";
+import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
+import { compare, operation, type Condition, type TransactionPlan } from "../kv/transaction";
 
 /** The calls that a {@link ContenderQueue} makes. */
 export interface ContenderStore {

@@ -1,4 +1,4 @@
-import type { KeyValue } from "../key-value";
+import type { KeyValue } from "../values/key-value";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { ClaimLostError } from "./claim";
 import type { Election } from "./election";

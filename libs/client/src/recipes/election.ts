@@ -1,8 +1,8 @@
 import { QuorateError } from "../errors";
-import { kept, type Bytes } from "../bytes";
-import type { KeyValue } from "../key-value";
-import type { CallOptions } from "../pending-call";
-import { repeat } from "../repeat";
+import { kept, type Bytes } from "../values/bytes";
+import type { KeyValue } from "../values/key-value";
+import type { CallOptions } from "../calls/pending-call";
+import { repeat } from "../calls/repeat";
 import { acquireClaim, acquireInTime } from "./acquire-claim";
 import { Claim } from "./claim";
 import { contenderKeys, FIRST_CONTENDER, valueChange } from "./contender-queue";

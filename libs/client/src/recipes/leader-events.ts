@@ -1,5 +1,5 @@
-import { exactly, type KeyRange } from "../key-range";
-import type { KeyValue } from "../key-value";
+import { exactly, type KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
 import { WatchCompactedError } from "../watch/watch";
 
 /** A change of a contender's key. */

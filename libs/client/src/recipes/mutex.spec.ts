@@ -1,6 +1,6 @@
 import type { Clock, Timer, VirtualTime } from "@quorate/base";
 import { QuorateError } from "../errors";
-import { operation } from "../transaction";
+import { operation } from "../kv/transaction";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { ClaimLostError } from "./claim";
 

@@ -1,4 +1,4 @@
-import { kept, type Bytes } from "../bytes";
+import { kept, type Bytes } from "../values/bytes";
 import { acquireClaim, acquireInTime, tryAcquireClaim, type ClaimRequest } from "./acquire-claim";
 import { Claim } from "./claim";
 import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";

@@ -1,5 +1,5 @@
-import type { Lease } from "../lease";
-import { repeat } from "../repeat";
+import type { Lease } from "../kv/lease";
+import { repeat } from "../calls/repeat";
 import type { ClaimOptions, ClaimSource, ClaimStart } from "./claim-source";
 import type { RecipeDependencies } from "./recipe-dependencies";
 import { RepeatingStore } from "./repeating-store";

@@ -1,10 +1,10 @@
 import type { Clock } from "@quorate/base";
-import type { KeyRange } from "../key-range";
-import type { Lease } from "../lease";
-import type { CallOptions } from "../pending-call";
-import type { RangeOptions } from "../requests";
-import type { RangeResult, TransactionResult } from "../results";
-import type { TransactionBuilder } from "../transaction";
+import type { KeyRange } from "../values/key-range";
+import type { Lease } from "../kv/lease";
+import type { CallOptions } from "../calls/pending-call";
+import type { RangeOptions } from "../kv/requests";
+import type { RangeResult, TransactionResult } from "../values/results";
+import type { TransactionBuilder } from "../kv/transaction";
 import type { Watch, WatchOptions } from "../watch/watch";
 import type { ClaimSource } from "./claim-source";
 

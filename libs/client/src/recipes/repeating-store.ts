@@ -1,9 +1,9 @@
 import { QuorateError } from "../errors";
-import { exactly } from "../key-range";
-import type { CallOptions } from "../pending-call";
-import { cancelled, repeat } from "../repeat";
-import type { TransactionResult } from "../results";
-import type { TransactionPlan } from "../transaction";
+import { exactly } from "../values/key-range";
+import type { CallOptions } from "../calls/pending-call";
+import { cancelled, repeat } from "../calls/repeat";
+import type { TransactionResult } from "../values/results";
+import type { TransactionPlan } from "../kv/transaction";
 import { WatchCompactedError } from "../watch/watch";
 import type { ContenderStore } from "./contender-queue";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";

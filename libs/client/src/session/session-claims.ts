@@ -1,13 +1,13 @@
-import type { Lease } from "../lease";
+import type { Lease } from "../kv/lease";
 import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "../recipes/claim-source";
 import { ContenderQueue } from "../recipes/contender-queue";
 import type { RecipeDependencies } from "../recipes/recipe-dependencies";
 import { RepeatingStore } from "../recipes/repeating-store";
-import { repeat } from "../repeat";
-import type { TransactionResult } from "../results";
-import { operation, type TransactionPlan } from "../transaction";
+import { repeat } from "../calls/repeat";
+import type { TransactionResult } from "../values/results";
+import { operation, type TransactionPlan } from "../kv/transaction";
 import { decidedCommit, type CommitDependencies } from "../transact/decided-commit";
-import { untilAborted } from "../transact/until-aborted";
+import { untilAborted } from "../calls/until-aborted";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 

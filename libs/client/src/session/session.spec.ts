@@ -1,4 +1,4 @@
-import { LeaseLostError } from "../lease";
+import { LeaseLostError } from "../kv/lease";
 import { ClaimLostError } from "../recipes/claim";
 import { RecipeBench } from "../../testing/recipe-bench";
 

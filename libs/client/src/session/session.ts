@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
-import type { Bytes } from "../bytes";
-import type { Lease } from "../lease";
+import type { Bytes } from "../values/bytes";
+import type { Lease } from "../kv/lease";
 import { Election } from "../recipes/election";
 import { Mutex } from "../recipes/mutex";
 import type { RecipeDependencies } from "../recipes/recipe-dependencies";

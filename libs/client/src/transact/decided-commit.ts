@@ -1,9 +1,9 @@
 import type { Clock } from "@quorate/base";
 import { QuorateError } from "../errors";
-import type { KeyValue } from "../key-value";
-import type { CallOptions } from "../pending-call";
-import { repeat } from "../repeat";
-import type { OperationResult, ResponseHeader, TransactionResult } from "../results";
+import type { KeyValue } from "../values/key-value";
+import type { CallOptions } from "../calls/pending-call";
+import { repeat } from "../calls/repeat";
+import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
 import {
   compare,
   operation,
@@ -11,7 +11,7 @@ import {
   type Operation,
   type TransactionBuilder,
   type TransactionPlan,
-} from "../transaction";
+} from "../kv/transaction";
 import { growingTimeout } from "./growing-timeout";
 import type { Marker, Markers } from "./markers";
 

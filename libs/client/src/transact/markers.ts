@@ -1,8 +1,8 @@
 import type { Clock } from "@quorate/base";
-import type { CallOptions } from "../pending-call";
-import { repeat } from "../repeat";
-import type { LeaseGrant } from "../results";
-import { untilAborted } from "./until-aborted";
+import type { CallOptions } from "../calls/pending-call";
+import { repeat } from "../calls/repeat";
+import type { LeaseGrant } from "../values/results";
+import { untilAborted } from "../calls/until-aborted";
 
 /**
  * A key that a transaction changes together with the caller's keys. If the answer is lost, it tells whether the transaction

@@ -1,5 +1,5 @@
 import { randomInteger, seededPrng } from "@quorate/base";
-import { everyKey, prefix } from "../key-range";
+import { everyKey, prefix } from "../values/key-range";
 import type { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";
 import type { Transaction } from "./transaction-scope";

@@ -1,9 +1,9 @@
 import { invalidArgument, QuorateError } from "../errors";
-import type { KeyRange } from "../key-range";
-import type { CallOptions } from "../pending-call";
-import { cancelled, delay, repeat } from "../repeat";
-import type { RangeOptions } from "../requests";
-import type { RangeResult, ResponseHeader } from "../results";
+import type { KeyRange } from "../values/key-range";
+import type { CallOptions } from "../calls/pending-call";
+import { cancelled, delay, repeat } from "../calls/repeat";
+import type { RangeOptions } from "../kv/requests";
+import type { RangeResult, ResponseHeader } from "../values/results";
 import { decidedCommit, type CommitClient, type CommitDependencies } from "./decided-commit";
 import { growingTimeout } from "./growing-timeout";
 import { TransactionScope, type Transaction } from "./transaction-scope";

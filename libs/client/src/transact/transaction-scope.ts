@@ -1,11 +1,11 @@
 import { binaryString, bytesOfBinaryString, compareBytes, textOf } from "@quorate/base";
 import { QuorateError } from "../errors";
-import { bytesOf, kept, type Bytes } from "../bytes";
-import { exactly, isUnbounded, rangeOf, type KeyRange } from "../key-range";
-import { KeyValue } from "../key-value";
-import type { RangeResult, ResponseHeader } from "../results";
-import { checkOptions } from "../options";
-import { compare, operation, type Operation, type TransactionPlan } from "../transaction";
+import { bytesOf, kept, type Bytes } from "../values/bytes";
+import { exactly, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
+import { KeyValue } from "../values/key-value";
+import type { RangeResult, ResponseHeader } from "../values/results";
+import { checkOptions } from "../calls/options";
+import { compare, operation, type Operation, type TransactionPlan } from "../kv/transaction";
 
 /** What the function of `transact` reads and writes with, until it has returned. */
 export interface Transaction {

@@ -1,10 +1,10 @@
 import type { Clock, Scheduler } from "@quorate/base";
 import type { StreamId, WatcherNumber } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
-import type { ClientTransport, WatchListener, WatchStream } from "../client-transport";
-import type { RequestLogin } from "../login/login-session";
-import type { KeySpace } from "../namespace/key-space";
-import { WatchConnection } from "./watch-connection";
+import type { ClientTransport, WatchListener, WatchStream } from "../calls/client-transport";
+import type { RequestLogin } from "../calls/login-session";
+import type { KeySpace } from "../kv/key-space";
+import { WatchConnection } from "../calls/watch-connection";
 
 /** The client's parts that a watch uses. */
 export interface WatchPorts {

@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { MemoryNetwork } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
-import { prefix } from "../key-range";
+import { prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";
 import { ScriptedFanout } from "../../testing/scripted-fanout";
 import { WatchCompactedError, type Watch } from "./watch";

@@ -2,16 +2,16 @@ import { Deque, EMPTY_BYTES, pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
 import { decodeMessage, mvccpb } from "@quorate/wire";
-import type { WatchStream } from "../client-transport";
-import { deferred, type Deferred } from "../deferred";
-import type { Bytes } from "../bytes";
+import type { WatchStream } from "../calls/client-transport";
+import { deferred, type Deferred } from "../calls/deferred";
+import type { Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
-import { rangeOf, type KeyRange } from "../key-range";
-import type { KeyValue } from "../key-value";
-import type { KeySpace } from "../namespace/key-space";
-import { checkOptions } from "../options";
-import { keyValueOf } from "../results";
-import { wholeNumber } from "../whole-number";
+import { rangeOf, type KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
+import type { KeySpace } from "../kv/key-space";
+import { checkOptions } from "../calls/options";
+import { keyValueOf } from "../values/results";
+import { wholeNumber } from "../values/whole-number";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "./new-watch-connection";
 
 /** One range, or several that don't overlap. A string or bytes mean exactly this key. */

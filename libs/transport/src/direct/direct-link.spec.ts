@@ -1,12 +1,12 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { LinkMessage } from "../broker-link";
-import { LentBuffer } from "../lent-buffer";
-import { MemoryNetwork } from "../memory-network";
-import { FaultPlan } from "../network-faults";
+import { LentBuffer } from "../memory/lent-buffer";
+import { MemoryNetwork } from "../memory/memory-network";
+import { FaultPlan } from "../memory/network-faults";
 import type { RequestResult, Transport } from "../transport";
 import { DirectConnections } from "./direct-connections";
 import { GREETING_HEADER } from "./greeting";
-import { MemoryChannels } from "./memory-channels";
+import { MemoryChannels } from "../memory/memory-channels";
 
 /** A node that answers on `own.*`, and a gateway that asks it. */
 class Place {

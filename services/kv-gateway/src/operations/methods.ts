@@ -1,12 +1,12 @@
-import type { RequestAudit } from "../audit/request-audit";
-import { guardedMethod } from "../auth/guarded-method";
-import { guardedStream } from "../auth/guarded-stream";
-import type { Login } from "../auth/login";
-import type { CallMeters } from "../metrics/call-meters";
-import { countedMethod, countedStream } from "../metrics/message-meter";
-import type { ApiMethod } from "./api-method";
+import type { RequestAudit } from "../middleware/audit/request-audit";
+import { guardedMethod } from "../middleware/auth/guarded-method";
+import { guardedStream } from "../middleware/auth/guarded-stream";
+import type { Login } from "../middleware/auth/login";
+import type { CallMeters } from "../middleware/metrics/call-meters";
+import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
+import type { ApiMethod } from "../call/api-method";
 import { limitedOperations, type Apis } from "./operations";
-import type { StreamMethod } from "./stream-method";
+import type { StreamMethod } from "../call/stream-method";
 
 /** The methods of the API by their gRPC names, `etcdserverpb.KV/Range`. Other operations are answered UNIMPLEMENTED. */
 export interface ApiMethods {

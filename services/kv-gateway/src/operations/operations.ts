@@ -1,24 +1,24 @@
 import type { ApiService } from "@quorate/wire";
-import type { Permission } from "../auth/permissions";
-import type { HealthService } from "../grpc/health";
-import type { RequestRates } from "../limits/request-rates";
-import type { AlarmApi } from "../services/alarm-api";
-import type { AuthApi } from "../services/auth-api";
-import type { ClusterApi } from "../services/cluster-api";
-import type { ElectionApi } from "../services/election-api";
-import type { InspectionApi } from "../services/inspection-api";
-import type { KeepAliveStreams } from "../services/keep-alive-streams";
-import type { KvApi } from "../services/kv-api";
-import type { LeaseApi } from "../services/lease-api";
-import type { LockApi } from "../services/lock-api";
-import type { MaintenanceApi } from "../services/maintenance-api";
-import type { MembershipApi } from "../services/membership-api";
-import type { SnapshotApi } from "../services/snapshot-api";
-import type { WatchApi } from "../services/watch-api";
-import { watchMethod } from "../watch/watch-method";
-import type { ApiMethod } from "./api-method";
-import { rangeStreamMethod } from "./range-stream-method";
-import type { StreamMethod } from "./stream-method";
+import type { Permission } from "../middleware/auth/permissions";
+import type { HealthService } from "../api/health-api";
+import type { RequestRates } from "../middleware/limits/request-rates";
+import type { AlarmApi } from "../api/maintenance/alarm-api";
+import type { AuthApi } from "../api/auth-api";
+import type { ClusterApi } from "../api/cluster/cluster-api";
+import type { ElectionApi } from "../api/recipes/election-api";
+import type { InspectionApi } from "../api/inspection/inspection-api";
+import type { KeepAliveStreams } from "../api/lease/keep-alive-streams";
+import type { KvApi } from "../api/kv/kv-api";
+import type { LeaseApi } from "../api/lease/lease-api";
+import type { LockApi } from "../api/recipes/lock-api";
+import type { MaintenanceApi } from "../api/maintenance/maintenance-api";
+import type { MembershipApi } from "../api/cluster/membership-api";
+import type { SnapshotApi } from "../api/maintenance/snapshot-api";
+import type { WatchApi } from "../api/watch/watch-api";
+import { watchMethod } from "../api/watch/watch-method";
+import type { ApiMethod } from "../call/api-method";
+import { rangeStreamMethod } from "../api/kv/range-stream-method";
+import type { StreamMethod } from "../call/stream-method";
 
 /** The services that answer the operations. */
 export interface Apis {

@@ -1,5 +1,5 @@
 import { Deque, type Instant } from "@quorate/base";
-import type { RoutedCall } from "./routed-call";
+import type { RoutedCall } from "../call/routed-call";
 
 export interface CallQueueOptions {
   /** Calls that may wait. One more fails with "too many requests". */

@@ -6,12 +6,7 @@ import {
   type MembershipChangeRequest,
   type Subjects,
 } from "@quorate/wire";
-import {
-  definite,
-  unknownOutcome,
-  type FailureCode,
-  type RequestFailure,
-} from "../operations/request-failure";
+import { definite, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
 import { LeaderTarget } from "./leader-target";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";

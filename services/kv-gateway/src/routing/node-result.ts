@@ -1,7 +1,7 @@
 import type { NodeAnswer, Result } from "@quorate/wire";
-import { definite } from "../operations/request-failure";
-import type { AnswerParts } from "./answer-parts";
-import type { RoutedCall } from "./routed-call";
+import { definite } from "../call/request-failure";
+import type { AnswerParts } from "../call/answer-parts";
+import type { RoutedCall } from "../call/routed-call";
 
 /** A small response is copied all the same: it then shares a write with others. */
 const COPIED_BYTES_MAX = 32 * 1024;

@@ -9,16 +9,16 @@ import {
   type Refusal,
   type Subjects,
 } from "@quorate/wire";
-import { definite, unknownOutcome, type RequestFailure } from "../operations/request-failure";
+import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import { DeadlineTimer } from "./deadline-timer";
-import { AnswerParts } from "./answer-parts";
+import { AnswerParts } from "../call/answer-parts";
 import { BackOff, type BackOffOptions } from "./back-off";
 import { CallQueue, type CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
 import type { LeaderAt, MemberId } from "./leader-view";
 import type { NewestRevision } from "./newest-revision";
 import { readableAnswer, settleFromResult } from "./node-result";
-import { beginAttempt, type WriteCall } from "./routed-call";
+import { beginAttempt, type WriteCall } from "../call/routed-call";
 import type { TimeoutCause } from "./timeout-cause";
 
 export interface ProposerOptions {

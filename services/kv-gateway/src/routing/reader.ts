@@ -13,16 +13,16 @@ import {
   type Result,
   type Subjects,
 } from "@quorate/wire";
-import { definite } from "../operations/request-failure";
+import { definite } from "../call/request-failure";
 import { DeadlineTimer } from "./deadline-timer";
-import { AnswerParts } from "./answer-parts";
+import { AnswerParts } from "../call/answer-parts";
 import { BackOff, type BackOffOptions } from "./back-off";
 import { BatchFit } from "./batch-fit";
 import { CallQueue, type CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
 import type { NewestRevision } from "./newest-revision";
 import { readableAnswer, settleFromResult } from "./node-result";
-import { beginAttempt, type LeaseQueryCall, type RoutedCall, type ReadCall } from "./routed-call";
+import { beginAttempt, type LeaseQueryCall, type RoutedCall, type ReadCall } from "../call/routed-call";
 
 /** A kind of request to nodes: its subject and its messages. */
 export interface NodeRequestType<C extends RoutedCall> {

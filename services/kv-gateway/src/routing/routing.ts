@@ -12,7 +12,7 @@ import { NodeQueries } from "./node-queries";
 import { Proposer } from "./proposer";
 import { ReadTargets, type ReadPreference } from "./read-targets";
 import { LEASE_QUERY, LINEARIZABLE_READ, Reader, SERIALIZABLE_READ } from "./reader";
-import type { LeaseQueryCall } from "./routed-call";
+import type { LeaseQueryCall } from "../call/routed-call";
 import { TimeoutCause } from "./timeout-cause";
 
 export interface RoutingOptions {

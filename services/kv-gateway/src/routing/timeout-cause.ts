@@ -1,6 +1,6 @@
 import type { Clock, Instant } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
-import type { DeliveryFailureCode } from "../operations/request-failure";
+import type { DeliveryFailureCode } from "../call/request-failure";
 import type { LeaderTracker } from "./leader-tracker";
 
 export interface TimeoutCauseOptions {

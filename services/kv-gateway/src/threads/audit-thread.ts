@@ -1,6 +1,6 @@
 import { parentPort } from "node:worker_threads";
-import type { AuditSearchAnswer, AuditSearchTask } from "../audit/audit-searches";
-import { searchAuditLog } from "../audit/audit-search";
+import type { AuditSearchAnswer, AuditSearchTask } from "../middleware/audit/audit-searches";
+import { searchAuditLog } from "../middleware/audit/audit-search";
 
 // Searches the audit log, which can take seconds.
 

@@ -1,6 +1,6 @@
 import { parentPort } from "node:worker_threads";
 import { compareSync, hashSync } from "bcryptjs";
-import type { PasswordTask } from "../auth/passwords";
+import type { PasswordTask } from "../middleware/auth/passwords";
 
 // Hashes passwords, which takes so long on purpose that other requests would notice.
 

@@ -2,7 +2,7 @@ import { type ActorRef, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import type { Application } from "../access/watch-permissions";
+import type { Application } from "../watch-permissions";
 import { eventStatus } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";
 

@@ -8,7 +8,7 @@ import type {
   WatchHub,
 } from "@quorate/watch";
 import type { WatchOrigin } from "@quorate/wire";
-import { UNAVAILABLE, type Application, type Refusal } from "../access/watch-permissions";
+import { UNAVAILABLE, type Application, type Refusal } from "../watch-permissions";
 import type { JsonOpenMessage } from "./json-requests";
 import { JsonWatch } from "./json-watch";
 import type { JsonEncoding } from "./json-request";

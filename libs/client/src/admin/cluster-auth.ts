@@ -1,0 +1,244 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/wire";
+import { described, type Bytes } from "../values/bytes";
+import type { SecrecyCheck } from "../connection/broker-privacy";
+import { invalidArgument } from "../errors";
+import { isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
+import type { CallOptions } from "../calls/pending-call";
+
+export type KeyAccess = "read" | "write" | "readwrite";
+
+/** What a role allows. */
+export interface KeyPermission {
+  readonly access: KeyAccess;
+  readonly range: KeyRange;
+}
+
+export interface AuthStatus {
+  /** Whether requests need a user. */
+  readonly enabled: boolean;
+  /** Grows with each change of users, roles and permissions. */
+  readonly revision: number;
+}
+
+/** Sends one request to a method of etcd's Auth service. Reads are repeated while the cluster is unavailable. */
+export type SendAuth = <T>(
+  method: string,
+  request: Uint8Array,
+  options: CallOptions,
+  isWrite: boolean,
+  decode: (payload: Uint8Array) => T,
+) => Promise<T>;
+
+interface MessageType<Request> {
+  encode(request: Request): { finish(): Uint8Array };
+}
+
+const { READ, WRITE, READWRITE } = authpb.Permission.Type;
+const TYPES = { read: READ, write: WRITE, readwrite: READWRITE } as const satisfies Record<KeyAccess, number>;
+const ACCESSES = Object.keys(TYPES) as KeyAccess[];
+const UNBOUNDED = new Uint8Array([0]);
+
+/**
+ * Manages users, roles and permissions, and whether requests need a user. They are etcd's, and count for the whole cluster, also in a
+ * client of a namespace.
+ */
+export class ClusterAuth {
+  readonly #send: SendAuth;
+  readonly #secrecy: SecrecyCheck;
+
+  constructor(dependencies: { readonly send: SendAuth; readonly secrecy: SecrecyCheck }) {
+    this.#send = dependencies.send;
+    this.#secrecy = dependencies.secrecy;
+  }
+
+  /** Makes every request need a user. There must be a user `root` with the role `root`. */
+  async enable(options: CallOptions = {}): Promise<void> {
+    return this.#change("authenable", etcdserverpb.AuthEnableRequest, {}, options);
+  }
+
+  /** Lets everybody do everything again. Users and roles stay. */
+  async disable(options: CallOptions = {}): Promise<void> {
+    return this.#change("authdisable", etcdserverpb.AuthDisableRequest, {}, options);
+  }
+
+  /** Gives the cluster a new key for its tokens. All tokens end, and clients with a password log in again. */
+  async replaceTokenKey(options: CallOptions = {}): Promise<void> {
+    return this.#change("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
+  }
+
+  async status(options: CallOptions = {}): Promise<AuthStatus> {
+    const request = etcdserverpb.AuthStatusRequest.encode({}).finish();
+    return this.#send("authstatus", request, options, false, (payload) => {
+      const { AuthStatusResponse } = etcdserverpb;
+      const { enabled, authRevision } = decodeMessage("AuthStatusResponse", AuthStatusResponse, payload);
+      return { enabled, revision: saturatingNumber(authRevision) };
+    });
+  }
+
+  /** Returns the names of all users. */
+  async users(options: CallOptions = {}): Promise<string[]> {
+    const request = etcdserverpb.AuthUserListRequest.encode({}).finish();
+    return this.#send("userlist", request, options, false, (payload) => [
+      ...decodeMessage("AuthUserListResponse", etcdserverpb.AuthUserListResponse, payload).users,
+    ]);
+  }
+
+  /** Returns the roles of a user. */
+  async rolesOf(user: string, options: CallOptions = {}): Promise<string[]> {
+    const request = etcdserverpb.AuthUserGetRequest.encode({ name: nameOf("user", user) }).finish();
+    return this.#send("userget", request, options, false, (payload) => [
+      ...decodeMessage("AuthUserGetResponse", etcdserverpb.AuthUserGetResponse, payload).roles,
+    ]);
+  }
+
+  /** Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has none. Only for root. */
+  async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
+    const request = { name: nameOf("user", user), withHashedPassword: true };
+    this.#mustBeUnheard();
+    const bytes = etcdserverpb.AuthUserGetRequest.encode(request).finish();
+    return this.#send("userget", bytes, options, false, (payload) => {
+      const { AuthUserGetResponse } = etcdserverpb;
+      const { hashedPassword } = decodeMessage("AuthUserGetResponse", AuthUserGetResponse, payload);
+      return hashedPassword === "" ? undefined : Buffer.from(hashedPassword, "base64").toString();
+    });
+  }
+
+  /**
+   * @param password At most 72 bytes, or the result of `passwordHashOf`. `undefined`: the user can only log in by the name in a client
+   * certificate.
+   */
+  async addUser(
+    user: string,
+    password: string | { readonly hash: string } | undefined,
+    options: CallOptions = {},
+  ): Promise<void> {
+    const name = nameOf("user", user);
+    const secret = password === undefined ? { options: { noPassword: true } } : secretOf(password);
+    if (password !== undefined) this.#mustBeUnheard();
+    return this.#change("useradd", etcdserverpb.AuthUserAddRequest, { name, ...secret }, options);
+  }
+
+  async removeUser(user: string, options: CallOptions = {}): Promise<void> {
+    const name = nameOf("user", user);
+    return this.#change("userdelete", etcdserverpb.AuthUserDeleteRequest, { name }, options);
+  }
+
+  /** Changes a password, and ends the tokens that the user has. */
+  async changePassword(user: string, password: string, options: CallOptions = {}): Promise<void> {
+    const request = { name: nameOf("user", user), password: passwordOf(password) };
+    this.#mustBeUnheard();
+    return this.#change("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
+  }
+
+  async grantRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
+    const request = { user: nameOf("user", user), role: nameOf("role", role) };
+    return this.#change("usergrantrole", etcdserverpb.AuthUserGrantRoleRequest, request, options);
+  }
+
+  async revokeRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
+    const request = { name: nameOf("user", user), role: nameOf("role", role) };
+    return this.#change("userrevokerole", etcdserverpb.AuthUserRevokeRoleRequest, request, options);
+  }
+
+  /** Returns the names of all roles. */
+  async roles(options: CallOptions = {}): Promise<string[]> {
+    const request = etcdserverpb.AuthRoleListRequest.encode({}).finish();
+    return this.#send("rolelist", request, options, false, (payload) => [
+      ...decodeMessage("AuthRoleListResponse", etcdserverpb.AuthRoleListResponse, payload).roles,
+    ]);
+  }
+
+  /** Returns what a role allows. */
+  async permissionsOf(role: string, options: CallOptions = {}): Promise<KeyPermission[]> {
+    const request = etcdserverpb.AuthRoleGetRequest.encode({ role: nameOf("role", role) }).finish();
+    return this.#send("roleget", request, options, false, (payload) =>
+      decodeMessage("AuthRoleGetResponse", etcdserverpb.AuthRoleGetResponse, payload).perm.map(permissionOf),
+    );
+  }
+
+  async addRole(role: string, options: CallOptions = {}): Promise<void> {
+    const name = nameOf("role", role);
+    return this.#change("roleadd", etcdserverpb.AuthRoleAddRequest, { name }, options);
+  }
+
+  /** Removes a role, also from all users who have it. */
+  async removeRole(role: string, options: CallOptions = {}): Promise<void> {
+    const request = { role: nameOf("role", role) };
+    return this.#change("roledelete", etcdserverpb.AuthRoleDeleteRequest, request, options);
+  }
+
+  /** Allows a role to use some keys: `grantPermission("jobs", "readwrite", prefix("jobs/"))`. A string means exactly this key. */
+  async grantPermission(
+    role: string,
+    access: KeyAccess,
+    range: Bytes | KeyRange,
+    options: CallOptions = {},
+  ): Promise<void> {
+    if (!ACCESSES.includes(access))
+      throw invalidArgument(`The access must be one of ${ACCESSES.join(", ")}, not ${described(access)}`);
+    const perm = { permType: TYPES[access], ...wireRange(range) };
+    const request = { name: nameOf("role", role), perm };
+    return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
+  }
+
+  /** Takes back a permission. @param range The same as when it was granted. */
+  async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
+    const request = { role: nameOf("role", role), ...wireRange(range) };
+    return this.#change(
+      "rolerevokepermission",
+      etcdserverpb.AuthRoleRevokePermissionRequest,
+      request,
+      options,
+    );
+  }
+
+  #mustBeUnheard(): void {
+    const exposed = this.#secrecy();
+    if (exposed !== undefined) throw exposed;
+  }
+
+  #change<Request>(
+    method: string,
+    type: MessageType<Request>,
+    request: Request,
+    options: CallOptions,
+  ): Promise<void> {
+    return this.#send(method, type.encode(request).finish(), options, true, () => undefined);
+  }
+}
+
+/** An empty name is refused here, because the cluster's text for it is the same as for a missing login. */
+function nameOf(what: "user" | "role", name: string): string {
+  if (typeof name === "string" && name !== "") return name;
+  throw invalidArgument(`The name of a ${what} must be a text of at least one character`);
+}
+
+function secretOf(
+  password: string | { readonly hash: string },
+): Pick<etcdserverpb.AuthUserAddRequest.$Properties, "password" | "hashedPassword"> {
+  if (typeof password !== "object" || typeof password?.hash !== "string")
+    return { password: passwordOf(password as string) };
+  // The cluster would take it for the empty password.
+  if (password.hash === "") throw invalidArgument("The hash of a password must not be empty");
+  return { hashedPassword: Buffer.from(password.hash).toString("base64") };
+}
+
+function passwordOf(password: string): string {
+  if (typeof password === "string") return password;
+  throw invalidArgument(`The password must be a string, not ${described(password)}`);
+}
+
+/** An end that means no upper bound is a zero byte here. An empty one would mean a single key. */
+function wireRange(range: Bytes | KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
+  const { start, end } = rangeOf(range);
+  if (end === undefined) return { key: start };
+  return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED : end };
+}
+
+function permissionOf({ permType, key, rangeEnd }: authpb.Permission.$Properties): KeyPermission {
+  const access = ACCESSES.find((name) => TYPES[name] === permType) ?? "read";
+  const start = Uint8Array.from(key ?? EMPTY_BYTES);
+  const isSingle = rangeEnd == null || rangeEnd.length === 0;
+  return { access, range: isSingle ? { start } : { start, end: Uint8Array.from(rangeEnd) } };
+}

@@ -1,0 +1,95 @@
+import { decodeMessage, etcdserverpb, wireId, type ApiService } from "@quorate/wire";
+import type { CallOptions } from "../calls/pending-call";
+import { givenId } from "../values/whole-number";
+import { responseHeader, memberList, type Member, type ResponseHeader } from "../values/results";
+
+/** The result of a membership change. */
+export interface MembershipChange {
+  /** Its revision is always 0. */
+  readonly header: ResponseHeader;
+  /** All members after the change. */
+  readonly members: readonly Member[];
+}
+
+export interface MemberAddition extends MembershipChange {
+  readonly member: Member;
+}
+
+export interface NewMember {
+  /**
+   * URLs like `http://HOST:PORT`, different from those of other members. They are only shown in lists: nothing connects to
+   * them.
+   */
+  readonly peerUrls: readonly string[];
+  /** Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has caught up. */
+  readonly isLearner?: boolean;
+}
+
+/** Sends one request to a method of the API, without retries. */
+export type SendOnce = <T>(
+  to: { readonly service: ApiService; readonly method: string },
+  request: Uint8Array,
+  options: CallOptions,
+  decode: (payload: Uint8Array) => T,
+) => Promise<T>;
+
+/** Changes the members of the cluster and its leader. Changes aren't repeated, and the cluster makes one at a time. */
+export class ClusterMembership {
+  readonly #ask: SendOnce;
+
+  constructor(dependencies: { readonly ask: SendOnce }) {
+    this.#ask = dependencies.ask;
+  }
+
+  /** Adds a member. Start it afterwards with the returned id and an empty data directory. */
+  async add({ peerUrls, isLearner = false }: NewMember, options: CallOptions = {}): Promise<MemberAddition> {
+    const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
+    const request = MemberAddRequest.encode({ peerURLs: [...peerUrls], isLearner }).finish();
+    return this.#ask({ service: "cluster", method: "memberadd" }, request, options, (payload) => {
+      const response = decodeMessage("MemberAddResponse", MemberAddResponse, payload);
+      const [member] = memberList({ members: response.member ? [response.member] : [] });
+      return { ...changeOf(response), member: member! };
+    });
+  }
+
+  /** Removes a member for ever: its id can't be used again. If it runs, it stops. */
+  async remove(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
+    const request = etcdserverpb.MemberRemoveRequest.encode({ ID: wireId(givenId(id)) }).finish();
+    return this.#ask({ service: "cluster", method: "memberremove" }, request, options, (payload) =>
+      changeOf(decodeMessage("MemberRemoveResponse", etcdserverpb.MemberRemoveResponse, payload)),
+    );
+  }
+
+  /** Makes a learner a voter. Refused until the learner has caught up. */
+  async promote(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
+    const request = etcdserverpb.MemberPromoteRequest.encode({ ID: wireId(givenId(id)) }).finish();
+    return this.#ask({ service: "cluster", method: "memberpromote" }, request, options, (payload) =>
+      changeOf(decodeMessage("MemberPromoteResponse", etcdserverpb.MemberPromoteResponse, payload)),
+    );
+  }
+
+  /** Changes the peer URLs of a member, which are only shown in lists. */
+  async update(
+    id: bigint,
+    peerUrls: readonly string[],
+    options: CallOptions = {},
+  ): Promise<MembershipChange> {
+    const { MemberUpdateRequest, MemberUpdateResponse } = etcdserverpb;
+    const request = MemberUpdateRequest.encode({ ID: wireId(givenId(id)), peerURLs: [...peerUrls] }).finish();
+    return this.#ask({ service: "cluster", method: "memberupdate" }, request, options, (payload) =>
+      changeOf(decodeMessage("MemberUpdateResponse", MemberUpdateResponse, payload)),
+    );
+  }
+
+  /** Transfers the leadership to a voter. Resolves when it leads. */
+  async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
+    const request = etcdserverpb.MoveLeaderRequest.encode({ targetID: wireId(givenId(id)) }).finish();
+    return this.#ask({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
+  }
+}
+
+function changeOf(
+  response: Pick<etcdserverpb.MemberListResponse.$Properties, "header" | "members">,
+): MembershipChange {
+  return { header: responseHeader(response), members: memberList(response) };
+}

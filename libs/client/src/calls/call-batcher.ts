@@ -1,0 +1,117 @@
+import type { Scheduler } from "@quorate/base";
+import type { Transport } from "@quorate/transport";
+import { decodeBatchResponse, encodeBatchRequest, type BatchAnswer, type BatchCall } from "@quorate/wire";
+import { errorCodeOf } from "../errors";
+import { ANONYMOUS, type RequestLogin } from "./login-session";
+import type { AttemptResult, PendingCall } from "./pending-call";
+import { attempt } from "./transport-failure";
+
+export interface CallBatcherOptions {
+  /** The subject for batches. */
+  readonly subject: string;
+  /** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
+  readonly batchBytesMax: number;
+  readonly batchCallsMax: number;
+}
+
+export interface CallBatcherDependencies {
+  readonly transport: Pick<Transport, "request">;
+  readonly scheduler: Scheduler;
+  /** `undefined`: the client has no credentials. */
+  readonly login?: RequestLogin | undefined;
+}
+
+export interface QueuedCall {
+  readonly call: PendingCall<unknown>;
+  readonly request: BatchCall;
+  /** Sends the call in a batch of its own, because other calls would wait for its large response. */
+  readonly alone: boolean;
+  /** The header of a traced call. Such a call is sent alone, too. */
+  readonly trace?: { readonly traceparent: string } | undefined;
+}
+
+/** The most bytes that a batch adds to a request. */
+const ENVELOPE_BYTES = 16;
+
+/**
+ * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the broker and the
+ * gateway about as much as a call does. A batch doesn't wait for the responses to earlier batches.
+ */
+export class CallBatcher {
+  #queue: QueuedCall[] = [];
+
+  constructor(
+    private readonly options: CallBatcherOptions,
+    private readonly dependencies: CallBatcherDependencies,
+  ) {}
+
+  add(queued: QueuedCall): void {
+    this.#queue.push(queued);
+    if (this.#queue.length === 1) this.dependencies.scheduler.post(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    const queue = this.#queue;
+    this.#queue = [];
+    let batch: QueuedCall[] = [];
+    let bytes = 0;
+    for (const queued of queue) {
+      if (queued.call.isDone) continue; // aborted before it was sent
+      if (queued.alone || queued.trace !== undefined) {
+        this.#send([queued]);
+        continue;
+      }
+      const size = queued.request.bytes.length + ENVELOPE_BYTES;
+      const isFull = batch.length >= this.options.batchCallsMax || bytes + size > this.options.batchBytesMax;
+      if (isFull && batch.length > 0) {
+        this.#send(batch);
+        batch = [];
+        bytes = 0;
+      }
+      batch.push(queued);
+      bytes += size;
+    }
+    if (batch.length > 0) this.#send(batch);
+  };
+
+  #send(batch: readonly QueuedCall[]): void {
+    const payload = encodeBatchRequest(batch.map(({ request }) => request));
+    // Each call has a deadline of its own, so the message needs the latest of them.
+    const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
+    const { transport, login } = this.dependencies;
+    const session = login?.session ?? ANONYMOUS;
+    for (const { call } of batch) call.markSent(session);
+    const { trace } = batch[0]!;
+    const headers = trace ? { ...session.headers, ...trace } : session.headers;
+    const message = { subject: this.options.subject, payload, timeoutMs, headers };
+    attempt(transport, message, (result) => settleAll(batch, result));
+  }
+}
+
+function settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {
+  if (result.kind === "failed") {
+    for (const { call } of batch) call.settle(result);
+    return;
+  }
+  let answers: readonly BatchAnswer[];
+  try {
+    answers = decodeBatchResponse(result.payload);
+  } catch {
+    answers = [];
+  }
+  batch.forEach(({ call }, at) => call.settle(attemptResultOfAnswer(answers[at])));
+}
+
+function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {
+  if (answer === undefined) {
+    return {
+      kind: "failed",
+      code: "INTERNAL",
+      message: "Cannot read the gateway's answer",
+      unknownOutcome: true,
+    };
+  }
+  if (answer.ok) return { kind: "ok", payload: answer.bytes };
+  const { code, message, unknownOutcome } = answer;
+  return { kind: "failed", code: errorCodeOf(code), message, unknownOutcome };
+}

@@ -1,0 +1,104 @@
+import type { Clock, Scheduler } from "@quorate/base";
+import type { BatchCall, Subjects } from "@quorate/wire";
+import { CallBatcher, type QueuedCall } from "./call-batcher";
+import type { ClientTransport } from "./client-transport";
+import { QuorateError } from "../errors";
+import { ANONYMOUS, type RequestLogin } from "./login-session";
+import { checkCallOptions } from "./options";
+import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
+import { headerOf } from "../values/results";
+import { attempt } from "./transport-failure";
+
+export interface CallSenderOptions {
+  readonly subjects: Subjects;
+  /** The timeout of calls that have none of their own, in milliseconds. */
+  readonly timeoutMs: number;
+  /** Calls that may be pending. One more is refused. */
+  readonly pendingCallsMax: number;
+  readonly traceparent?: (() => string | undefined) | undefined;
+}
+
+export interface CallSenderDependencies {
+  readonly transport: ClientTransport;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** `undefined`: the client has no credentials. */
+  readonly login?: RequestLogin | undefined;
+}
+
+type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode">;
+
+const BATCH_BYTES_MAX = 512 * 1024;
+const BATCH_CALLS_MAX = 1000;
+/** A W3C trace context whose lowest flag is set. */
+const SAMPLED = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][13579bdf]$/;
+
+/** Sends calls, in the batch of their turn or alone, and limits how many are pending. */
+export class CallSender {
+  readonly #options: CallSenderOptions;
+  readonly #dependencies: CallSenderDependencies;
+  readonly #batcher: CallBatcher;
+  #pending = 0;
+
+  constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+    const subject = options.subjects.api("kv", "batch");
+    const limits = { batchBytesMax: BATCH_BYTES_MAX, batchCallsMax: BATCH_CALLS_MAX };
+    this.#batcher = new CallBatcher({ subject, ...limits }, dependencies);
+  }
+
+  /** Sends a call in the batch of this turn. @param alone Sends it apart, because its response may be large. */
+  batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, alone = false): Promise<T> {
+    const trace = this.#trace();
+    return this.#start(call, options, (pending) =>
+      this.#batcher.add({ call: pending, request, alone, trace }),
+    );
+  }
+
+  /** Sends a call in a message of its own. */
+  single<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
+    const trace = this.#trace();
+    return this.#start(call, options, (pending) => {
+      const { transport, login } = this.#dependencies;
+      const session = login?.session ?? ANONYMOUS;
+      pending.markSent(session);
+      const headers = trace ? { ...session.headers, ...trace } : session.headers;
+      const message = { subject, payload: request, timeoutMs: pending.remainingMs, headers };
+      attempt(transport, message, (result) => pending.settle(result));
+    });
+  }
+
+  /** Returns the header of a sampled trace. Other calls get none, so that they can share a message. */
+  #trace(): QueuedCall["trace"] {
+    const traceparent = this.#options.traceparent?.();
+    return traceparent !== undefined && SAMPLED.test(traceparent) ? { traceparent } : undefined;
+  }
+
+  #start<T>(
+    { writes, decode }: Call<T>,
+    options: CallOptions,
+    transmit: (call: PendingCall<unknown>) => void,
+  ): Promise<T> {
+    checkCallOptions(options);
+    const { signal, onHeader, timeoutMs = this.#options.timeoutMs } = options;
+    if (this.#pending >= this.#options.pendingCallsMax) {
+      const message = `too many calls at once: ${this.#pending} have not been answered yet`;
+      return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", message, "definite"));
+    }
+    this.#pending += 1;
+    const finished = (): void => {
+      this.#pending -= 1;
+    };
+    const withHeader = (payload: Uint8Array): T => {
+      const result = decode(payload);
+      onHeader?.(headerOf(payload));
+      return result;
+    };
+    const { clock, login } = this.#dependencies;
+    return new PendingCall(
+      { writes, decode: withHeader, timeoutMs, signal },
+      { clock, login, transmit, finished },
+    ).promise;
+  }
+}

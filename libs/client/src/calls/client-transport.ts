@@ -1,0 +1,25 @@
+import type { Transport } from "@quorate/transport";
+import type { WatchItem } from "@quorate/watch";
+import type { RequestLogin } from "./login-session";
+import type { WatchConnection } from "./watch-connection";
+
+/** The part of a watch stream that watches and informers use. */
+export type WatchStream = Pick<
+  WatchConnection,
+  "create" | "progress" | "hasUnsentCommands" | "consumed" | "close"
+>;
+
+export interface WatchListener {
+  /** Gets all items once and in order. It must call `consumed(delivery)` at once or later. */
+  readonly receive: (items: readonly WatchItem[], delivery: number) => void;
+  /** Called once if the cluster refuses the watch. Nothing follows. */
+  readonly failed: (error: Error) => void;
+}
+
+/** A connection to a client address of the cluster, without a broker. Requests have the same subjects and answers as on one. */
+export interface EndpointConnection extends Pick<Transport, "request"> {
+  /** @param login Gives the stream its token. `undefined`: the client has no credentials. */
+  openWatch(listener: WatchListener, login?: RequestLogin): WatchStream;
+}
+
+export type ClientTransport = Transport | EndpointConnection;

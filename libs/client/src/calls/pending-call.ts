@@ -1,0 +1,183 @@
+import type { Clock, Timer } from "@quorate/base";
+import type { QuorateError, QuorateErrorCode } from "../errors";
+import { callError, needsLogin } from "./access-error";
+import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import type { ResponseHeader } from "../values/results";
+
+export interface CallOptions {
+  /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
+  readonly timeoutMs?: number;
+  /** Ends the wait. A write that was sent may still take effect: see the error's `outcome`. */
+  readonly signal?: AbortSignal;
+  /** Gets the header of the response, before the call resolves. Results that have a `header` return the same one. */
+  readonly onHeader?: (header: ResponseHeader) => void;
+}
+
+/** The result of one attempt. `payload` is borrowed: it must be decoded and copied before `settle` returns. */
+export type AttemptResult =
+  | { readonly kind: "ok"; readonly payload: Uint8Array }
+  | {
+      readonly kind: "failed";
+      readonly code: QuorateErrorCode;
+      readonly message: string;
+      readonly unknownOutcome: boolean;
+      readonly cause?: unknown;
+    };
+
+export interface PendingCallOptions<T> {
+  /** Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a failure. */
+  readonly writes: boolean;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+  readonly decode: (payload: Uint8Array) => T;
+}
+
+export interface PendingCallDependencies {
+  readonly clock: Clock;
+  /** Starts an attempt, which must end with a call of `settle`. */
+  readonly transmit: (call: PendingCall<unknown>) => void;
+  /** Called once when the call has succeeded or failed. */
+  readonly finished: () => void;
+  /** `undefined`: the client has no credentials. */
+  readonly login?: RequestLogin | undefined;
+}
+
+const RETRY_DELAY_MIN_MS = 25;
+const RETRY_DELAY_MAX_MS = 500;
+
+/** Returns the delay after the given number of failed attempts. */
+export function retryDelayMs(attempts: number): number {
+  return Math.min(RETRY_DELAY_MAX_MS, RETRY_DELAY_MIN_MS * 2 ** (attempts - 1));
+}
+
+/**
+ * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
+ *
+ * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless. But a write whose token
+ * was refused had no effect, so it is sent again after one new login.
+ */
+export class PendingCall<T> {
+  readonly promise: Promise<T>;
+  readonly #options: PendingCallOptions<T>;
+  readonly #dependencies: PendingCallDependencies;
+  readonly #deadline: number;
+  readonly #timeout: Timer;
+  #retryTimer: Timer | undefined;
+  #attempts = 0;
+  #sent = false;
+  /** The session of the last attempt. */
+  #session = ANONYMOUS;
+  #hasRenewed = false;
+  #done = false;
+  #resolve!: (value: T) => void;
+  #reject!: (error: QuorateError) => void;
+
+  constructor(options: PendingCallOptions<T>, dependencies: PendingCallDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+    this.promise = new Promise<T>((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    const { clock } = dependencies;
+    this.#deadline = clock.now() + options.timeoutMs;
+    this.#timeout = clock.setTimer(options.timeoutMs, () =>
+      this.#fail("DEADLINE_EXCEEDED", "context deadline exceeded"),
+    );
+    options.signal?.addEventListener("abort", this.#abort, { once: true });
+    if (options.signal?.aborted === true) this.#abort();
+    else this.#attempt();
+  }
+
+  get isDone(): boolean {
+    return this.#done;
+  }
+
+  get remainingMs(): number {
+    return Math.max(1, this.#deadline - this.#dependencies.clock.now());
+  }
+
+  /** Called before the request is sent. From then on, the outcome of a write is unknown until the response. */
+  markSent(session: LoginSession = ANONYMOUS): void {
+    this.#sent = true;
+    this.#session = session;
+  }
+
+  /** Ends the current attempt. Ignored after the call has ended. */
+  settle(result: AttemptResult): void {
+    if (this.#done) return;
+    if (result.kind === "failed") {
+      if (this.#mayRetry(result.code)) this.#retryLater();
+      else if (this.#mayRenew(result)) this.#renew();
+      else this.#fail(result.code, result.message, result.unknownOutcome, result.cause);
+      return;
+    }
+    let value: T;
+    try {
+      value = this.#options.decode(result.payload);
+    } catch (cause) {
+      this.#fail("INTERNAL", "Cannot read the answer", this.#options.writes, cause);
+      return;
+    }
+    this.#finish();
+    this.#resolve(value);
+  }
+
+  #attempt(): void {
+    this.#attempts += 1;
+    const { login, transmit } = this.#dependencies;
+    if (login === undefined || login.isReady) transmit(this as PendingCall<unknown>);
+    else this.#logIn(login);
+  }
+
+  #mayRenew({ message, unknownOutcome }: Extract<AttemptResult, { kind: "failed" }>): boolean {
+    const { login } = this.#dependencies;
+    return login !== undefined && !this.#hasRenewed && !unknownOutcome && needsLogin(message);
+  }
+
+  #renew(): void {
+    this.#hasRenewed = true;
+    this.#sent = false; // the refused attempt had no effect
+    this.#logIn(this.#dependencies.login!);
+  }
+
+  #logIn(login: RequestLogin): void {
+    login.renew(this.#session).then(
+      () => {
+        if (!this.#done) this.#dependencies.transmit(this as PendingCall<unknown>);
+      },
+      (error: unknown) => {
+        const { code, message, cause } = error as QuorateError;
+        this.settle({ kind: "failed", code, message, unknownOutcome: false, cause });
+      },
+    );
+  }
+
+  #mayRetry(code: QuorateErrorCode): boolean {
+    return code === "UNAVAILABLE" && !this.#options.writes && this.remainingMs > RETRY_DELAY_MIN_MS;
+  }
+
+  #retryLater(): void {
+    const delayMs = retryDelayMs(this.#attempts);
+    this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => this.#attempt());
+  }
+
+  readonly #abort = (): void => {
+    this.#fail("CANCELLED", "context canceled", this.#sent, this.#options.signal?.reason);
+  };
+
+  #fail(code: QuorateErrorCode, message: string, unknownOutcome = this.#sent, cause?: unknown): void {
+    if (this.#done) return;
+    this.#finish();
+    const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
+    this.#reject(callError(code, message, outcome, cause === undefined ? {} : { cause }));
+  }
+
+  #finish(): void {
+    this.#done = true;
+    this.#timeout.cancel();
+    this.#retryTimer?.cancel();
+    this.#options.signal?.removeEventListener("abort", this.#abort);
+    this.#dependencies.finished();
+  }
+}

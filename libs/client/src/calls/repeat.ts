@@ -1,0 +1,61 @@
+import type { Clock } from "@quorate/base";
+import { QuorateError } from "../errors";
+import { retryDelayMs } from "./pending-call";
+
+export interface RepeatOptions {
+  readonly clock: Clock;
+  /** Ends the attempts. The promise rejects with CANCELLED. */
+  readonly signal?: AbortSignal | undefined;
+  /** Milliseconds after which no new attempt starts. Default: no limit. */
+  readonly forMs?: number;
+}
+
+/**
+ * Repeats a call with growing delays while the cluster is unavailable or doesn't answer. Only for calls that may take effect
+ * twice, since an earlier attempt with an unknown outcome may still do so.
+ *
+ * @throws {QuorateError} Any other failure at once, or the last one when the time is over.
+ */
+export async function repeat<T>(
+  call: () => Promise<T>,
+  { clock, signal, forMs = Infinity }: RepeatOptions,
+): Promise<T> {
+  const end = clock.now() + forMs;
+  for (let attempts = 1; ; attempts += 1) {
+    try {
+      return await call();
+    } catch (error) {
+      const delayMs = retryDelayMs(attempts);
+      if (!isTemporary(error) || clock.now() + delayMs >= end) throw error;
+      await delay(clock, delayMs, signal);
+    }
+  }
+}
+
+/** Returns whether a later attempt may succeed. */
+export function isTemporary(error: unknown): boolean {
+  return (
+    error instanceof QuorateError && (error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED")
+  );
+}
+
+/** Returns the error for a call that was ended by its caller. */
+export function cancelled(signal: AbortSignal): QuorateError {
+  return new QuorateError("CANCELLED", "context canceled", "definite", { cause: signal.reason });
+}
+
+/** Waits. Rejects with CANCELLED when the signal is aborted. */
+export function delay(clock: Clock, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => {
+      timer.cancel();
+      reject(cancelled(signal!));
+    };
+    const timer = clock.setTimer(delayMs, () => {
+      signal?.removeEventListener("abort", abort);
+      resolve();
+    });
+    signal?.addEventListener("abort", abort, { once: true });
+    if (signal?.aborted === true) abort();
+  });
+}

@@ -1,0 +1,376 @@
+import { Deque, type Clock, type Scheduler, type Timer } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { Headers, RequestOptions, RequestResult, Subscription, Transport } from "@quorate/transport";
+import {
+  WatchSubscriber,
+  type SourceId,
+  type SeenRevision,
+  type StreamId,
+  type WatcherNumber,
+  type WatcherSpec,
+  type WatchItem,
+} from "@quorate/watch";
+import {
+  decodeWatchDelivery,
+  decodeWatchOpened,
+  encodeWatchControl,
+  encodeWatchOpen,
+  type WatchOrigin,
+} from "@quorate/wire";
+import type { QuorateError } from "../errors";
+import { accessReasonOf, callError, needsLogin } from "./access-error";
+import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import { isTemporary } from "./repeat";
+import { attemptResultOf } from "./transport-failure";
+
+export interface WatchConnectionOptions {
+  /** The subject for a request to open a stream. Any fan-out may answer. */
+  readonly openSubject: string;
+  /** The subject of a fan-out that is nearer than the others. It is asked first. */
+  readonly nearOpenSubject?: string | undefined;
+  /** Returns the subject of the fan-out that serves the stream. */
+  readonly controlSubject: (source: SourceId) => string;
+  /** The subject for deliveries. No other stream may use it. */
+  readonly deliverSubject: string;
+  /** Bytes of events that may be in flight or not consumed yet. */
+  readonly windowBytes: number;
+  /** The interval of heartbeats to the fan-out, in milliseconds. */
+  readonly heartbeatMs: number;
+  /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
+  readonly answerMs: number;
+}
+
+export interface WatchConnectionDependencies {
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Returns a random id, never the same twice. */
+  readonly newStreamId: () => StreamId;
+  /**
+   * Gets all items once and in order. It must call `consumed(delivery)` at once or later. Until then the items count against
+   * the window.
+   */
+  readonly consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void;
+  /** Gives the requests their token. Default: none needed. */
+  readonly login?: RequestLogin | undefined;
+  /** Called once if the cluster refuses the user, after which the connection is closed. Default: it is tried again for ever. */
+  readonly refused?: (error: QuorateError) => void;
+}
+
+const BACK_OFF_MS = { first: 25, max: 1000 };
+const ACK_DELIVERIES = 32;
+
+/**
+ * A watch stream that survives the loss of messages, fan-outs and the connection to the broker. It is reopened and continues
+ * after the last event.
+ */
+export class WatchConnection {
+  readonly #subscriber = new WatchSubscriber();
+  readonly #subscription: Subscription;
+  readonly #status: Subscription;
+  #timer: Timer | undefined;
+  #isSendPosted = false;
+  #isReopening = false;
+  #isLoggingIn = false;
+  /** True after a new login, until the stream has worked. */
+  #hasRenewed = false;
+  /** True if the stream will be reopened when the consumer has made room. */
+  #reopensWithRoom = false;
+  #missed = 0;
+  #attempts = 0;
+  /** True after the near fan-out has not served the stream, until another one has been asked. */
+  #asksOthers = false;
+  /** The deliveries that aren't consumed yet, also of earlier streams. */
+  readonly #unconsumed = new Deque<{ readonly delivery: number; readonly bytes: number }>();
+  #unconsumedBytes = 0;
+  /** Bytes consumed since the last message to the fan-out. */
+  #consumedBytes = 0;
+  #consumedDeliveries = 0;
+  #nextHeaders: Headers | undefined;
+  #closed = false;
+
+  constructor(
+    private readonly options: WatchConnectionOptions,
+    private readonly dependencies: WatchConnectionDependencies,
+  ) {
+    const { transport } = dependencies;
+    this.#subscription = transport.subscribe(options.deliverSubject, ({ payload }) => this.#receive(payload));
+    this.#status = transport.onStatus((status) => {
+      if (status !== "connected" || this.#subscriber.stream === undefined) return;
+      if (this.#isReopening || this.#subscriber.source === undefined) this.#open();
+      else this.#sendHeartbeat();
+    });
+  }
+
+  /** The highest revision received so far, or 0. */
+  get revision(): Revision {
+    return this.#subscriber.revision;
+  }
+
+  /** True if the fan-out hasn't confirmed all commands. */
+  get hasUnsentCommands(): boolean {
+    return this.#subscriber.hasUnsentCommands;
+  }
+
+  /** Opens the stream. The first `create` does it too. */
+  open(): void {
+    if (this.#subscriber.stream === undefined) this.#open();
+  }
+
+  /**
+   * Creates a watcher.
+   *
+   * @param spec Must not change afterwards.
+   * @param next The first revision to receive. 0 means only new events.
+   * @param headers Headers of the request, such as a trace context.
+   * @param seen The newest state that the client has seen elsewhere.
+   */
+  create(spec: WatcherSpec, next: Revision, headers?: Headers, seen?: SeenRevision): WatcherNumber {
+    if (headers !== undefined) this.#nextHeaders = headers;
+    const watcher = this.#subscriber.create(spec, next, seen);
+    if (this.#subscriber.stream === undefined) this.#open();
+    else this.#sendCommandsSoon();
+    return watcher;
+  }
+
+  /** Ends a watcher. The consumer gets no more items for it. */
+  cancel(watcher: WatcherNumber): void {
+    this.#subscriber.cancel(watcher);
+    this.#sendCommandsSoon();
+  }
+
+  /** Requests a progress item for these watchers, or for all if the list is empty. It may never come. */
+  progress(watchers: readonly WatcherNumber[]): void {
+    this.#subscriber.progress(watchers);
+    this.#sendCommandsSoon();
+  }
+
+  /** Called when the consumer is done with all items up to this delivery. */
+  consumed(delivery: number): void {
+    this.#release(delivery);
+    const hasProgressed = this.#subscriber.consumed(delivery);
+    if (this.#closed) return;
+    if (this.#isReopening) {
+      if (this.#reopensWithRoom && this.#hasRoom) this.#open();
+      return;
+    }
+    const isMuch = this.#consumedBytes * 4 >= this.options.windowBytes;
+    if (!hasProgressed || (!isMuch && this.#consumedDeliveries < ACK_DELIVERIES)) return; // the next heartbeat acknowledges it
+    const { source } = this.#subscriber;
+    if (source === undefined) return;
+    this.dependencies.transport.publish(this.options.controlSubject(source), this.#control(false));
+  }
+
+  /** Idempotent. */
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#timer?.cancel();
+    this.#subscription.unsubscribe();
+    this.#status.unsubscribe();
+    this.#closeStream();
+  }
+
+  get #hasRoom(): boolean {
+    return this.#unconsumedBytes < this.options.windowBytes;
+  }
+
+  #release(delivery: number): void {
+    for (let next = this.#unconsumed.peek(); next !== undefined; next = this.#unconsumed.peek()) {
+      if (next.delivery > delivery) return;
+      this.#unconsumed.shift();
+      this.#unconsumedBytes -= next.bytes;
+      this.#consumedBytes += next.bytes;
+      this.#consumedDeliveries += 1;
+    }
+  }
+
+  #open(): void {
+    if (this.#closed || this.#isLoggingIn) return;
+    const { login } = this.dependencies;
+    if (login?.isReady === false) return this.#logIn(login, login.session);
+    // Each stream starts with an empty window. Without this check, a consumer that never reads would take another window of
+    // memory after every lost connection.
+    this.#reopensWithRoom = !this.#hasRoom;
+    if (this.#reopensWithRoom) return;
+    this.#isReopening = false;
+    const { transport, newStreamId } = this.dependencies;
+    const { deliverSubject: deliver, windowBytes } = this.options;
+    const stream = newStreamId();
+    const commands = this.#subscriber.begin(stream);
+    const open = encodeWatchOpen({ stream, deliver, windowBytes, commands, parts: true });
+    this.#missed = 0;
+    this.#timer?.cancel();
+    const session = this.#session;
+    transport.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
+      if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
+      if (this.#isRefused(result, session)) return;
+      const source = sourceOf(result);
+      if (source === undefined || !this.#subscriber.bind(source, stream)) {
+        if (this.#subscriber.source === undefined) return this.#reopen();
+        // The response was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
+        // close the stream after a while.
+        return this.#sendHeartbeat();
+      }
+      if (commands.length > 0) this.#later(this.options.heartbeatMs);
+      else this.#sendHeartbeat(); // without watchers, no delivery comes by itself
+      if (this.#subscriber.hasUnsentCommands) this.#sendCommandsSoon();
+    });
+  }
+
+  /** Alternates between the near fan-out and any one, until a stream works. */
+  #takeOpenSubject(): string {
+    const { openSubject, nearOpenSubject } = this.options;
+    const asksNear = nearOpenSubject !== undefined && !this.#asksOthers;
+    this.#asksOthers = asksNear;
+    return asksNear ? nearOpenSubject : openSubject;
+  }
+
+  get #session(): LoginSession {
+    return this.dependencies.login?.session ?? ANONYMOUS;
+  }
+
+  /** Returns whether the user was refused. Then a new login follows if it may help, or else the end. */
+  #isRefused(result: RequestResult, session: LoginSession): boolean {
+    const { login, refused } = this.dependencies;
+    const failure = attemptResultOf(result);
+    if (refused === undefined || failure.kind === "ok") return false;
+    const { code, message } = failure;
+    if (accessReasonOf(message) === undefined) return false;
+    if (login !== undefined && !this.#hasRenewed && needsLogin(message)) {
+      this.#hasRenewed = true;
+      this.#closeStream();
+      this.#logIn(login, session);
+    } else this.#fail(callError(code, message, "definite"));
+    return true;
+  }
+
+  /** Opens the stream after a login. */
+  #logIn(login: RequestLogin, outdated: LoginSession): void {
+    this.#isLoggingIn = true;
+    this.#isReopening = true; // nothing may be sent on the last stream
+    this.#timer?.cancel();
+    const next = (error?: QuorateError): void => {
+      this.#isLoggingIn = false;
+      this.#isReopening = false;
+      if (error === undefined) this.#open();
+      else if (isTemporary(error)) this.#reopen();
+      else if (!this.#closed) this.#fail(error);
+    };
+    login.renew(outdated).then(() => next(), next);
+  }
+
+  #fail(error: QuorateError): void {
+    this.close();
+    this.dependencies.refused?.(error);
+  }
+
+  /** Opens a new stream: at once if the last one worked, otherwise with growing delays. */
+  #reopen(): void {
+    if (this.#isReopening) return;
+    this.#isReopening = true;
+    this.#closeStream();
+    const { first, max } = BACK_OFF_MS;
+    const delay = this.#attempts === 0 ? 0 : Math.min(max, first * 2 ** this.#attempts);
+    this.#attempts += 1;
+    this.#timer?.cancel();
+    this.#timer = this.dependencies.clock.setTimer(delay, () => this.#open());
+  }
+
+  /** Tells the fan-out that the stream has ended. */
+  #closeStream(): void {
+    const { source } = this.#subscriber;
+    if (source === undefined) return;
+    this.dependencies.transport.publish(this.options.controlSubject(source), this.#control(true));
+  }
+
+  /** Sends commands at the end of this turn, so that many share a message. */
+  #sendCommandsSoon(): void {
+    if (this.#isSendPosted || this.#closed) return;
+    this.#isSendPosted = true;
+    this.dependencies.scheduler.post(() => {
+      this.#isSendPosted = false;
+      if (this.#subscriber.source !== undefined && this.#subscriber.hasUnsentCommands) this.#sendHeartbeat();
+    });
+  }
+
+  #later(ms: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.dependencies.clock.setTimer(ms, () => this.#sendHeartbeat());
+  }
+
+  /** Sends all unconfirmed commands and requests the stream's position. */
+  #sendHeartbeat(): void {
+    const { stream, source } = this.#subscriber;
+    if (this.#closed || this.#isReopening || source === undefined) return;
+    const { heartbeatMs, controlSubject } = this.options;
+    this.#later(heartbeatMs);
+    const control = this.#control(false);
+    const { transport } = this.dependencies;
+    const session = this.#session;
+    transport.request(controlSubject(source), control, this.#requestOptions(session), (result) => {
+      if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
+      if (this.#isRefused(result, session)) return;
+      if (result.kind === "answer") return this.#receive(result.payload);
+      if (result.kind === "not-sent") return; // disconnected: it continues with the next heartbeat or connection
+      this.#missed += 1;
+      if (result.kind === "no-responders" || this.#missed >= 2) this.#reopen();
+    });
+  }
+
+  #requestOptions({ token }: LoginSession): RequestOptions {
+    const timeoutMs = this.options.answerMs;
+    const headers = this.#nextHeaders;
+    this.#nextHeaders = undefined;
+    if (token !== undefined) return { timeoutMs, headers: { ...headers, Authorization: token } };
+    return headers === undefined ? { timeoutMs } : { timeoutMs, headers };
+  }
+
+  #control(close: boolean): Uint8Array {
+    this.#consumedBytes = 0;
+    this.#consumedDeliveries = 0;
+    const stream = this.#subscriber.stream!;
+    return encodeWatchControl({ stream, ...this.#subscriber.control(), close });
+  }
+
+  #receive(payload: Uint8Array): void {
+    if (this.#closed || this.#isReopening) return;
+    // Copied, because the consumer gets views into it.
+    const message = readable(Uint8Array.from(payload));
+    if (message === undefined) return;
+    if (message.kind === "unknown") {
+      if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
+      return;
+    }
+    const received = this.#subscriber.receive(message.source, message.delivery);
+    if (received.kind === "ignored") return;
+    if (received.kind === "broken") return this.#reopen();
+    this.#missed = 0;
+    this.#attempts = 0;
+    this.#asksOthers = false;
+    this.#hasRenewed = false;
+    const { items, delivery } = received;
+    if (message.delivery.items.length > 0) {
+      this.#unconsumed.push({ delivery, bytes: payload.length });
+      this.#unconsumedBytes += payload.length;
+    }
+    this.dependencies.consumer(items, delivery, message.origin);
+  }
+}
+
+function sourceOf(result: RequestResult): SourceId | undefined {
+  if (result.kind !== "answer" || result.headers?.["Nats-Service-Error-Code"] !== undefined) return undefined;
+  try {
+    return decodeWatchOpened(result.payload);
+  } catch {
+    return undefined;
+  }
+}
+
+function readable(payload: Uint8Array): ReturnType<typeof decodeWatchDelivery> | undefined {
+  try {
+    return decodeWatchDelivery(payload);
+  } catch {
+    return undefined; // it counts as lost, and the next delivery shows the gap
+  }
+}

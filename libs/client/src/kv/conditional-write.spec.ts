@@ -1,0 +1,40 @@
+import { KeyConflictError } from "../errors";
+import { RecipeBench } from "../../testing/recipe-bench";
+
+describe("a conditional write", () => {
+  const bench = new RecipeBench();
+  const client = bench.client("writer");
+
+  it("creates a key only if it doesn't exist", async () => {
+    const created = await bench.settled(client.create("new", "1"));
+    expect(created.header.revision).toBe(created.revision);
+    const conflict = { code: "ALREADY_EXISTS", outcome: "definite", revision: created.revision };
+    const again = bench.settled(client.create("new", "2"));
+    await expect(again).rejects.toMatchObject(conflict);
+    await expect(again).rejects.toBeInstanceOf(KeyConflictError);
+    expect((await bench.settled(client.get("new")))?.text).toBe("1");
+  });
+
+  it("updates and deletes a key only if it is unchanged", async () => {
+    const { revision: first } = await bench.settled(client.put("k", "1"));
+    const { revision: second } = await bench.settled(client.update("k", "2", first));
+    const conflict = { code: "ABORTED", outcome: "definite", revision: second };
+    await expect(bench.settled(client.update("k", "3", first))).rejects.toMatchObject(conflict);
+    await expect(bench.settled(client.update("k", "3", 0))).rejects.toMatchObject(conflict);
+    await expect(bench.settled(client.delete("k", { revision: first }))).rejects.toMatchObject(conflict);
+    expect((await bench.settled(client.get("k")))?.text).toBe("2");
+    const deleted = await bench.settled(client.delete("k", { revision: second, previous: true }));
+    expect([deleted.deleted, deleted.previous[0]?.text]).toEqual([1, "2"]);
+    const gone = { code: "ABORTED", revision: 0 };
+    await expect(bench.settled(client.update("k", "4", second))).rejects.toMatchObject(gone);
+    await bench.settled(client.update("k", "5", 0));
+    expect((await bench.settled(client.get("k")))?.version).toBe(1);
+  });
+
+  it("lets only one of many win", async () => {
+    const { revision } = await bench.settled(client.put("race", "0"));
+    const racers = Array.from({ length: 5 }, (_, at) => client.update("race", `${at + 1}`, revision));
+    const results = await bench.settled(Promise.allSettled(racers));
+    expect(results.filter(({ status }) => status === "fulfilled")).toHaveLength(1);
+  });
+});

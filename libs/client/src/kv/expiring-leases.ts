@@ -1,0 +1,99 @@
+import type { Clock } from "@quorate/base";
+import { invalidArgument, QuorateError } from "../errors";
+import type { CallOptions } from "../calls/pending-call";
+import type { LeaseGrant } from "../values/results";
+import { untilAborted } from "../calls/until-aborted";
+import { withDeadline } from "../calls/with-deadline";
+
+export interface TimeToLiveOptions {
+  /**
+   * Deletes the key after this time, unless it is written again. It may live a tenth longer, but at most a minute. This needs no
+   * lease, so `lease` must not be given.
+   */
+  readonly ttlSeconds?: number;
+}
+
+type WriteOptions = Required<TimeToLiveOptions> & { readonly lease?: bigint } & CallOptions;
+
+export interface ExpiringLeasesDependencies {
+  readonly grant: (ttlSeconds: number) => Promise<LeaseGrant>;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+}
+
+interface SharedLease {
+  readonly id: Promise<bigint>;
+  /** The last time at which a key may join, so that it lives for its whole TTL. */
+  readonly joinUntil: number;
+  keys: number;
+}
+
+/** The cluster deletes the keys of a lease at once, so there shouldn't be too many. */
+const LEASE_KEYS_MAX = 1000;
+const JOIN_SECONDS_MAX = 60;
+
+/**
+ * Leases for keys with a time to live. Keys with the same TTL that are written shortly after each other share one, as in
+ * Kubernetes, so a busy client needs a few leases instead of one for each write.
+ *
+ * Nobody renews these leases. So each one ends by itself, also if the client dies, the write fails, or its keys are deleted.
+ */
+export class ExpiringLeases {
+  /** The lease that new keys join, by its TTL. */
+  readonly #current = new Map<number, SharedLease>();
+
+  constructor(private readonly dependencies: ExpiringLeasesDependencies) {}
+
+  /**
+   * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both.
+   *
+   * @throws {QuorateError} The error of `write`. If there is no lease, nothing was written, and the outcome is definite.
+   */
+  async write<T>(
+    { ttlSeconds, lease, ...options }: WriteOptions,
+    write: (options: { readonly lease: bigint } & CallOptions) => Promise<T>,
+  ): Promise<T> {
+    if (lease !== undefined) throw invalidArgument("Give either lease or ttlSeconds, not both");
+    if (!(ttlSeconds > 0 && ttlSeconds < Infinity))
+      throw invalidArgument(
+        `ttlSeconds must be above 0, not ${ttlSeconds}. Leave it out for a key that stays`,
+      );
+    const { clock } = this.dependencies;
+    const { timeoutMs = this.dependencies.timeoutMs, signal } = options;
+    return withDeadline({ timeoutMs, signal }, { clock }, async (ended) => {
+      const attempt = async (): Promise<T> => {
+        const id = await untilAborted(this.#leaseFor(Math.ceil(ttlSeconds)), ended);
+        return write({ ...options, ...(ended !== undefined && { signal: ended }), timeoutMs, lease: id });
+      };
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!(error instanceof QuorateError && error.code === "NOT_FOUND")) throw error;
+        // Somebody revoked the lease, or this process was frozen. The write was refused, so it is safe to repeat.
+        this.#current.delete(Math.ceil(ttlSeconds));
+        return attempt();
+      }
+    });
+  }
+
+  #leaseFor(ttlSeconds: number): Promise<bigint> {
+    const { clock, grant } = this.dependencies;
+    const current = this.#current.get(ttlSeconds);
+    if (current !== undefined && clock.now() <= current.joinUntil && current.keys < LEASE_KEYS_MAX) {
+      current.keys += 1;
+      return current.id;
+    }
+    const joinSeconds = Math.min(JOIN_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
+    const id = grant(ttlSeconds + joinSeconds).then(
+      (granted) => granted.id,
+      (error: unknown) => {
+        if (this.#current.get(ttlSeconds)?.id === id) this.#current.delete(ttlSeconds);
+        // A lease without keys changes nothing for the caller.
+        if (!(error instanceof QuorateError)) throw error;
+        throw new QuorateError(error.code, error.message, "definite", { cause: error });
+      },
+    );
+    this.#current.set(ttlSeconds, { id, joinUntil: clock.now() + joinSeconds * 1000, keys: 1 });
+    return id;
+  }
+}

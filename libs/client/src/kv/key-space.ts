@@ -1,0 +1,131 @@
+import { concatBytes } from "@quorate/base";
+import type { etcdserverpb, mvccpb } from "@quorate/wire";
+import { invalidArgument } from "../errors";
+import { bytesOf, type Bytes } from "../values/bytes";
+import { isUnbounded, prefix as keysAfter, type KeyRange } from "../values/key-range";
+import type { LeaseTimeToLive } from "../values/results";
+import type { TransactionPlan } from "./transaction";
+
+/** The fields of a request that name its keys. */
+interface KeyFields {
+  readonly key?: Uint8Array | null;
+  readonly rangeEnd?: Uint8Array | null;
+}
+
+type WireKeyValue = mvccpb.KeyValue.$Properties;
+
+/** The fields of answers and events that hold key-values. */
+interface Answer {
+  readonly kv?: WireKeyValue | null;
+  readonly kvs?: readonly WireKeyValue[] | null;
+  readonly prevKv?: WireKeyValue | null;
+  readonly prevKvs?: readonly WireKeyValue[] | null;
+  readonly responses?: readonly etcdserverpb.ResponseOp.$Properties[] | null;
+}
+
+/**
+ * The keys that a client sees: all keys of the cluster, or those after a prefix, without it.
+ *
+ * Requests get the prefix just before they are encoded, and answers lose it just after they are decoded. So every call works in
+ * a namespace without knowing of it. A range without an upper bound ends with the prefix.
+ */
+export class KeySpace {
+  /** All keys of the cluster. */
+  static readonly whole = new KeySpace(new Uint8Array(0));
+  readonly #end: Uint8Array;
+
+  private constructor(readonly prefix: Uint8Array) {
+    this.#end = keysAfter(prefix).end!;
+  }
+
+  /** @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, so the namespace would hold every key. */
+  within(part: Bytes): KeySpace {
+    const added = bytesOf(part, "prefix");
+    if (added.length > 0) return new KeySpace(concatBytes([this.prefix, added]));
+    throw invalidArgument("Cannot make a namespace of an empty prefix: it would hold every key");
+  }
+
+  /** Returns the range as the cluster knows it. */
+  range(range: KeyRange): KeyRange {
+    if (this.prefix.length === 0) return range;
+    const { start, end } = range;
+    // Watches take an empty key for the first one that there can be.
+    const key = this.#outer(start.length === 0 ? Uint8Array.of(0) : start);
+    return end === undefined ? { start: key } : { start: key, end: this.#outerEnd(end) };
+  }
+
+  /** Adds the prefix to the keys of a request or of a condition. */
+  request<T extends KeyFields>(request: T): T {
+    const { key, rangeEnd } = request;
+    // The cluster refuses a request without a key, whatever the prefix.
+    if (this.prefix.length === 0 || key == null || key.length === 0) return request;
+    const outer = { ...request, key: this.#outer(key) };
+    return rangeEnd == null ? outer : { ...outer, rangeEnd: this.#outerEnd(rangeEnd) };
+  }
+
+  /** Adds the prefix to all keys of a transaction, except for those outside of namespaces. */
+  plan(plan: TransactionPlan): TransactionPlan {
+    if (this.prefix.length === 0) return plan;
+    const operations = (steps: TransactionPlan["then"]): TransactionPlan["then"] =>
+      steps.map((step) =>
+        step.isOutsideNamespace === true ? step : { ...step, message: this.#operation(step.message) },
+      );
+    return {
+      conditions: plan.conditions.map((condition) =>
+        condition.isOutsideNamespace === true
+          ? condition
+          : { ...condition, message: this.request(condition.message) },
+      ),
+      then: operations(plan.then),
+      otherwise: operations(plan.otherwise),
+    };
+  }
+
+  /** Removes the prefix from the keys of a decoded answer or event. It changes the message. */
+  answer<T extends Answer>(answer: T): T {
+    if (this.prefix.length === 0) return answer;
+    for (const keyValue of [answer.kv, answer.prevKv]) if (keyValue != null) this.#strip(keyValue);
+    for (const keyValues of [answer.kvs, answer.prevKvs]) keyValues?.forEach((each) => this.#strip(each));
+    for (const response of answer.responses ?? []) {
+      const { responseRange, responsePut, responseDeleteRange, responseTxn } = response;
+      const part = responseRange ?? responsePut ?? responseDeleteRange ?? responseTxn;
+      if (part != null) this.answer<Answer>(part);
+    }
+    return answer;
+  }
+
+  /** Leaves only those keys of a lease that belong here, without the prefix. */
+  lease(lease: LeaseTimeToLive | undefined): LeaseTimeToLive | undefined {
+    if (this.prefix.length === 0 || lease === undefined) return lease;
+    const isOwn = (key: Uint8Array): boolean => this.prefix.every((byte, at) => key[at] === byte);
+    const keys = lease.keys.filter(isOwn).map((key) => key.subarray(this.prefix.length));
+    return { ...lease, keys };
+  }
+
+  #operation(step: etcdserverpb.RequestOp.$Properties): etcdserverpb.RequestOp.$Properties {
+    const { requestRange, requestPut, requestDeleteRange, requestTxn } = step;
+    if (requestRange != null) return { requestRange: this.request(requestRange) };
+    if (requestPut != null) return { requestPut: this.request(requestPut) };
+    if (requestDeleteRange != null) return { requestDeleteRange: this.request(requestDeleteRange) };
+    if (requestTxn == null) return step;
+    return {
+      requestTxn: {
+        compare: (requestTxn.compare ?? []).map((condition) => this.request(condition)),
+        success: (requestTxn.success ?? []).map((inner) => this.#operation(inner)),
+        failure: (requestTxn.failure ?? []).map((inner) => this.#operation(inner)),
+      },
+    };
+  }
+
+  #outer(key: Uint8Array): Uint8Array {
+    return concatBytes([this.prefix, key]);
+  }
+
+  #outerEnd(end: Uint8Array): Uint8Array {
+    return isUnbounded(end) ? this.#end : this.#outer(end);
+  }
+
+  #strip(keyValue: WireKeyValue): void {
+    keyValue.key = keyValue.key?.subarray(this.prefix.length) ?? null;
+  }
+}

@@ -1,0 +1,135 @@
+import type { Clock, Timer } from "@quorate/base";
+import { QuorateError } from "../errors";
+import type { CallOptions } from "../calls/pending-call";
+import type { LeaseRenewal } from "../values/results";
+
+/** The calls that a {@link Lease} makes. */
+export interface LeaseCalls {
+  keepAliveOnce(id: bigint, options: CallOptions): Promise<LeaseRenewal>;
+  revoke(id: bigint): Promise<void>;
+}
+
+export interface LeaseFields {
+  readonly id: bigint;
+  readonly ttlSeconds: number;
+  /** The time at which the grant was sent, on the client's clock. */
+  readonly grantedAt: number;
+}
+
+/** A lease was lost. The `lost` signal has it as its reason. */
+export class LeaseLostError extends Error {
+  override readonly name = "LeaseLostError";
+
+  constructor(
+    readonly id: bigint,
+    why: string,
+  ) {
+    super(`Lease ${BigInt.asUintN(64, id).toString(16)} is lost: ${why}`);
+  }
+}
+
+/** The longest delay after a failed renewal. */
+const RETRY_MS_MAX = 500;
+
+/**
+ * A lease that is renewed every third of its TTL until it is disposed of. Disposing of it revokes it and deletes its keys.
+ *
+ * It is lost when the cluster reports so, or when no renewal was acknowledged for one TTL. That time counts from when the last
+ * acknowledged renewal was *sent*, so the client never notices the loss later than the cluster. Stop the protected work then.
+ */
+export class Lease implements AsyncDisposable {
+  readonly id: bigint;
+  /** The granted TTL, which may be longer than the requested one. */
+  readonly ttlSeconds: number;
+  readonly #lost = new AbortController();
+  readonly #clock: Clock;
+  readonly #calls: LeaseCalls;
+  #aliveUntil: number;
+  #renewing: Timer | undefined;
+  #end: Timer | undefined;
+  #released: Promise<void> | undefined;
+
+  constructor(fields: LeaseFields, dependencies: { readonly clock: Clock; readonly calls: LeaseCalls }) {
+    this.id = fields.id;
+    this.ttlSeconds = fields.ttlSeconds;
+    this.#clock = dependencies.clock;
+    this.#calls = dependencies.calls;
+    this.#aliveUntil = fields.grantedAt + this.#ttlMs;
+    this.#watchEnd();
+    this.#renewIn(fields.grantedAt + this.#intervalMs - this.#clock.now());
+  }
+
+  /** Aborted with a {@link LeaseLostError} when the lease is lost. Disposing of it doesn't abort the signal. */
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** The milliseconds for which the lease certainly exists without another renewal. 0 after it was lost or revoked. */
+  get remainingMs(): number {
+    return this.#isOver ? 0 : Math.max(0, this.#aliveUntil - this.#clock.now());
+  }
+
+  /** Revokes the lease and deletes its keys. Idempotent, and does nothing if the lease doesn't exist any more. */
+  revoke(): Promise<void> {
+    this.#stop();
+    this.#released ??= this.#calls.revoke(this.id).catch((error: unknown) => {
+      if (!(error instanceof QuorateError && error.code === "NOT_FOUND")) throw error;
+    });
+    return this.#released;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.revoke();
+  }
+
+  get #ttlMs(): number {
+    return this.ttlSeconds * 1000;
+  }
+
+  get #intervalMs(): number {
+    return this.#ttlMs / 3;
+  }
+
+  get #isOver(): boolean {
+    return this.#released !== undefined || this.#lost.signal.aborted;
+  }
+
+  #renewIn(delayMs: number): void {
+    this.#renewing = this.#clock.setTimer(Math.max(0, delayMs), () => void this.#renew());
+  }
+
+  async #renew(): Promise<void> {
+    const sentAt = this.#clock.now();
+    let renewal: LeaseRenewal | undefined;
+    try {
+      // A short timeout, because a message may be lost and a renewal is safe to repeat.
+      renewal = await this.#calls.keepAliveOnce(this.id, { timeoutMs: this.#intervalMs });
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      if (error.code === "CANCELLED") return this.#lose("the client was closed");
+    }
+    if (this.#isOver) return;
+    if (renewal === undefined) return this.#renewIn(Math.min(RETRY_MS_MAX, this.#intervalMs / 3));
+    if (renewal.ttlSeconds === 0) return this.#lose("it has expired or was revoked");
+    this.#aliveUntil = Math.max(this.#aliveUntil, sentAt + renewal.ttlSeconds * 1000);
+    this.#renewIn(sentAt + this.#intervalMs - this.#clock.now());
+  }
+
+  #watchEnd(): void {
+    this.#end = this.#clock.setTimer(this.#aliveUntil - this.#clock.now(), () => {
+      if (this.#clock.now() >= this.#aliveUntil) this.#lose("no renewal was acknowledged in time");
+      else this.#watchEnd();
+    });
+  }
+
+  #lose(why: string): void {
+    if (this.#isOver) return;
+    this.#lost.abort(new LeaseLostError(this.id, why));
+    this.#stop();
+  }
+
+  #stop(): void {
+    this.#renewing?.cancel();
+    this.#end?.cancel();
+  }
+}

@@ -1,0 +1,62 @@
+import { successorOf } from "@quorate/base";
+import type { Bytes } from "../values/bytes";
+import { QuorateError } from "../errors";
+import { rangeOf, type KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
+import type { CallOptions } from "../calls/pending-call";
+import type { RangeOptions } from "./requests";
+import type { RangeResult } from "../values/results";
+
+export interface ListOptions {
+  /** Reads the state at this revision. Default: the current one, the same for all pages. */
+  readonly revision?: number;
+  readonly keysOnly?: boolean;
+  /** The most keys of a page. Default: as many as fill about 1 MiB, up to 1000. */
+  readonly pageKeys?: number;
+}
+
+export type RangeCall = (range: KeyRange, options: RangeOptions & CallOptions) => Promise<RangeResult>;
+
+/** Small, because the size of the values isn't known yet. */
+const FIRST_PAGE_KEYS = 32;
+const PAGE_KEYS_MAX = 1000;
+const PAGE_BYTES = 1024 * 1024;
+
+/**
+ * Reads a range in pages, all at one revision. By default that of the first page, a linearizable read, so the pages include
+ * every write acknowledged before. The next page is read when the caller asks for it.
+ *
+ * @returns Pages whose `revision` is that of the whole list: watch from the next one to miss nothing.
+ * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again.
+ */
+export async function* rangePages(
+  range: Bytes | KeyRange,
+  { pageKeys, revision = 0, ...options }: ListOptions & CallOptions,
+  call: RangeCall,
+): AsyncGenerator<RangeResult, undefined> {
+  let rest = rangeOf(range);
+  let limit = pageKeys ?? FIRST_PAGE_KEYS;
+  for (let at = revision; ;) {
+    let page: RangeResult;
+    try {
+      page = await call(rest, { ...options, limit, revision: at });
+    } catch (error) {
+      const isTooLarge = error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED" && limit > 1;
+      if (!isTooLarge) throw error;
+      limit = Math.ceil(limit / 8);
+      continue;
+    }
+    if (at === 0) at = page.revision;
+    yield { ...page, revision: at };
+    const last = page.keyValues.at(-1);
+    if (!page.more || last === undefined) return;
+    rest = { ...rest, start: successorOf(last.key) };
+    limit = pageKeys ?? keysFor(page.keyValues);
+  }
+}
+
+/** Returns how many such keys fill a page. */
+function keysFor(keyValues: readonly KeyValue[]): number {
+  const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
+  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / bytes)));
+}

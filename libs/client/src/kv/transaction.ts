@@ -1,0 +1,200 @@
+import { etcdserverpb, wireId } from "@quorate/wire";
+import { bytesOf, described, kept, type Bytes } from "../values/bytes";
+import { invalidArgument } from "../errors";
+import { exactly, type KeyRange } from "../values/key-range";
+import { checkOptions } from "../calls/options";
+import {
+  deleteRangeRequest,
+  keysOf,
+  putRequest,
+  rangeRequest,
+  type DeleteOptions,
+  type PutOptions,
+  type RangeOptions,
+} from "./requests";
+import { givenId, givenWholeNumber } from "../values/whole-number";
+
+export type CompareOperator = "=" | "!=" | "<" | ">";
+
+/**
+ * A condition on the state before the transaction. For a key that doesn't exist, the version, the revisions and the lease are
+ * 0, and every comparison of the value fails.
+ */
+export interface Condition {
+  readonly message: etcdserverpb.Compare.$Properties;
+  /** @internal Its key is the cluster's, also in a namespace. */
+  readonly isOutsideNamespace?: boolean;
+}
+
+/** One operation of a transaction. */
+export interface Operation {
+  readonly message: etcdserverpb.RequestOp.$Properties;
+  readonly writes: boolean;
+  /** @internal Its key is the cluster's, also in a namespace. */
+  readonly isOutsideNamespace?: boolean;
+}
+
+/** The content of a transaction. It can also be an operation of another one. */
+export interface TransactionPlan {
+  readonly conditions: readonly Condition[];
+  readonly then: readonly Operation[];
+  readonly otherwise: readonly Operation[];
+}
+
+const { CompareResult, CompareTarget } = etcdserverpb.Compare;
+
+const OPERATORS = {
+  "=": CompareResult.EQUAL,
+  "!=": CompareResult.NOT_EQUAL,
+  "<": CompareResult.LESS,
+  ">": CompareResult.GREATER,
+} satisfies Record<CompareOperator, number>;
+
+/**
+ * Makes conditions: `compare.modRevision("key", "=", 7)`. With a range, every key in it must meet the condition.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT: the operator or the expected value is missing or wrong.
+ */
+export const compare = {
+  version: (keys: Bytes | KeyRange, operator: CompareOperator, version: number): Condition =>
+    condition(keys, operator, {
+      target: CompareTarget.VERSION,
+      version: givenWholeNumber("version", version),
+    }),
+  createRevision: (keys: Bytes | KeyRange, operator: CompareOperator, revision: number): Condition =>
+    condition(keys, operator, {
+      target: CompareTarget.CREATE,
+      createRevision: givenWholeNumber("revision", revision),
+    }),
+  modRevision: (keys: Bytes | KeyRange, operator: CompareOperator, revision: number): Condition =>
+    condition(keys, operator, {
+      target: CompareTarget.MOD,
+      modRevision: givenWholeNumber("revision", revision),
+    }),
+  value: (keys: Bytes | KeyRange, operator: CompareOperator, value: Bytes): Condition =>
+    condition(keys, operator, { target: CompareTarget.VALUE, value: bytesOf(kept(value)) }),
+  lease: (keys: Bytes | KeyRange, operator: CompareOperator, lease: bigint): Condition =>
+    condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(givenId(lease)) }),
+  exists: (key: Bytes): Condition => compare.createRevision(key, ">", 0),
+  missing: (key: Bytes): Condition => compare.createRevision(key, "=", 0),
+} as const;
+
+/**
+ * Makes operations: `operation.put("key", "value")`. A string as a range means exactly this key.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT: an argument can't be stored or sent, or there is no such option.
+ */
+export const operation = {
+  put: (key: Bytes, value: Bytes, options: PutOptions = {}): Operation => {
+    checkOptions("operation.put", options);
+    return { message: { requestPut: putRequest(kept(key), kept(value), options) }, writes: true };
+  },
+  get: (key: Bytes, options: RangeOptions = {}): Operation => operation.range(exactly(key), options),
+  range: (range: Bytes | KeyRange, options: RangeOptions = {}): Operation => {
+    checkOptions("operation.range", options);
+    return { message: { requestRange: rangeRequest(range, options) }, writes: false };
+  },
+  delete: (key: Bytes, options: DeleteOptions = {}): Operation =>
+    operation.deleteRange(exactly(key), options),
+  deleteRange: (range: Bytes | KeyRange, options: DeleteOptions = {}): Operation => {
+    checkOptions("operation.delete", options);
+    return { message: { requestDeleteRange: deleteRangeRequest(range, options) }, writes: true };
+  },
+  txn: (plan: TransactionPlan): Operation => {
+    checkPlan(plan);
+    // The cluster treats a nested transaction as a write even if it only reads.
+    return { message: { requestTxn: transactionRequest(plan) }, writes: true };
+  },
+} as const;
+
+/**
+ * Builds a transaction. If all conditions are met, the "then" operations run, otherwise the "else" operations. They take effect
+ * together at one revision, or not at all.
+ *
+ * `commit` runs it: `client.txn().if(compare.missing("k")).then(operation.put("k", "v")).commit()`.
+ */
+export class TransactionBuilder<Options, Result> {
+  readonly #commit: (plan: TransactionPlan, options: Options | undefined) => Promise<Result>;
+  readonly #plan: TransactionPlan;
+
+  constructor(
+    commit: (plan: TransactionPlan, options: Options | undefined) => Promise<Result>,
+    plan: TransactionPlan = { conditions: [], then: [], otherwise: [] },
+  ) {
+    this.#commit = commit;
+    this.#plan = plan;
+  }
+
+  if(...conditions: readonly Condition[]): TransactionBuilder<Options, Result> {
+    return this.#with({ conditions: [...this.#plan.conditions, ...conditions] });
+  }
+
+  /**
+   * Adds operations. This isn't the `then` of a promise, so a builder can't be awaited.
+   *
+   * @throws {TypeError} It was called with functions, as `await` does in untyped code.
+   */
+  then(...operations: readonly Operation[]): TransactionBuilder<Options, Result> {
+    if (operations.some((step) => typeof step === "function")) {
+      throw new TypeError("Cannot await a transaction that was not committed: call commit() and await that");
+    }
+    return this.#with({ then: [...this.#plan.then, ...operations] });
+  }
+
+  else(...operations: readonly Operation[]): TransactionBuilder<Options, Result> {
+    return this.#with({ otherwise: [...this.#plan.otherwise, ...operations] });
+  }
+
+  get plan(): TransactionPlan {
+    return this.#plan;
+  }
+
+  commit(options?: Options): Promise<Result> {
+    return this.#commit(this.#plan, options);
+  }
+
+  #with(change: Partial<TransactionPlan>): TransactionBuilder<Options, Result> {
+    return new TransactionBuilder(this.#commit, { ...this.#plan, ...change });
+  }
+}
+
+export function transactionRequest(plan: TransactionPlan): etcdserverpb.TxnRequest.$Properties {
+  return {
+    compare: plan.conditions.map(({ message }) => message),
+    success: plan.then.map(({ message }) => message),
+    failure: plan.otherwise.map(({ message }) => message),
+  };
+}
+
+/**
+ * Refuses what would be left out of the request, such as a condition that is only `true`.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT
+ */
+export function checkPlan({ conditions, then, otherwise }: TransactionPlan): void {
+  if (![conditions, then, otherwise].every(Array.isArray))
+    throw invalidArgument("A transaction needs the lists conditions, then and otherwise, which may be empty");
+  for (const each of conditions) {
+    if (each?.message === undefined || "writes" in each)
+      throw invalidArgument(`Cannot use ${described(each)} as a condition: make it with compare`);
+  }
+  for (const each of [...then, ...otherwise]) {
+    if (each?.message === undefined || !("writes" in each))
+      throw invalidArgument(`Cannot use ${described(each)} as an operation: make it with operation`);
+  }
+}
+
+function condition(
+  keys: Bytes | KeyRange,
+  operator: CompareOperator,
+  target: etcdserverpb.Compare.$Properties,
+): Condition {
+  if (!Object.hasOwn(OPERATORS, operator))
+    throw invalidArgument(`Cannot compare with ${JSON.stringify(operator)}: use "=", "!=", "<" or ">"`);
+  return { message: { ...keysOf(keys), result: OPERATORS[operator], ...target } };
+}
+
+/** Returns whether the transaction may change something. If not, it is safe to repeat. */
+export function writes(plan: TransactionPlan): boolean {
+  return [...plan.then, ...plan.otherwise].some((step) => step.writes);
+}

@@ -1,0 +1,56 @@
+import { types } from "node:util";
+import { copyOf, utf8 } from "@quorate/base";
+import { invalidArgument } from "../errors";
+
+/** A key or a value. A string stands for its UTF-8 bytes. */
+export type Bytes = string | Uint8Array;
+
+/**
+ * Returns the bytes of a key or value. At run time it also takes an ArrayBuffer, a DataView, and arrays of single bytes.
+ *
+ * @param what Names the argument in errors.
+ * @throws {QuorateError} INVALID_ARGUMENT: `value` is something else, which would be stored as an empty value.
+ */
+export function bytesOf(value: Bytes, what = "value"): Uint8Array {
+  if (typeof value === "string") {
+    if (value.isWellFormed()) return utf8(value);
+    throw invalidArgument(
+      `Cannot use this text as ${what}: it contains half of a character (a lone surrogate), which UTF-8 can't hold`,
+    );
+  }
+  const bytes = viewOf(value);
+  if (bytes !== undefined) return bytes;
+  throw invalidArgument(`Cannot use ${described(value)} as ${what}: ${adviceFor(value, what)}`);
+}
+
+/** Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes stays as it is. */
+export function kept(value: Bytes): Bytes {
+  const bytes = viewOf(value);
+  return bytes === undefined ? value : copyOf(bytes);
+}
+
+function viewOf(value: unknown): Uint8Array | undefined {
+  if (types.isUint8Array(value)) return value;
+  if (types.isAnyArrayBuffer(value)) return new Uint8Array(value);
+  if (types.isDataView(value) || types.isInt8Array(value) || types.isUint8ClampedArray(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  return undefined;
+}
+
+/** Names a wrong argument without its content, which may be large or secret. */
+export function described(value: unknown): string {
+  if (value === null || ["undefined", "number", "boolean"].includes(typeof value)) return String(value);
+  if (typeof value !== "object") return `a ${typeof value}`;
+  if (Array.isArray(value)) return "an array";
+  const name = (value as { readonly constructor?: { readonly name?: string } }).constructor?.name;
+  return name === undefined || name === "Object" ? "an object" : `an object of the class ${name}`;
+}
+
+function adviceFor(value: unknown, what: string): string {
+  const needed = "give a string or a Uint8Array";
+  if (types.isPromise(value)) return "await it first";
+  if (ArrayBuffer.isView(value)) return `${needed}, because the order of its bytes depends on the machine`;
+  if (what !== "value") return needed;
+  if (value == null) return `${needed}. To remove a key, delete it; an empty value is ""`;
+  return `${needed}. JSON.stringify makes a string of it, and keyValue.json() reads it again`;
+}

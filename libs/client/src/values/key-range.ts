@@ -1,0 +1,67 @@
+import { afterPrefix } from "@quorate/base";
+import { types } from "node:util";
+import { bytesOf, described, kept, type Bytes } from "./bytes";
+import { invalidArgument } from "../errors";
+
+/**
+ * The keys from `start` (included) to `end` (excluded), like etcd's `key` and `range_end`. Without `end`: only the key `start`.
+ * The functions of this module copy the bytes, so the caller may reuse its buffers.
+ */
+export interface KeyRange {
+  readonly start: Uint8Array;
+  /** A single zero byte means no upper bound. */
+  readonly end?: Uint8Array;
+}
+
+const UNBOUNDED = new Uint8Array([0]);
+
+/**
+ * Returns the range that a call was given. A string or bytes stand for exactly this key, as in `get`.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT: it is no range.
+ */
+export function rangeOf(range: Bytes | KeyRange): KeyRange {
+  if (typeof range === "string" || types.isUint8Array(range)) return exactly(range);
+  const fields = typeof range === "object" && range !== null ? Object.keys(range) : [];
+  if (!fields.includes("start") || fields.some((field) => field !== "start" && field !== "end"))
+    throw invalidArgument(
+      `Cannot use ${described(range)} as a range of keys: give a key, or prefix(p), between(a, b), startingAt(key) or everyKey()`,
+    );
+  const { start, end } = range;
+  return end === undefined ? { start: boundOf(start) } : between(start, end);
+}
+
+/** Returns the range of a single key. */
+export function exactly(key: Bytes): KeyRange {
+  return { start: bytesOf(kept(key), "key") };
+}
+
+/** Returns the range of all keys that start with `text`. An empty prefix means every key. */
+export function prefix(text: Bytes): KeyRange {
+  const start = bytesOf(kept(text), "prefix");
+  return start.length === 0 ? everyKey() : { start, end: afterPrefix(start) ?? UNBOUNDED };
+}
+
+/** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. */
+export function between(start: Bytes, end: Bytes): KeyRange {
+  return { start: boundOf(start, "start"), end: boundOf(end, "end") };
+}
+
+/** Returns the range of `start` and every key after it. */
+export function startingAt(start: Bytes): KeyRange {
+  const key = boundOf(start);
+  return { start: key.length === 0 ? UNBOUNDED : key, end: UNBOUNDED };
+}
+
+export function everyKey(): KeyRange {
+  return { start: UNBOUNDED, end: UNBOUNDED };
+}
+
+/** Whether the `end` of a range stands for no upper bound. To etcd, an empty one means the same as a zero byte. */
+export function isUnbounded(end: Uint8Array): boolean {
+  return end.length === 0 || (end.length === 1 && end[0] === 0);
+}
+
+function boundOf(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
+  return bytesOf(kept(key), `${name} of a range`);
+}

@@ -1,0 +1,24 @@
+import { described } from "./bytes";
+import { invalidArgument } from "../errors";
+
+/**
+ * Checks a number that is sent as a 64-bit integer. Returns 0 for `undefined`.
+ *
+ * @throws {QuorateError} `value` isn't a safe integer, so the server would get a different number.
+ */
+export function wholeNumber(name: string, value: number | undefined): number {
+  if (value === undefined || Number.isSafeInteger(value)) return value ?? 0;
+  throw invalidArgument(`${name} must be a whole number below 2^53, not ${described(value)}`);
+}
+
+/** Like {@link wholeNumber}, for an argument that must be given. */
+export function givenWholeNumber(name: string, value: number): number {
+  if (value === undefined) throw invalidArgument(`${name} is undefined: give a whole number`);
+  return wholeNumber(name, value);
+}
+
+/** Checks the id of a lease or a member, which has 64 bits. */
+export function givenId(id: bigint): bigint {
+  if (typeof id === "bigint") return id;
+  throw invalidArgument(`An id must be a bigint, such as lease.id, not ${described(id)}`);
+}

@@ -1,0 +1,117 @@
+import { textOf, utf8, type Clock, type Timer } from "@quorate/base";
+import type { BrokerLink } from "../broker-link";
+import { FRAGMENT_HEADER } from "./fragment";
+import { inboxOf } from "../subject";
+import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
+
+/*
+ * An answer that is too large to send at once: a broker disconnects a client with more than 64 MiB of unread data. The
+ * sender keeps the answer and sends only its size. The requester then fetches the parts with ordinary requests.
+ */
+
+/** The value of the fragment header. Older versions ignore it, because it doesn't describe a fragment. */
+const HELD = /^held (\d{1,12})$/;
+
+/** The maximum number of parts requested at once. */
+const WINDOW = 8;
+const PART_MS = 5000;
+/** How often a part is requested before the requester gives up. */
+const ATTEMPTS_MAX = 4;
+/** How long the sender keeps the answer without a request for a part. */
+const FORGET_AFTER_MS = 30_000;
+
+/** Returns the size of the held answer that `headers` announce, or `undefined` if they don't. */
+export function heldBytesOf(headers: Headers | undefined): number | undefined {
+  const match = HELD.exec(headers?.[FRAGMENT_HEADER] ?? "");
+  return match === null ? undefined : Number(match[1]);
+}
+
+export function announceHeld(bytes: number): Headers {
+  return { [FRAGMENT_HEADER]: `held ${bytes}` };
+}
+
+/** The sender's side: serves the parts of `payload`, which must not change any more. */
+export class HeldAnswer {
+  #forgetting: Timer | undefined;
+
+  /** @param forget Called once, when no more requests come. */
+  constructor(
+    private readonly options: {
+      readonly payload: Uint8Array;
+      /** The inbox of the requester. Nobody else gets a part. */
+      readonly inbox: string;
+      readonly partBytes: number;
+    },
+    private readonly dependencies: {
+      readonly link: BrokerLink;
+      readonly clock: Clock;
+      readonly forget: () => void;
+    },
+  ) {
+    this.#forgetLater();
+  }
+
+  /** The message contains the position of the requested part. */
+  readonly receive = ({ payload: from, reply }: InboundMessage): void => {
+    const { payload, inbox, partBytes } = this.options;
+    if (reply === undefined || inboxOf(reply) !== inbox) return;
+    this.#forgetLater();
+    const start = Number(textOf(from));
+    if (!(start < payload.length)) return;
+    this.dependencies.link.send(reply, payload.subarray(start, start + partBytes), undefined, undefined);
+  };
+
+  close(): void {
+    this.#forgetting?.cancel();
+  }
+
+  #forgetLater(): void {
+    this.#forgetting?.cancel();
+    this.#forgetting = this.dependencies.clock.setTimer(FORGET_AFTER_MS, this.dependencies.forget);
+  }
+}
+
+type SendRequest = (
+  subject: string,
+  payload: Uint8Array,
+  options: RequestOptions,
+  callback: (result: RequestResult) => void,
+) => void;
+
+/**
+ * The requester's side: fetches an answer of `bytes` bytes from its sender.
+ *
+ * @param settled Called once: with the whole answer, or with `undefined` if it can't be fetched.
+ */
+export function fetchHeld(
+  { subject, bytes }: { readonly subject: string; readonly bytes: number },
+  ask: SendRequest,
+  settled: (whole: Uint8Array | undefined) => void,
+): void {
+  const whole = new Uint8Array(bytes);
+  let [asked, arrived, partBytes] = [0, 0, 0];
+  let isOver = false;
+  const end = (result: Uint8Array | undefined): void => {
+    if (isOver) return;
+    isOver = true;
+    settled(result);
+  };
+  const next = (): void => {
+    // The sender chooses the size of the parts, so it is known only after the first one.
+    const ahead = partBytes === 0 ? 1 : Math.min(bytes, arrived + WINDOW * partBytes);
+    for (; asked < ahead; asked += partBytes || bytes) part(asked, 1);
+  };
+  const part = (from: number, attempt: number): void =>
+    ask(subject, utf8(String(from)), { timeoutMs: PART_MS }, (result) => {
+      if (isOver) return;
+      if (result.kind !== "answer") {
+        return attempt < ATTEMPTS_MAX ? part(from, attempt + 1) : end(undefined);
+      }
+      whole.set(result.payload, from);
+      arrived += result.payload.length;
+      if (partBytes === 0) asked = partBytes = result.payload.length;
+      if (arrived === bytes) end(whole);
+      else next();
+    });
+  next();
+}

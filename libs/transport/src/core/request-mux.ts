@@ -1,0 +1,187 @@
+import { copyOf } from "@quorate/base";
+import type { Clock, Scheduler } from "@quorate/base";
+import type { BrokerLink, LinkMessage } from "../broker-link";
+import { DeadlineWheel, WheelEntry } from "./deadline-wheel";
+import {
+  ACCEPT_HEADER,
+  decodeFragment,
+  encodeFragment,
+  FRAGMENT_HEADER,
+  type Fragmenter,
+  type FragmentPart,
+} from "./fragment";
+import { MessageTooLargeError } from "../errors";
+import { fetchHeld, heldBytesOf } from "./held-answer";
+import { withoutFragment, type Reassembler } from "./reassembler";
+import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
+
+/** The wheel turns once in 5 s. A timeout is reported at most one tick late. */
+const DEADLINE_TICK_MS = 10;
+const DEADLINE_SLOTS = 512;
+
+export interface RequestMuxOptions {
+  /** The maximum number of unanswered requests. Further ones end as "not-sent". */
+  readonly requestsMax: number;
+  readonly messageBytesMax: number;
+}
+
+export interface RequestMuxDependencies {
+  readonly link: BrokerLink;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly fragmenter: Fragmenter;
+  readonly reassembler: Reassembler;
+}
+
+type NoAnswer = Extract<RequestResult, { readonly kind: "no-answer" }>["why"];
+
+class PendingRequest extends WheelEntry {
+  constructor(
+    readonly token: string,
+    readonly subject: string,
+    readonly callback: (result: RequestResult) => void,
+    /** The other parts of a large request, for each receiver that accepts the first part. */
+    readonly rest: readonly FragmentPart[],
+    private readonly timedOut: (request: PendingRequest) => void,
+  ) {
+    super();
+  }
+
+  override expired(): void {
+    this.timedOut(this);
+  }
+}
+
+/**
+ * Assigns answers to requests. Each request has its own reply subject, and one wildcard subscription receives them
+ * all. A subscription, promise or timer per request would cost more than the rest of the round trip.
+ */
+export class RequestMux {
+  readonly #pending = new Map<string, PendingRequest>();
+  readonly #wheel: DeadlineWheel;
+  #sent = 0;
+
+  constructor(
+    private readonly options: RequestMuxOptions,
+    private readonly dependencies: RequestMuxDependencies,
+  ) {
+    this.#wheel = new DeadlineWheel({ tickMs: DEADLINE_TICK_MS, slots: DEADLINE_SLOTS }, dependencies);
+  }
+
+  /** `callback` never runs before this returns. @throws {MessageTooLargeError} */
+  request(
+    subject: string,
+    payload: Uint8Array,
+    options: RequestOptions,
+    callback: (result: RequestResult) => void,
+  ): void {
+    const { link, fragmenter, scheduler } = this.dependencies;
+    const { messageBytesMax } = this.options;
+    const isWhole = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
+    if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
+    if (!link.connected || this.#pending.size >= this.options.requestsMax) {
+      scheduler.post(() => callback({ kind: "not-sent" }));
+      return;
+    }
+    // Copied, because the other parts are sent later and the caller may reuse its buffer.
+    const parts = isWhole ? [] : fragmenter.split(copyOf(payload), true);
+    const token = `r.${this.#sent.toString(36)}`;
+    this.#sent += 1;
+    const request = new PendingRequest(token, subject, callback, parts.slice(1), this.#timedOut);
+    this.#pending.set(token, request);
+    this.#wheel.add(request, options.timeoutMs);
+    const first = parts[0];
+    const sent = link.send(
+      subject,
+      first?.payload ?? payload,
+      `${link.inbox}.${token}`,
+      first === undefined
+        ? options.headers
+        : { ...options.headers, [FRAGMENT_HEADER]: encodeFragment(first.fragment) },
+    );
+    if (!sent && this.#forget(request)) scheduler.post(() => callback({ kind: "not-sent" }));
+  }
+
+  /** Handles a message to `<inbox>.<token>`. Ignores late, repeated and foreign ones. */
+  receive(token: string, message: LinkMessage): void {
+    const request = this.#pending.get(token);
+    if (request === undefined) return;
+    const headers = message.headers;
+    if (headers === undefined && message.payload.length > 0) return this.#answer(request, message, undefined);
+    if (message.payload.length === 0 && message.noResponders)
+      return this.#finish(request, { kind: "no-responders" });
+    if (headers?.[ACCEPT_HEADER] !== undefined)
+      return this.#sendRest(request, headers[ACCEPT_HEADER], message.reply);
+    const header = headers?.[FRAGMENT_HEADER];
+    if (header === undefined) return this.#answer(request, message, headers);
+    const heldBytes = heldBytesOf(headers);
+    if (heldBytes !== undefined) return this.#fetch(request, heldBytes, message);
+    const fragment = decodeFragment(header);
+    if (fragment === undefined) return;
+    const whole = this.dependencies.reassembler.add(token, fragment, message);
+    if (whole !== undefined) this.#answer(request, whole, whole.headers);
+  }
+
+  /** Ends all current requests. New ones that callbacks start meanwhile are not affected. */
+  failAll(why: NoAnswer): void {
+    for (const request of [...this.#pending.values()]) this.#finish(request, { kind: "no-answer", why });
+  }
+
+  /** Ends the current requests to these subjects. Some of them may have taken another way, and still be answered. */
+  answerersLost(subjects: ReadonlySet<string>): void {
+    for (const request of [...this.#pending.values()])
+      if (subjects.has(request.subject)) this.#finish(request, { kind: "no-answer", why: "disconnected" });
+  }
+
+  close(): void {
+    this.failAll("closed");
+    this.#wheel.close();
+  }
+
+  /** Drops all requests without callbacks. */
+  abandon(): void {
+    this.#pending.clear();
+    this.#wheel.close();
+  }
+
+  #answer(
+    request: PendingRequest,
+    { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
+    headers: Headers | undefined,
+  ): void {
+    this.#finish(request, { kind: "answer", payload, headers, isLasting });
+  }
+
+  /** The timeout no longer applies to the answer as a whole, only to each of its parts. */
+  #fetch(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
+    if (reply === undefined) return;
+    this.#wheel.remove(request);
+    const ask = this.request.bind(this);
+    fetchHeld({ subject: reply, bytes }, ask, (whole) => {
+      if (whole === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
+      else this.#answer(request, { payload: whole, isLasting: true }, withoutFragment(headers));
+    });
+  }
+
+  /** Each receiver that accepts the request gets the other parts. Usually there is one. */
+  #sendRest(request: PendingRequest, id: string, to: string | undefined): void {
+    if (to === undefined) return;
+    for (const { fragment, payload } of request.rest) {
+      if (fragment.id !== id) return;
+      this.dependencies.link.send(to, payload, undefined, { [FRAGMENT_HEADER]: encodeFragment(fragment) });
+    }
+  }
+
+  readonly #timedOut = (request: PendingRequest): void => {
+    this.#finish(request, { kind: "no-answer", why: "timeout" });
+  };
+
+  #finish(request: PendingRequest, result: RequestResult): void {
+    if (this.#forget(request)) request.callback(result);
+  }
+
+  #forget(request: PendingRequest): boolean {
+    this.#wheel.remove(request);
+    return this.#pending.delete(request.token);
+  }
+}

@@ -1,0 +1,54 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import type { BrokerLink, LinkMessage } from "../broker-link";
+import { ACCEPT_HEADER, decodeFragment, FRAGMENT_HEADER, type Fragment } from "./fragment";
+import type { Reassembler } from "./reassembler";
+import type { InboundMessage } from "../transport";
+
+export interface SubscriptionIntakeOptions {
+  /** Identifies the subscription within this client. Accepted parts are sent to `<inbox>.<scope>`. */
+  readonly scope: string;
+  readonly handler: (message: InboundMessage) => void;
+  /** See `TransportCoreOptions`. */
+  readonly acceptsReply: (reply: string, subject: string) => boolean;
+}
+
+/** Passes a subscription's messages to its handler: small ones directly, large ones when all parts have arrived. */
+export class SubscriptionIntake {
+  #closed = false;
+
+  constructor(
+    private readonly options: SubscriptionIntakeOptions,
+    private readonly dependencies: { readonly link: BrokerLink; readonly reassembler: Reassembler },
+  ) {}
+
+  close(): void {
+    this.#closed = true;
+  }
+
+  readonly receive = (message: LinkMessage): void => {
+    if (this.#closed) return;
+    if (message.reply !== undefined && !this.options.acceptsReply(message.reply, message.subject)) return;
+    const headers = message.headers;
+    if (headers === undefined && message.payload.length > 0) return this.options.handler(message);
+    if (message.payload.length === 0 && message.noResponders) return;
+    const header = headers?.[FRAGMENT_HEADER];
+    if (header === undefined) return this.options.handler(message);
+    const fragment = decodeFragment(header);
+    if (fragment !== undefined) this.#receivePart(fragment, message);
+  };
+
+  /** Takes a part of a request whose first part came by the subscription, and nothing else. */
+  readonly receiveFurtherPart = (message: LinkMessage): void => {
+    const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
+    if (fragment !== undefined && fragment.part > 0) this.receive(message);
+  };
+
+  #receivePart(fragment: Fragment, message: InboundMessage): void {
+    const { scope, handler } = this.options;
+    const { link, reassembler } = this.dependencies;
+    const whole = reassembler.add(scope, fragment, message);
+    if (whole !== undefined) return handler(whole);
+    if (!fragment.offered || message.reply === undefined) return;
+    link.send(message.reply, EMPTY_BYTES, `${link.inbox}.${scope}`, { [ACCEPT_HEADER]: fragment.id });
+  }
+}

@@ -1,0 +1,270 @@
+import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
+import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
+import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
+import { announceHeld, HeldAnswer } from "./held-answer";
+import { headerBytesOf } from "./header-bytes";
+import { Reassembler } from "./reassembler";
+import { RequestMux } from "./request-mux";
+import { inboxOf, isAnswerSubject } from "../subject";
+import { SubscriptionIntake } from "./subscription-intake";
+import type {
+  InboundMessage,
+  Inbox,
+  PublishOptions,
+  RequestOptions,
+  RequestResult,
+  ServiceDefinition,
+  ServiceHandle,
+  SubscribeOptions,
+  Subscription,
+  Transport,
+  TransportStatus,
+} from "../transport";
+
+export interface TransportCoreOptions {
+  /** Larger payloads are sent in parts of this size. Default 512 KiB: half of a broker's usual limit. */
+  readonly fragmentBytes?: number;
+  /** The maximum message size. Only answers may be larger. Default {@link MESSAGE_BYTES_MAX}. */
+  readonly messageBytesMax?: number;
+  /** Milliseconds without a new part after which an incomplete message is dropped. Default 5000. */
+  readonly reassemblyTimeoutMs?: number;
+  /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
+  readonly reassemblyBytesMax?: number;
+  /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
+  readonly requestsMax?: number;
+  /**
+   * True if this client may answer a request on `subject` to `reply`. Requests with any other one are dropped, because their
+   * sender may want this client to publish where it may not publish itself. Default: all are accepted.
+   */
+  readonly acceptsReply?: (reply: string, subject: string) => boolean;
+}
+
+export interface TransportCoreDependencies {
+  readonly link: BrokerLink;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+}
+
+export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
+
+/** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
+export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
+ *
+ * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens are
+ * `r.<n>` for the answer to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message.
+ * They have different tokens, so that a broker can allow applications to send only the last kind.
+ */
+export class TransportCore implements Transport {
+  readonly #link: BrokerLink;
+  readonly #clock: Clock;
+  readonly #fragmenter: Fragmenter;
+  readonly #reassembler: Reassembler;
+  readonly #mux: RequestMux;
+  readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
+  readonly #messageBytesMax: number;
+  readonly #listeners = new Set<(status: TransportStatus) => void>();
+  readonly #tokenAt: number;
+  readonly #acceptsReply: (reply: string, subject: string) => boolean;
+  #subscribed = 0;
+  #status: TransportStatus;
+
+  constructor(options: TransportCoreOptions, dependencies: TransportCoreDependencies) {
+    const { link } = dependencies;
+    this.#link = link;
+    this.#clock = dependencies.clock;
+    this.#messageBytesMax = options.messageBytesMax ?? MESSAGE_BYTES_MAX;
+    this.#status = link.connected ? "connected" : "disconnected";
+    this.#fragmenter = new Fragmenter({
+      idPrefix: link.inbox.slice(link.inbox.lastIndexOf(".") + 1),
+      fragmentBytes: options.fragmentBytes ?? DEFAULT_FRAGMENT_BYTES,
+    });
+    this.#reassembler = new Reassembler(
+      {
+        timeoutMs: options.reassemblyTimeoutMs ?? 5000,
+        messageBytesMax: this.#messageBytesMax,
+        bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax,
+      },
+      dependencies,
+    );
+    this.#mux = new RequestMux(
+      { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
+      { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
+    );
+    this.#tokenAt = link.inbox.length + 1;
+    this.#acceptsReply = options.acceptsReply ?? (() => true);
+    link.attach(this.#statusChanged, (subjects) => this.#mux.answerersLost(subjects));
+    link.subscribe(`${link.inbox}.*.*`, undefined, this.#receivePrivate);
+  }
+
+  get status(): TransportStatus {
+    return this.#status;
+  }
+
+  get wholeBytesMax(): number | undefined {
+    return this.#link.messageBytesMax || undefined;
+  }
+
+  onStatus(listener: (status: TransportStatus) => void): Subscription {
+    const own = (status: TransportStatus): void => listener(status); // a new function each time, so that the same listener can be added twice
+    this.#listeners.add(own);
+    return { unsubscribe: () => void this.#listeners.delete(own) };
+  }
+
+  isDirect(subject: string): boolean {
+    return this.#link.isDirect?.(subject) === true;
+  }
+
+  publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean {
+    if (options?.whole === true) return this.#publishWhole(subject, payload, options);
+    const { length } = payload;
+    if (!this.#fragmenter.mustSplit(payload) || this.#link.carriesWhole?.(subject, length) === true)
+      return this.#link.send(subject, payload, options?.reply, options?.headers, options?.lasting);
+    if (payload.length > this.#messageBytesMax) return this.#hold(subject, payload, options);
+    return this.#fragmenter.split(payload, false).every(({ fragment, payload: part }) => {
+      const header = { [FRAGMENT_HEADER]: encodeFragment(fragment) };
+      return fragment.part === 0
+        ? this.#link.send(subject, part, options?.reply, { ...options?.headers, ...header })
+        : this.#link.send(subject, part, undefined, header);
+    });
+  }
+
+  #publishWhole(subject: string, payload: Uint8Array, { reply, headers }: PublishOptions): boolean {
+    const fits = payload.length + headerBytesOf(headers) <= (this.wholeBytesMax ?? Infinity);
+    return fits && this.#link.send(subject, payload, reply, headers);
+  }
+
+  /** Only a requester can fetch the parts. */
+  #hold(subject: string, payload: Uint8Array, options: PublishOptions | undefined): boolean {
+    if (!isAnswerSubject(subject)) return false;
+    const scope = this.#takeScope("s");
+    const held = new HeldAnswer(
+      { payload, inbox: inboxOf(subject), partBytes: this.#fragmenter.options.fragmentBytes },
+      { link: this.#link, clock: this.#clock, forget: () => this.#closeIntake(scope) },
+    );
+    this.#intakes.set(scope, held);
+    const headers = { ...options?.headers, ...announceHeld(payload.length) };
+    return this.#link.send(subject, EMPTY_BYTES, `${this.#link.inbox}.${scope}`, headers);
+  }
+
+  subscribe(
+    subject: string,
+    handler: (message: InboundMessage) => void,
+    options?: SubscribeOptions,
+  ): Subscription {
+    const { scope, intake } = this.#openIntake(handler);
+    const subscription = this.#link.subscribe(subject, options?.queue, intake.receive);
+    return {
+      unsubscribe: () => {
+        this.#closeIntake(scope);
+        subscription.unsubscribe();
+      },
+    };
+  }
+
+  openInbox(handler: (message: InboundMessage) => void): Inbox {
+    const { scope } = this.#openIntake(handler, "i");
+    return { subject: `${this.#link.inbox}.${scope}`, unsubscribe: () => this.#closeIntake(scope) };
+  }
+
+  request(
+    subject: string,
+    payload: Uint8Array,
+    options: RequestOptions,
+    callback: (result: RequestResult) => void,
+  ): void {
+    this.#mux.request(subject, payload, options, callback);
+  }
+
+  async serve(definition: ServiceDefinition): Promise<ServiceHandle> {
+    const scopes: string[] = [];
+    let served: LinkServiceHandle | undefined = undefined;
+    const endpoints = definition.endpoints.map(({ name, subject, metadata, handler }) => {
+      const failed = (why: string): void => served?.countError(name, why);
+      const { scope, intake } = this.#openIntake((message) => handler(message, failed));
+      scopes.push(scope);
+      return { name, subject, metadata, receive: intake.receive };
+    });
+    served = await this.#link.serve({ ...definition, endpoints });
+    return {
+      stop: async () => {
+        await served?.stop(); // messages that have arrived are still handled
+        for (const scope of scopes) this.#closeIntake(scope);
+      },
+    };
+  }
+
+  flush(): Promise<void> {
+    return this.#link.flush();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#link.close();
+    this.#statusChanged("closed");
+  }
+
+  /** Ends the transport like a crash of its process, without callbacks. For simulations. */
+  abandon(): void {
+    this.#status = "closed";
+    this.#listeners.clear();
+    this.#mux.abandon();
+    this.#end();
+  }
+
+  #end(): void {
+    this.#reassembler.close();
+    for (const intake of this.#intakes.values()) intake.close();
+    this.#intakes.clear();
+  }
+
+  readonly #statusChanged = (status: TransportStatus): void => {
+    if (status === this.#status || this.#status === "closed") return;
+    this.#status = status;
+    // The status changes first. So a callback that immediately sends again gets "not-sent" instead of the same failure
+    // later.
+    if (status === "disconnected") this.#mux.failAll("disconnected");
+    if (status === "closed") {
+      this.#mux.close();
+      this.#end();
+    }
+    for (const listener of [...this.#listeners]) {
+      if (this.#listeners.has(listener)) listener(status);
+    }
+  };
+
+  readonly #receivePrivate = (message: LinkMessage): void => {
+    const token = message.subject.slice(this.#tokenAt);
+    if (token.startsWith("r.")) this.#mux.receive(token, message);
+    else this.#intakes.get(token)?.receive(message);
+  };
+
+  #openIntake(
+    handler: (message: InboundMessage) => void,
+    kind: "s" | "i" = "s",
+  ): {
+    readonly scope: string;
+    readonly intake: SubscriptionIntake;
+  } {
+    const scope = this.#takeScope(kind);
+    const intake = new SubscriptionIntake(
+      { scope, handler, acceptsReply: this.#acceptsReply },
+      { link: this.#link, reassembler: this.#reassembler },
+    );
+    // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
+    const receive = kind === "i" ? intake.receive : intake.receiveFurtherPart;
+    this.#intakes.set(scope, { receive, close: () => intake.close() });
+    return { scope, intake };
+  }
+
+  #takeScope(kind: "s" | "i"): string {
+    this.#subscribed += 1;
+    return `${kind}.${(this.#subscribed - 1).toString(36)}`;
+  }
+
+  #closeIntake(scope: string): void {
+    this.#intakes.get(scope)?.close();
+    this.#intakes.delete(scope);
+  }
+}

@@ -1,0 +1,140 @@
+import { copyOf, randomChance, randomInteger, type Clock, type Prng, type Scheduler } from "@quorate/base";
+import type { LinkReceiver } from "../broker-link";
+import { Lane } from "./lane";
+import type { LentBuffer } from "./lent-buffer";
+import type { FaultPlan } from "./network-faults";
+import type { Headers } from "../transport";
+import type { ChannelSecret, PeerChannel, PeerChannels } from "../direct/peer-channels";
+
+export interface MemoryChannelsDependencies {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly prng: Prng;
+  readonly faults: FaultPlan;
+  readonly lent: LentBuffer;
+}
+
+interface Expected {
+  readonly key: Uint8Array;
+  readonly accepted: (channel: PeerChannel) => void;
+}
+
+/**
+ * Direct connections in memory. They have the delays and cuts of the network between the same names. A cut connection is
+ * dead for good, and neither side is told. `breakChance` ends a connection with notice to both sides.
+ */
+export class MemoryChannels {
+  /** By name, then by the id of the secret. */
+  readonly #expected = new Map<string, Map<string, Expected>>();
+  readonly #ends = new Set<MemoryChannel>();
+
+  constructor(private readonly dependencies: MemoryChannelsDependencies) {}
+
+  /** The channels of the process or host `name`. */
+  of(name: string): PeerChannels {
+    return {
+      addresses: [name],
+      reachableAt: () => {},
+      expect: ({ id, key }, accepted) => {
+        const expected = this.#expected.get(name) ?? new Map<string, Expected>();
+        this.#expected.set(name, expected.set(id, { key, accepted }));
+        return { cancel: () => void expected.delete(id) };
+      },
+      dial: ([to = ""], secret, done) => {
+        this.#later(name, to, () => this.#connect(name, to, secret, done));
+      },
+    };
+  }
+
+  /** Ends the channels of `name` like a crash of its process: only the other sides are told. */
+  crash(name: string): void {
+    this.#expected.delete(name);
+    for (const end of [...this.#ends]) if (end.name === name) end.close();
+  }
+
+  #connect(
+    from: string,
+    to: string,
+    { id, key }: ChannelSecret,
+    done: (channel: PeerChannel | undefined) => void,
+  ): void {
+    const expected = this.#expected.get(to)?.get(id);
+    const isKnown = expected !== undefined && Buffer.from(expected.key).equals(key);
+    if (!isKnown || this.dependencies.faults.isCut(from, to)) return done(undefined);
+    const forget = (end: MemoryChannel): void => void this.#ends.delete(end);
+    const near = new MemoryChannel(from, this.dependencies, forget);
+    const far = new MemoryChannel(to, this.dependencies, forget);
+    near.other = far;
+    far.other = near;
+    this.#ends.add(near).add(far);
+    this.#later(to, from, () => done(near)); // before anything that the other side sends
+    expected.accepted(far);
+  }
+
+  #later(from: string, to: string, task: () => void): void {
+    this.dependencies.clock.setTimer(this.dependencies.faults.faultsOf(from, to).delayMs.min, task);
+  }
+}
+
+class MemoryChannel implements PeerChannel {
+  readonly isFull = false;
+  other!: MemoryChannel;
+  readonly #lane: Lane;
+  #receive: LinkReceiver = () => {};
+  #ended: () => void = () => {};
+  #isOver = false;
+  #isDead = false;
+
+  constructor(
+    readonly name: string,
+    private readonly dependencies: MemoryChannelsDependencies,
+    private readonly forget: (end: MemoryChannel) => void,
+  ) {
+    this.#lane = new Lane(dependencies);
+  }
+
+  attach(receive: LinkReceiver, ended: () => void): void {
+    this.#receive = receive;
+    this.#ended = ended;
+  }
+
+  send(subject: string, payload: Uint8Array, reply: string | undefined, headers: Headers | undefined): void {
+    const { faults, prng, lent } = this.dependencies;
+    const { breakChance } = faults.faultsOf(this.name, this.other.name);
+    if (breakChance > 0 && randomChance(prng, breakChance)) {
+      this.close();
+      return this.dependencies.scheduler.post(() => this.#end());
+    }
+    const copy = copyOf(payload);
+    this.#transmit((to) => {
+      lent.lend(copy, (view) => to.#receive({ subject, payload: view, reply, headers, noResponders: false }));
+    });
+  }
+
+  close(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.forget(this);
+    this.#transmit((to) => to.#end());
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    this.forget(this);
+    const ended = this.#ended;
+    this.#ended = () => {};
+    ended();
+  }
+
+  #transmit(deliver: (to: MemoryChannel) => void): void {
+    const { faults, prng, clock } = this.dependencies;
+    const { name, other } = this;
+    const { min, max } = faults.faultsOf(name, other.name).delayMs;
+    const clogMs = Math.max(0, faults.clogUntil(name, other.name) - clock.now());
+    const delayMs = min + (max > min ? randomInteger(prng, 0, Math.round((max - min) * 1000)) / 1000 : 0);
+    this.#lane.send(clogMs + delayMs, () => {
+      this.#isDead ||= faults.isCut(name, other.name);
+      if (!this.#isDead && !other.#isOver) deliver(other);
+    });
+  }
+}

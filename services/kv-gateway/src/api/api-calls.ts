@@ -1,0 +1,155 @@
+import type { Clock } from "@quorate/base";
+import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import type { LeaderTracker } from "../routing/leader-tracker";
+import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
+import type { AnswerBudget } from "./answer-budget";
+import type { Abandonable, CallContext, Reply } from "../call/api-method";
+import { definite, type FailureCode } from "../call/request-failure";
+import { joinParts } from "./whole-answer";
+
+export interface ApiCallsOptions {
+  /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
+  readonly requestTimeoutMs: number;
+  /** The largest write, in bytes, counted with {@link PROPOSAL_OVERHEAD_BYTES}. */
+  readonly requestBytesMax: number;
+}
+
+export interface ApiCallsDependencies {
+  readonly clock: Clock;
+  readonly tracker: LeaderTracker;
+  readonly tracer: Tracer;
+  /** Limits the memory for answers that come in parts and are joined here. */
+  readonly answers: AnswerBudget;
+  readonly listener?: CallListener;
+}
+
+export type { Reply };
+
+/** etcd adds this envelope before it compares the size of a request. It is counted here too, so both refuse the same requests. */
+export const PROPOSAL_OVERHEAD_BYTES = 24;
+
+/** Turns the requests of all services into calls: checks, deadline, trace. */
+export class ApiCalls {
+  constructor(
+    private readonly options: ApiCallsOptions,
+    private readonly dependencies: ApiCallsDependencies,
+  ) {}
+
+  /** Runs `start`, which returns the call that it began, or the code of a failure. */
+  checked<Call extends Abandonable>(
+    context: CallContext,
+    reply: Reply,
+    start: () => Call | FailureCode,
+  ): Call | undefined {
+    if (context.requireLeader && this.dependencies.tracker.leader === undefined) {
+      return refuse(reply, "no-leader");
+    }
+    try {
+      const started = start();
+      return typeof started === "string" ? refuse(reply, started) : started;
+    } catch (error) {
+      if (!isDecodeError(error)) throw error;
+      return refuse(reply, "malformed", error.message);
+    }
+  }
+
+  isTooLarge(bytes: Uint8Array): boolean {
+    return bytes.length + PROPOSAL_OVERHEAD_BYTES > this.options.requestBytesMax;
+  }
+
+  begin<K extends CallKind>(
+    kind: K,
+    bytes: Uint8Array,
+    context: CallContext,
+    replyInParts: Reply,
+  ): RoutedCall<K> {
+    const reply = context.takesParts === true ? replyInParts : this.#whole(replyInParts);
+    const startedAt = this.dependencies.clock.now();
+    const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
+    const { caller, client } = context;
+    const span = this.#startSpan(kind, context);
+    const { listener, tracer } = this.dependencies;
+    const fields = { kind, bytes, startedAt, deadline, caller, address: client?.address, listener, reply };
+    if (span === undefined) return new RoutedCall(fields);
+    context.observer?.traced(span.context);
+    const call: RoutedCall<K> = new RoutedCall({
+      ...fields,
+      traceContext: span.context,
+      reply: (outcome) => {
+        // Members trace a batch once. The other calls of the batch get a link to that trace.
+        const shared = call.attempt?.trace ?? span.context;
+        if (shared !== span.context)
+          tracer.startSpan("shared batch", span.context, undefined, { links: [shared] })?.end();
+        if (outcome.kind === "failed") span.fail(outcome.failure.code);
+        span.end();
+        reply(outcome);
+      },
+    });
+    return call;
+  }
+
+  /** Joins an answer that comes in parts. */
+  #whole(reply: Reply): Reply {
+    return (outcome) => {
+      if (outcome.kind === "failed" || outcome.parts === undefined) return reply(outcome);
+      joinParts(outcome.bytes, outcome.parts, this.dependencies.answers, reply);
+    };
+  }
+
+  /** Starts the span of a request that needs several calls, and returns it with the context for these calls. */
+  startWhole(
+    name: string,
+    context: CallContext,
+  ): { readonly span: Span | undefined; readonly parts: CallContext } {
+    const { tracer } = this.dependencies;
+    if (!tracer.enabled) return { span: undefined, parts: context };
+    const parent = parseTraceContext(context.traceparent);
+    const span = tracer.startRequest(name, parent, undefined, { kind: "server" });
+    if (span !== undefined) context.observer?.traced(span.context);
+    return { span, parts: partOf(context, span?.context) };
+  }
+
+  #startSpan(kind: CallKind, context: CallContext): Span | undefined {
+    const { tracer } = this.dependencies;
+    if (!tracer.enabled || context.traced === false) return undefined;
+    return tracer.startRequest(SPAN_NAMES[kind], parseTraceContext(context.traceparent), undefined, {
+      kind: "server",
+    });
+  }
+}
+
+const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
+  range: "kv.range",
+  page: "kv.range-page",
+  slice: "kv.range",
+  put: "kv.put",
+  "delete-range": "kv.delete-range",
+  txn: "kv.txn",
+  compact: "kv.compact",
+  "lease-grant": "lease.grant",
+  "lease-revoke": "lease.revoke",
+  "keep-alive": "lease.keep-alive",
+  "time-to-live": "lease.time-to-live",
+  leases: "lease.leases",
+  alarm: "maintenance.alarm",
+  alarms: "maintenance.alarm",
+  "lease-access": "lease.access",
+  auth: "auth",
+};
+
+/**
+ * Returns the context for one of several calls that a request needs.
+ *
+ * @param whole The trace of the request; `undefined`: it is not sampled.
+ */
+export function partOf(context: CallContext, whole: TraceContext | undefined): CallContext {
+  return whole === undefined ? { ...context, traced: false } : { ...context, traceparent: whole };
+}
+
+function refuse(reply: Reply, code: FailureCode, detail?: string): undefined {
+  reply({ kind: "failed", failure: definite(code, detail) });
+}
+
+function isDecodeError(error: unknown): error is Error {
+  return error instanceof Error && "code" in error && error.code === "malformed";
+}

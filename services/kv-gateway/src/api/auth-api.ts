@@ -1,0 +1,323 @@
+import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
+import type { TokenProvider } from "@quorate/tokens";
+import type { ActorRef, Clock } from "@quorate/base";
+import { SINCE } from "@quorate/state-machine";
+import {
+  decodeMessage,
+  encodeAuthCommand,
+  etcdserverpb,
+  permissionOf,
+  rangeOf,
+  wirePermission,
+} from "@quorate/wire";
+import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
+import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
+import { PASSWORD_BYTES_MAX, type Passwords } from "../middleware/auth/passwords";
+import { hashForUnknown } from "../middleware/auth/unknown-user";
+import type { LimitListener } from "../middleware/limits/limit-counters";
+import type { LoginAttempts } from "../middleware/limits/login-attempts";
+import type { ApiCalls } from "./api-calls";
+import type { ApiMethod, CallContext, Reply } from "../call/api-method";
+import { definite, tooManyRequests, type FailureCode } from "../call/request-failure";
+import type { WriteCall } from "../call/routed-call";
+
+export interface AuthApiDependencies {
+  readonly calls: ApiCalls;
+  readonly clock: Clock;
+  readonly proposer: ActorRef<WriteCall>;
+  readonly view: AuthView;
+  readonly tokens: TokenProvider;
+  readonly passwords: Passwords;
+  /** Returns 32 random bytes in hexadecimal. */
+  readonly drawTokenKey: () => string;
+  readonly members: ClusterVersionWait;
+  readonly attempts: LoginAttempts;
+  readonly limitReached: LimitListener;
+}
+
+const BCRYPT_HASH = /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/;
+/** What the role root may do, whether it exists or not. */
+const EVERYTHING: KeyPermission = {
+  access: "read-write",
+  key: new Uint8Array(0),
+  rangeEnd: Uint8Array.of(0),
+};
+
+type Message<T> = { decode(bytes: Uint8Array): T };
+
+/** etcd's Auth service. Changes go through the log, and the members check who may make them. */
+export class AuthApi {
+  constructor(private readonly dependencies: AuthApiDependencies) {}
+
+  readonly enable = this.#change(etcdserverpb.AuthEnableRequest, () => ({
+    action: "enable",
+    tokenKey: this.dependencies.drawTokenKey(),
+  }));
+  readonly disable = this.#change(etcdserverpb.AuthDisableRequest, () => ({ action: "disable" }));
+  readonly userDelete = this.#change(etcdserverpb.AuthUserDeleteRequest, ({ name }) => ({
+    action: "user-delete",
+    name,
+  }));
+  readonly userGrantRole = this.#change(etcdserverpb.AuthUserGrantRoleRequest, ({ user, role }) => ({
+    action: "user-grant-role",
+    name: user,
+    role,
+  }));
+  readonly userRevokeRole = this.#change(etcdserverpb.AuthUserRevokeRoleRequest, ({ name, role }) => ({
+    action: "user-revoke-role",
+    name,
+    role,
+  }));
+  readonly roleAdd = this.#change(etcdserverpb.AuthRoleAddRequest, ({ name }) => ({
+    action: "role-add",
+    name,
+  }));
+  readonly roleDelete = this.#change(etcdserverpb.AuthRoleDeleteRequest, ({ role }) => ({
+    action: "role-delete",
+    name: role,
+  }));
+  readonly roleGrantPermission = this.#change(
+    etcdserverpb.AuthRoleGrantPermissionRequest,
+    ({ name, perm }) => ({
+      action: "role-grant-permission",
+      name,
+      permission: perm ? permissionOf(perm) : undefined,
+    }),
+  );
+  readonly roleRevokePermission = this.#change(
+    etcdserverpb.AuthRoleRevokePermissionRequest,
+    ({ role, key, rangeEnd }) => ({
+      action: "role-revoke-permission",
+      name: role,
+      range: rangeOf(key, rangeEnd),
+    }),
+  );
+
+  /** The password is hashed here, so it never reaches the log. */
+  readonly userAdd: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { AuthUserAddRequest } = etcdserverpb;
+      const request = decodeMessage("AuthUserAddRequest", AuthUserAddRequest, bytes);
+      const { name, options } = request;
+      const noPassword = options?.noPassword ?? false;
+      const add = (passwordHash: string): void =>
+        this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, reply);
+      if (noPassword) add("");
+      else this.#hashOf(request, context, reply, add);
+      return NOTHING_TO_ABANDON;
+    });
+
+  readonly userChangePassword: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { AuthUserChangePasswordRequest: type } = etcdserverpb;
+      const request = decodeMessage("AuthUserChangePasswordRequest", type, bytes);
+      const { name, password, hashedPassword } = request;
+      const change = (passwordHash: string): void =>
+        this.#propose({ action: "user-change-password", name, passwordHash }, context, reply);
+      // As in etcd, no password logs in after a change to the empty one.
+      if (password === "" && hashedPassword === "") change("");
+      else this.#hashOf(request, context, reply, change);
+      return NOTHING_TO_ABANDON;
+    });
+
+  readonly replaceTokenKey: ApiMethod = (_bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { view, drawTokenKey } = this.dependencies;
+      view.current((result) => {
+        if ("code" in result) return reply({ kind: "failed", failure: result });
+        if (!result.access.state.isEnabled) return fail(reply, "auth-not-enabled");
+        this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, reply);
+      });
+      return NOTHING_TO_ABANDON;
+    });
+
+  readonly authenticate: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { name, password } = decodeMessage(
+        "AuthenticateRequest",
+        etcdserverpb.AuthenticateRequest,
+        bytes,
+      );
+      const { view, passwords, attempts, limitReached, clock } = this.dependencies;
+      const client = hostOf(context);
+      const deadline = clock.now() + context.timeoutMs;
+      let isAbandoned = false;
+      // Logins that come together would all pass one check at their arrival. So it is repeated before and after the comparison.
+      const isRefused = (): boolean => {
+        const waitMs = attempts.waitMs(name, client);
+        if (waitMs === 0) return false;
+        limitReached("login-attempts");
+        reply({ kind: "failed", failure: tooManyRequests(waitMs) });
+        return true;
+      };
+      const isWanted = (): boolean => {
+        if (isAbandoned) return false;
+        if (clock.now() < deadline) return !isRefused();
+        fail(reply, "timeout");
+        return false;
+      };
+      if (isRefused()) return NOTHING_TO_ABANDON;
+      view.current((result) => {
+        if ("code" in result) return reply({ kind: "failed", failure: result });
+        const { state } = result.access;
+        if (!state.isEnabled) return fail(reply, "auth-not-enabled");
+        const user = state.users.get(name);
+        if (user?.noPassword === true) return fail(reply, "no-password-user");
+        const hash = user?.passwordHash || hashForUnknown(name, state.users.values());
+        const comparison = { client, password, hash, requestBytes: bytes.length, isWanted };
+        const isAsked = passwords.compare(comparison, (isRight) => {
+          if (isRefused()) return;
+          if (isRight && hash === user?.passwordHash) return this.#issue(result, user, context, reply);
+          attempts.failed(name, client);
+          fail(reply, "authentication-failed");
+        });
+        if (!isAsked) this.#refuseWaiting(reply);
+      });
+      return { abandon: () => void (isAbandoned = true) };
+    });
+
+  readonly status = this.#read(
+    etcdserverpb.AuthStatusRequest,
+    etcdserverpb.AuthStatusResponse,
+    (_request, { access: { state } }) => ({ enabled: state.isEnabled, authRevision: state.revision }),
+  );
+  readonly userGet = this.#read(
+    etcdserverpb.AuthUserGetRequest,
+    etcdserverpb.AuthUserGetResponse,
+    ({ name, withHashedPassword }, { access: { state } }) => {
+      const user = state.users.get(name);
+      if (user === undefined) return "user-not-found";
+      const roles = [...user.roles];
+      if (!withHashedPassword || user.noPassword) return { roles };
+      return { roles, hashedPassword: Buffer.from(user.passwordHash).toString("base64") };
+    },
+  );
+  readonly userList = this.#read(
+    etcdserverpb.AuthUserListRequest,
+    etcdserverpb.AuthUserListResponse,
+    (_request, { access: { state } }) => ({ users: [...state.users.keys()] }),
+  );
+  readonly roleGet = this.#read(
+    etcdserverpb.AuthRoleGetRequest,
+    etcdserverpb.AuthRoleGetResponse,
+    ({ role }, { access: { state } }) => {
+      const permissions = role === ROOT ? [EVERYTHING] : state.roles.get(role)?.permissions;
+      return permissions === undefined ? "role-not-found" : { perm: permissions.map(wirePermission) };
+    },
+  );
+  readonly roleList = this.#read(
+    etcdserverpb.AuthRoleListRequest,
+    etcdserverpb.AuthRoleListResponse,
+    (_request, { access: { state } }) => ({ roles: [...state.roles.keys()] }),
+  );
+
+  #change<T>(type: Message<T>, commandOf: (request: T) => AuthCommand): ApiMethod {
+    return (bytes, context, reply) =>
+      this.dependencies.calls.checked(context, reply, () => {
+        this.#propose(commandOf(decodeMessage("the request", type, bytes)), context, reply);
+        return NOTHING_TO_ABANDON;
+      });
+  }
+
+  #read<Request, Response>(
+    type: Message<Request>,
+    responseType: { encode(response: Response): { finish(): Uint8Array } },
+    answerOf: (request: Request, snapshot: AuthSnapshot) => Omit<Response, "header"> | FailureCode,
+  ): ApiMethod {
+    return (bytes, context, reply) =>
+      this.dependencies.calls.checked(context, reply, () => {
+        const request = decodeMessage("the request", type, bytes);
+        this.dependencies.view.current((result) => {
+          if ("code" in result) return reply({ kind: "failed", failure: result });
+          const answer = answerOf(request, result);
+          if (typeof answer === "string") return fail(reply, answer);
+          const response = { ...answer, header: result.header } as Response;
+          reply({ kind: "ok", bytes: responseType.encode(response).finish() });
+        });
+        return NOTHING_TO_ABANDON;
+      });
+  }
+
+  /** A restored cluster has no key, because its members must have equal states. Its first login sets one through the log. */
+  #issue({ access, header }: AuthSnapshot, user: User, context: CallContext, reply: Reply): void {
+    const { view, tokens, drawTokenKey } = this.dependencies;
+    if (access.state.tokenKey !== "") {
+      const issued = tokens.issue(access.state, user);
+      if (typeof issued === "string") return fail(reply, issued);
+      return reply({
+        kind: "ok",
+        bytes: etcdserverpb.AuthenticateResponse.encode({ header, ...issued }).finish(),
+      });
+    }
+    const command = { action: "set-token-key", tokenKey: drawTokenKey(), replaces: false } as const;
+    this.#propose(command, { ...context, caller: SYSTEM }, (outcome) => {
+      if (outcome.kind === "failed") return reply(outcome);
+      view.current((result) => {
+        if ("code" in result) return reply({ kind: "failed", failure: result });
+        const { isEnabled, users } = result.access.state;
+        if (!isEnabled) return fail(reply, "auth-not-enabled");
+        // The password may have changed meanwhile.
+        if (users.get(user.name)?.since !== user.since) return fail(reply, "authentication-failed");
+        this.#issue(result, user, context, reply);
+      });
+    });
+  }
+
+  /** A change whose caller has left is made all the same. */
+  #propose(command: AuthCommand, context: CallContext, reply: Reply): void {
+    const isKey = command.action === "set-token-key";
+    this.dependencies.members.wait(isKey ? SINCE.tokenKey : SINCE.auth, context, (areReady) => {
+      if (areReady) this.#send(command, context, reply);
+      else fail(reply, isKey ? "members-with-fixed-key" : "members-without-users");
+    });
+  }
+
+  #send(command: AuthCommand, context: CallContext, reply: Reply): void {
+    const { calls, proposer, view } = this.dependencies;
+    const call = calls.begin("auth", encodeAuthCommand(command), context, (outcome) => {
+      if (outcome.kind === "failed") return reply(outcome);
+      const bytes = new Uint8Array(outcome.bytes);
+      // This gateway knows the change before its caller does.
+      view.current(() => reply({ kind: "ok", bytes }));
+    });
+    proposer.tell(call);
+  }
+
+  /** As in etcd, `hashedPassword` only counts without a `password`. */
+  #hashOf(
+    { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
+    context: CallContext,
+    reply: Reply,
+    next: (hash: string) => void,
+  ): void {
+    if (password === "" && hashedPassword !== "") {
+      const hash = Buffer.from(hashedPassword, "base64").toString("latin1");
+      return BCRYPT_HASH.test(hash)
+        ? next(hash)
+        : fail(reply, "malformed", "hashedPassword is no hash of bcrypt in base64");
+    }
+    if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
+      return fail(reply, "internal", "bcrypt: password length exceeds 72 bytes");
+    const isAsked = this.dependencies.passwords.hash(hostOf(context), password, (hash) => {
+      if (hash === undefined) fail(reply, "internal", "the password could not be hashed");
+      else next(hash);
+    });
+    if (!isAsked) this.#refuseWaiting(reply);
+  }
+
+  #refuseWaiting(reply: Reply): void {
+    this.dependencies.limitReached("waiting-passwords");
+    fail(reply, "too-many-requests");
+  }
+}
+
+/** Returns the client's address without its port. NATS clients count as one, because they could take another inbox for each attempt. */
+function hostOf({ client }: CallContext): string {
+  return client === undefined || client.protocol === "nats" ? "nats" : client.address.replace(/:\d+$/, "");
+}
+
+const NOTHING_TO_ABANDON = { abandon: (): void => undefined };
+
+function fail(reply: Reply, code: FailureCode, detail?: string): void {
+  reply({ kind: "failed", failure: definite(code, detail) });
+}

@@ -1,0 +1,92 @@
+import type { Clock } from "@quorate/base";
+import { etcdserverpb, wireId, type NodeStatus } from "@quorate/wire";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { MemberId } from "../../routing/leader-view";
+import type { MemberDirectory } from "../../routing/member-directory";
+import type { NodeQueries } from "../../routing/node-queries";
+import type { CallOutcome } from "../../call/routed-call";
+import type { ApiMethod } from "../../call/api-method";
+import { memberMessages, type MemberView } from "./member-messages";
+import { fail, isReadable, lacksLeader } from "../request-checks";
+
+export interface ClusterApiOptions extends MemberView {
+  /**
+   * The member that this gateway represents. A gateway of the whole cluster has none, and asks the leader
+   * first, then the other members.
+   */
+  readonly homeMember: MemberId | undefined;
+  /** The longest a call may take, in milliseconds. */
+  readonly requestTimeoutMs: number;
+  /** The time for one node to answer before the next one is asked, in milliseconds. */
+  readonly answerMs: number;
+}
+
+export interface ClusterApiDependencies {
+  readonly queries: NodeQueries;
+  readonly directory: MemberDirectory;
+  readonly tracker: LeaderTracker;
+  readonly clock: Clock;
+}
+
+/** The list of members, as in etcd's `Cluster.MemberList`. */
+export class ClusterApi {
+  constructor(
+    private readonly options: ClusterApiOptions,
+    private readonly dependencies: ClusterApiDependencies,
+  ) {}
+
+  /** Returns the members: confirmed by a quorum with `linearizable`, otherwise as one node knows them. */
+  readonly memberList: ApiMethod = (request, context, reply) => {
+    if (!isReadable(etcdserverpb.MemberListRequest, request, reply)) return undefined;
+    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    const { linearizable } = etcdserverpb.MemberListRequest.decode(request);
+    const { clock, directory } = this.dependencies;
+    const { homeMember, requestTimeoutMs } = this.options;
+    const deadline = clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
+    // Many clients don't require a quorum. Then the leader comes first, because it knows every change that it has answered.
+    const others = (linearizable ? directory.voters : directory.leaderFirst).filter(
+      (member) => member !== homeMember,
+    );
+    const candidates = homeMember === undefined ? others : [homeMember, ...others];
+    this.#askInTurn({ candidates, at: 0, deadline, linearizable }, reply);
+    return undefined;
+  };
+
+  #askInTurn(search: MemberSearch, reply: (outcome: CallOutcome) => void): void {
+    const { clock, queries } = this.dependencies;
+    const leftMs = search.deadline - clock.now();
+    const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
+    if (leftMs <= 0 || member === undefined) return fail(reply, "timeout");
+    const timeoutMs = Math.max(1, Math.min(leftMs, this.options.answerMs));
+    // Pause before the next round, so that immediate refusals don't cause a busy loop.
+    const next = { ...search, at: search.at + 1 };
+    const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, leftMs) : 0;
+    const askNext = (): void => void clock.setTimer(pauseMs, () => this.#askInTurn(next, reply));
+    const askStatus = (): void =>
+      queries.status(member, timeoutMs, (status) => {
+        // A member that has just started doesn't know the members yet.
+        if (status === undefined || status.members.length === 0) askNext();
+        else reply({ kind: "ok", bytes: this.#encodeMemberList(status) });
+      });
+    // The node first applies everything that was acknowledged, then returns its list.
+    if (!search.linearizable) askStatus();
+    else queries.confirm(member, timeoutMs, (confirmed) => (confirmed ? askStatus() : askNext()));
+  }
+
+  #encodeMemberList(status: NodeStatus): Uint8Array {
+    const members = memberMessages(status.members, this.options);
+    return etcdserverpb.MemberListResponse.encode({ header: headerOf(status), members }).finish();
+  }
+}
+
+interface MemberSearch {
+  readonly candidates: readonly MemberId[];
+  readonly at: number;
+  readonly deadline: number;
+  readonly linearizable: boolean;
+}
+
+/** Has no revision, as in etcd's responses that aren't about keys. */
+function headerOf({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
+  return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
+}

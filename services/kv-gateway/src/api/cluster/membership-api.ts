@@ -1,0 +1,179 @@
+import type { Clock } from "@quorate/base";
+import type { MembershipChange } from "@quorate/state-machine";
+import {
+  decodeMembershipResult,
+  decodeMessage,
+  etcdserverpb,
+  unsignedId,
+  wireId,
+  type WireInt64,
+} from "@quorate/wire";
+import type { LeaderRequests, RequestLimits } from "../../routing/leader-requests";
+import type { MemberId } from "../../routing/leader-view";
+import type { CallOutcome } from "../../call/routed-call";
+import type { ApiCalls, Reply } from "../api-calls";
+import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import { memberMessages, type MemberView } from "./member-messages";
+import { checkedPeerUrls } from "./peer-urls";
+import { unknownOutcome } from "../../call/request-failure";
+
+export interface MembershipApiOptions extends MemberView {
+  /** The most learners that a cluster may have. */
+  readonly learnersMax: number;
+  /**
+   * "off": members can be added and removed although no majority would answer afterwards, as in etcd. A learner must always have caught up
+   * before it is promoted.
+   */
+  readonly strictReconfigCheck?: "on" | "off";
+  /** The longest a call may take, in milliseconds. */
+  readonly requestTimeoutMs: number;
+}
+
+export interface MembershipApiDependencies {
+  readonly calls: ApiCalls;
+  readonly orders: LeaderRequests;
+  readonly clock: Clock;
+  /** 64 random bits at each call, never all of them 0. */
+  readonly drawId: () => bigint;
+}
+
+/** The fields that all responses to changes have. */
+interface ChangeAnswer {
+  readonly header: etcdserverpb.ResponseHeader.$Properties;
+  readonly members: etcdserverpb.Member.$Properties[];
+}
+
+/** Changes the members of the cluster and transfers the leadership. */
+export class MembershipApi {
+  constructor(
+    private readonly options: MembershipApiOptions,
+    private readonly dependencies: MembershipApiDependencies,
+  ) {}
+
+  /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
+  readonly memberAdd: ApiMethod = (bytes, context, reply) =>
+    this.#checked(context, reply, () => {
+      const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
+      const peerUrls = checkedPeerUrls(peerURLs);
+      if (peerUrls === undefined) return "bad-member-urls";
+      const member = { id: this.dependencies.drawId() as MemberId, name: "", peerUrls, clientUrls: [] };
+      const { learnersMax } = this.options;
+      return this.#change(
+        { kind: "add", member, learner: isLearner, learnersMax },
+        context,
+        reply,
+        ({ header, members }) =>
+          etcdserverpb.MemberAddResponse.encode({
+            header,
+            member: { ID: wireId(member.id), peerURLs: peerUrls, isLearner },
+            members,
+          }).finish(),
+      );
+    });
+
+  readonly memberRemove: ApiMethod = (bytes, context, reply) =>
+    this.#checked(context, reply, () => {
+      const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
+      return this.#change({ kind: "remove", id: idOf(ID) }, context, reply, (answer) =>
+        etcdserverpb.MemberRemoveResponse.encode(answer).finish(),
+      );
+    });
+
+  /** The URLs aren't validated, as in etcd. */
+  readonly memberUpdate: ApiMethod = (bytes, context, reply) =>
+    this.#checked(context, reply, () => {
+      const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
+      return this.#change(
+        { kind: "update", id: idOf(ID), peerUrls: [...peerURLs] },
+        context,
+        reply,
+        (answer) => etcdserverpb.MemberUpdateResponse.encode(answer).finish(),
+      );
+    });
+
+  readonly memberPromote: ApiMethod = (bytes, context, reply) =>
+    this.#checked(context, reply, () => {
+      const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
+      return this.#change({ kind: "promote", id: idOf(ID) }, context, reply, (answer) =>
+        etcdserverpb.MemberPromoteResponse.encode(answer).finish(),
+      );
+    });
+
+  /** As in etcd, a gateway that represents a member refuses the call unless that member leads. */
+  readonly moveLeader: ApiMethod = (bytes, context, reply) => {
+    const { homeMember } = this.options;
+    const terms = this.#terms(context);
+    const strict = homeMember === undefined ? terms : { ...terms, onlyAt: homeMember };
+    return this.#moveLeader(bytes, strict, context, reply);
+  };
+
+  /** Works on every gateway, for callers that can't choose one. */
+  readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, reply) =>
+    this.#moveLeader(bytes, this.#terms(context), context, reply);
+
+  #moveLeader(bytes: Uint8Array, terms: RequestLimits, context: CallContext, reply: Reply): undefined {
+    return this.#checked(context, reply, () => {
+      const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
+      this.dependencies.orders.send(
+        { order: { kind: "move-leader", to: idOf(targetID) }, skipHealthCheck: false },
+        terms,
+        (outcome) => {
+          if (outcome.kind === "failed") return reply(outcome);
+          reply({ kind: "ok", bytes: etcdserverpb.MoveLeaderResponse.encode({}).finish() });
+        },
+      );
+      return NOTHING_TO_ABANDON;
+    });
+  }
+
+  #checked(context: CallContext, reply: Reply, start: Parameters<ApiCalls["checked"]>[2]): undefined {
+    this.dependencies.calls.checked<Abandonable>(context, reply, start);
+    return undefined;
+  }
+
+  #change(
+    change: MembershipChange,
+    context: CallContext,
+    reply: (outcome: CallOutcome) => void,
+    encode: (answer: ChangeAnswer) => Uint8Array,
+  ): Abandonable {
+    const request = { changeId: this.dependencies.drawId(), change };
+    const skipHealthCheck =
+      this.options.strictReconfigCheck === "off" && (change.kind === "add" || change.kind === "remove");
+    this.dependencies.orders.send(
+      { order: { kind: "change", request }, skipHealthCheck },
+      this.#terms(context),
+      (outcome) => {
+        if (outcome.kind === "failed") return reply(outcome);
+        const answer = this.#answer(outcome.bytes, outcome.by);
+        // The change took effect, but the response can't be read.
+        if (answer === undefined) return reply({ kind: "failed", failure: unknownOutcome("timeout") });
+        reply({ kind: "ok", bytes: encode(answer) });
+      },
+    );
+    return NOTHING_TO_ABANDON;
+  }
+
+  #answer(bytes: Uint8Array, by: MemberId): ChangeAnswer | undefined {
+    try {
+      const { clusterId, raftTerm, members } = decodeMembershipResult(bytes);
+      const memberId = this.options.homeMember ?? by;
+      // No revision, as in etcd's responses that aren't about keys.
+      const header = { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm };
+      return { header, members: memberMessages(members, this.options) };
+    } catch {
+      return undefined;
+    }
+  }
+
+  #terms({ timeoutMs }: CallContext): RequestLimits {
+    return { deadline: this.dependencies.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs) };
+  }
+}
+
+/** A request that was sent can't be taken back. */
+const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
+
+function idOf(id: WireInt64): MemberId {
+  return unsignedId(id) as MemberId;
+}

@@ -1,0 +1,116 @@
+import { afterPrefix, textOf, type Clock } from "@quorate/base";
+import type { Overview, Usage } from "@quorate/inspection";
+import { decodeUsageRequest, quorate, type NodeMember, type NodeStatus } from "@quorate/wire";
+import type { AuthView } from "../../middleware/auth/auth-view";
+import type { Login } from "../../middleware/auth/login";
+import { newestOf, overviewOf } from "./overview";
+import { UsageGrowth } from "./usage-growth";
+import type { ApiMethod } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { MemberId } from "../../routing/leader-view";
+import type { MemberDirectory } from "../../routing/member-directory";
+import type { NodeQueries } from "../../routing/node-queries";
+import type { CallOutcome } from "../../call/routed-call";
+import type { MaintenanceApi } from "../maintenance/maintenance-api";
+import { isReadable } from "../request-checks";
+
+export interface InspectionApiDependencies {
+  readonly queries: NodeQueries;
+  readonly directory: MemberDirectory;
+  readonly maintenance: Pick<MaintenanceApi, "ask">;
+  readonly users: Pick<AuthView, "access">;
+  readonly login: Pick<Login, "of">;
+  readonly clock: Clock;
+  readonly wallClock: () => number;
+}
+
+const { OverviewRequest, UsageRequest, Report } = quorate.api.v1;
+/** A member that takes longer counts as down. The page asks twice a second, and so shows a loss within two seconds. */
+const ANSWER_MS = 1000;
+/** The lowest key. As the end of a range it means no end. */
+const ZERO = Uint8Array.of(0);
+
+/** The Inspection service. */
+export class InspectionApi {
+  readonly #growth = new UsageGrowth();
+  /** The last known members, so that they keep their names while none answers. */
+  #members: readonly NodeMember[] = [];
+  /** Callers that come while the members are asked share the answer. */
+  #running: Promise<Overview> | undefined;
+
+  constructor(private readonly dependencies: InspectionApiDependencies) {}
+
+  /** Works without a majority, when it is needed most. The last known users and roles count then. */
+  readonly overview: ApiMethod = (request, { caller }, reply) => {
+    if (!isReadable(OverviewRequest, request, reply)) return undefined;
+    const { access } = this.dependencies.users;
+    const isRoot = access !== undefined && access.refusalOfRoot(caller) === undefined;
+    this.#running ??= this.#survey().finally(() => (this.#running = undefined));
+    this.#running.then(
+      ({ details, ...basics }) => reply(outcomeOf(isRoot && details ? { ...basics, details } : basics)),
+      (error: unknown) => reply(outcomeOf(unreadable(error))),
+    );
+    return undefined;
+  };
+
+  /** Needs the permission to read every key of the prefix. */
+  readonly usage: ApiMethod = (bytes, context, reply) => {
+    if (!isReadable(UsageRequest, bytes, reply)) return undefined;
+    const request = decodeUsageRequest(bytes);
+    const { prefix } = request;
+    const range = { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO };
+    this.dependencies.login.of(context, "current", (loggedIn) => {
+      if ("code" in loggedIn) return reply(outcomeOf(loggedIn));
+      const refusal = loggedIn.access.refusalOfRead(loggedIn.caller, range);
+      if (refusal !== undefined) return reply(outcomeOf(definite(refusal.code)));
+      this.measure(request, context.timeoutMs, (result) => reply(outcomeOf(result)));
+    });
+    return undefined;
+  };
+
+  /** Asks a member for the sizes, and adds their growth. It checks no permission. */
+  measure(
+    request: { readonly prefix: Uint8Array; readonly from: Uint8Array },
+    timeoutMs: number,
+    done: (result: Usage | RequestFailure) => void,
+  ): void {
+    const { maintenance, clock } = this.dependencies;
+    const query = { kind: "usage", bytes: UsageRequest.encode(request).finish() } as const;
+    maintenance.ask(query, { timeoutMs, requireLeader: false }, (outcome) => {
+      if (outcome.kind === "failed") return done(outcome.failure);
+      let grown: Usage;
+      try {
+        const usage = JSON.parse(textOf(outcome.bytes)) as Usage;
+        grown = this.#growth.withGrowth(usage, clock.now());
+        if (request.from.length === 0) this.#growth.note(usage, clock.now());
+      } catch (error) {
+        return done(unreadable(error));
+      }
+      done(grown);
+    });
+  }
+
+  async #survey(): Promise<Overview> {
+    const { directory, wallClock } = this.dependencies;
+    const known = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
+    const statuses = await this.#ask([...known]);
+    this.#members = newestOf(statuses)?.members ?? this.#members;
+    const ofNew = await this.#ask(this.#members.map(({ id }) => id).filter((id) => !known.has(id)));
+    return overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
+  }
+
+  async #ask(members: readonly MemberId[]): Promise<NodeStatus[]> {
+    const ask = (member: MemberId): Promise<NodeStatus | undefined> =>
+      new Promise((resolve) => this.dependencies.queries.notes(member, ANSWER_MS, resolve));
+    return (await Promise.all(members.map(ask))).filter((status) => status !== undefined);
+  }
+}
+
+function outcomeOf(result: Overview | Usage | RequestFailure): CallOutcome {
+  if ("code" in result) return { kind: "failed", failure: result };
+  return { kind: "ok", bytes: Report.encode({ json: JSON.stringify(result) }).finish() };
+}
+
+function unreadable(error: unknown): RequestFailure {
+  return definite("internal", `cannot read a member's answer: ${String(error)}`);
+}

@@ -1,0 +1,125 @@
+import { utf8, VirtualTime } from "@quorate/base";
+import { NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import { etcdserverpb } from "@quorate/wire";
+import type { CallOutcome } from "../../call/routed-call";
+import { testGateway } from "../../../testing/test-gateway";
+import { PROPOSAL_OVERHEAD_BYTES } from "../api-calls";
+
+const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
+const INCOMING = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+const OWN = "00-0af7651916cd43dd8448eb211c80319c-00f067aa0ba902b7-01" as TraceContext;
+
+/** A tracer that samples every request and records its span. */
+class RecordingTracer implements Tracer {
+  readonly enabled = true;
+  readonly events: string[] = [];
+  readonly startSpan = NO_TRACER.startSpan;
+
+  startRequest(name: string, incoming: TraceContext | undefined): Span {
+    this.events.push(`start ${name} under ${incoming}`);
+    return {
+      context: OWN,
+      setAttribute: () => undefined,
+      fail: (error) => void this.events.push(`fail ${String(error)}`),
+      end: () => void this.events.push("end"),
+    };
+  }
+}
+
+function putOf(valueBytes: number): Uint8Array {
+  return etcdserverpb.PutRequest.encode({ key: utf8("k"), value: new Uint8Array(valueBytes) }).finish();
+}
+
+describe("KvApi", () => {
+  it("continues the caller's trace to the leader, and ends the span with the response", () => {
+    const time = new VirtualTime();
+    const tracer = new RecordingTracer();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, {}, tracer);
+    nodes[0].leads(5);
+    time.advance(10);
+    gateway.kv.put(putOf(1), { ...CONTEXT, traceparent: INCOMING }, () => undefined);
+    gateway.kv.put(putOf(0).subarray(0, 0), CONTEXT, () => undefined); // invalid, so it gets no span
+    time.advance(10);
+    expect(nodes[0].proposals).toMatchObject([{ traceparent: OWN }]);
+    expect(tracer.events).toEqual([`start kv.put under ${INCOMING}`, "end"]);
+  });
+
+  it("sends no trace header for calls that aren't sampled", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time });
+    nodes[0].leads(5);
+    time.advance(10);
+    gateway.kv.put(putOf(1), { ...CONTEXT, traceparent: INCOMING }, () => undefined);
+    time.advance(10);
+    expect(nodes[0].proposals).toMatchObject([{ traceparent: undefined }]);
+  });
+
+  it("sends large ranges apart from other reads", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { readPreference: "leader" });
+    nodes[0].leads(5);
+    time.advance(1000);
+    const [key, rangeEnd] = [utf8("k"), utf8("l")];
+    const limits = { single: { key }, long: { key, rangeEnd }, short: { key, rangeEnd, limit: 100 } };
+    for (const request of Object.values(limits))
+      gateway.kv.range(etcdserverpb.RangeRequest.encode(request).finish(), CONTEXT, () => undefined);
+    time.advance(10);
+    expect(nodes[0].reads.map(({ reads }) => reads.length)).toEqual([2, 1]);
+  });
+
+  it("gets large ranges from the home member, and a single small one from the leader", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { readPreference: "auto" });
+    nodes[1].leads(5);
+    time.advance(1000);
+    const key = utf8("k");
+    for (const request of [{ key }, { key, rangeEnd: utf8("l") }])
+      gateway.kv.range(etcdserverpb.RangeRequest.encode(request).finish(), CONTEXT, () => undefined);
+    time.advance(10);
+    expect(nodes.map(({ reads }) => reads.map(({ reads }) => reads[0]!.bytes.length))).toEqual([
+      [6],
+      [3],
+      [],
+    ]);
+  });
+
+  it("accepts a write of 1.5 MiB with its envelope, and refuses one byte more", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time });
+    nodes[0].leads(5);
+    time.advance(10);
+    const surroundings = putOf(1_500_000).length - 1_500_000;
+    const largest = 1_572_864 - PROPOSAL_OVERHEAD_BYTES - surroundings;
+    const outcomes: CallOutcome[] = [];
+    for (const size of [largest, largest + 1]) {
+      gateway.kv.put(putOf(size), CONTEXT, (outcome) => void outcomes.push(outcome));
+    }
+    time.advance(100);
+    expect(outcomes).toMatchObject([
+      { kind: "failed", failure: { code: "too-large", unknownOutcome: false } },
+      { kind: "ok" },
+    ]);
+  });
+
+  it("fails after the request timeout or the caller's deadline", () => {
+    const time = new VirtualTime();
+    const { gateway } = testGateway({ clock: time, scheduler: time });
+    const answeredAt: number[] = [];
+    for (const timeoutMs of [Infinity, 60_000, 500]) {
+      gateway.kv.put(putOf(1), { ...CONTEXT, timeoutMs }, () => void answeredAt.push(time.now()));
+    }
+    time.advance(10_000);
+    expect(answeredAt).toEqual([500, 7000, 7000]);
+  });
+
+  it("fails pending calls when the gateway closes", () => {
+    const time = new VirtualTime();
+    const { gateway } = testGateway({ clock: time, scheduler: time });
+    const outcomes: CallOutcome[] = [];
+    gateway.kv.put(putOf(1), CONTEXT, (outcome) => void outcomes.push(outcome));
+    expect(gateway.idle).toBe(false);
+    gateway.close();
+    expect(gateway.idle).toBe(true);
+    expect(outcomes).toMatchObject([{ kind: "failed", failure: { code: "stopped", unknownOutcome: false } }]);
+  });
+});

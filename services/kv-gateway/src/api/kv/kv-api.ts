@@ -1,0 +1,178 @@
+import { EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
+import {
+  isReadOnlyTxn,
+  isSerializableTxn,
+  validateDeleteRange,
+  validatePut,
+  validateRange,
+  validateTxn,
+  type Revision,
+  type TxnRequest,
+} from "@quorate/mvcc";
+import {
+  decodeCompactRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeRangeRequest,
+  decodeTxnRequest,
+  type BatchCall,
+} from "@quorate/wire";
+import type { ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
+import type { ApiCalls, Reply } from "../api-calls";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+import type { AnswerBudget } from "../answer-budget";
+import type { MaintenanceApi } from "../maintenance/maintenance-api";
+import { unknownOutcome, type FailureCode } from "../../call/request-failure";
+import type { SliceOptions, SliceReader } from "./range-slices";
+import { UnaryRange } from "./unary-range";
+
+export interface KvApiOptions {
+  /** The most operations that a transaction may have, see `TxnLimits`. */
+  readonly txnOpsMax: number;
+}
+
+/** The readers for the two kinds of consistency. */
+export interface ReaderPair {
+  readonly linearizable: ActorRef<ReadCall>;
+  readonly serializable: ActorRef<ReadCall>;
+}
+
+export interface KvReaders extends ReaderPair {
+  /** Used for ranges that may be large, because calls in the same batch wait for the whole response. */
+  readonly long: ReaderPair;
+}
+
+export interface KvApiDependencies {
+  /** Memory for responses that come in parts. */
+  readonly answers: AnswerBudget;
+  readonly calls: ApiCalls;
+  readonly proposer: ActorRef<WriteCall>;
+  readonly readers: KvReaders;
+  readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
+  readonly clock: Clock;
+}
+
+/**
+ * etcd's KV service. It decodes a request only to validate it and to tell reads from writes, and forwards the original bytes. A
+ * request that fails here was not sent.
+ */
+export class KvApi implements SliceReader {
+  constructor(
+    private readonly options: KvApiOptions,
+    private readonly dependencies: KvApiDependencies,
+  ) {}
+
+  readonly range: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const request = decodeRangeRequest(bytes);
+      const error = validateRange(request)?.code;
+      if (error !== undefined) return error;
+      return new UnaryRange(
+        { request, bytes, context },
+        { kv: this, answers: this.dependencies.answers, reply },
+      );
+    });
+
+  readonly put: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const request = decodePutRequest(bytes);
+      return validatePut(request)?.code ?? this.#write("put", request.key, bytes, context, reply);
+    });
+
+  readonly deleteRange: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const request = decodeDeleteRangeRequest(bytes);
+      const error = validateDeleteRange(request)?.code;
+      return error ?? this.#write("delete-range", request.key, bytes, context, reply);
+    });
+
+  readonly txn: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const request = decodeTxnRequest(bytes);
+      const error = validateTxn(request, this.options)?.code;
+      if (error !== undefined) return error;
+      if (!isReadOnlyTxn(request)) return this.#write("txn", firstKeyOf(request), bytes, context, reply);
+      return this.#readTxn(request, bytes, context, reply);
+    });
+
+  readonly compact: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { revision, physical } = decodeCompactRequest(bytes);
+      return this.#write(
+        "compact",
+        EMPTY_BYTES,
+        bytes,
+        context,
+        physical ? this.#onceDeleted(revision, context, reply) : reply,
+      );
+    });
+
+  slice(
+    bytes: Uint8Array,
+    { key, long, serializable, takesLarge }: SliceOptions,
+    context: CallContext,
+    reply: Reply,
+  ): ReadCall {
+    const { calls, readers } = this.dependencies;
+    const call = calls.begin("slice", bytes, context, reply);
+    call.key = key;
+    call.takesLarge = takesLarge;
+    readerOf(long ? readers.long : readers, serializable).tell(call);
+    return call;
+  }
+
+  /** Starts the trace span of a range that is read in slices. @returns The span and the context for the slices. */
+  startRange(name: string, context: CallContext): ReturnType<ApiCalls["startWhole"]> {
+    return this.dependencies.calls.startWhole(name, context);
+  }
+
+  methodOf(kind: BatchCall["kind"]): ApiMethod {
+    return kind === "delete-range" ? this.deleteRange : this[kind];
+  }
+
+  /** Delays the response to a compaction until the member has deleted the compacted revisions. */
+  #onceDeleted(revision: Revision, context: CallContext, reply: Reply): Reply {
+    const { clock, maintenance } = this.dependencies;
+    const startedAt = clock.now();
+    return (outcome) => {
+      if (outcome.kind === "failed") return reply(outcome);
+      const bytes = new Uint8Array(outcome.bytes);
+      maintenance.whenCompacted(revision, context.timeoutMs - (clock.now() - startedAt), (compacted) => {
+        reply(compacted ? { kind: "ok", bytes } : { kind: "failed", failure: unknownOutcome("timeout") });
+      });
+    };
+  }
+
+  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, reply: Reply): ReadCall {
+    const { calls, readers } = this.dependencies;
+    const call = calls.begin("txn", bytes, context, reply);
+    call.key = firstKeyOf(request);
+    readerOf(readers, isSerializableTxn(request)).tell(call);
+    return call;
+  }
+
+  #write(
+    kind: WriteKind,
+    key: Uint8Array,
+    bytes: Uint8Array,
+    context: CallContext,
+    reply: Reply,
+  ): WriteCall | FailureCode {
+    const { calls, proposer } = this.dependencies;
+    if (calls.isTooLarge(bytes)) return "too-large";
+    const call = calls.begin(kind, bytes, context, reply);
+    call.key = key;
+    proposer.tell(call);
+    return call;
+  }
+}
+
+function readerOf(lane: ReaderPair, serializable: boolean): ActorRef<ReadCall> {
+  return serializable ? lane.serializable : lane.linearizable;
+}
+
+function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array {
+  const first = success[0] ?? failure[0];
+  if (first === undefined || first.kind === "none") return compare[0]?.key ?? EMPTY_BYTES;
+  return first.kind === "txn" ? firstKeyOf(first.request) : first.request.key;
+}

@@ -1,0 +1,141 @@
+import type { RangeRequest } from "@quorate/mvcc";
+import { DecodeError, etcdserverpb, rangePageOf, type RangeEnd, type RangePage } from "@quorate/wire";
+import type { CallOutcome, ReadCall } from "../../call/routed-call";
+import type { Abandonable, CallContext } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+
+export interface SliceOptions {
+  /** The first key of the whole range. */
+  readonly key: Uint8Array;
+  readonly serializable: boolean;
+  /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
+  readonly long: boolean;
+  /** Whether one large slice is better than several smaller ones. */
+  readonly takesLarge: boolean;
+}
+
+export interface SliceReader {
+  /** Reads the first slice of a valid range: as much as a node returns in one response. */
+  slice(
+    bytes: Uint8Array,
+    options: SliceOptions,
+    context: CallContext,
+    reply: (outcome: CallOutcome) => void,
+  ): ReadCall;
+}
+
+export interface RangeSlicesListener {
+  /**
+   * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. Borrowed: valid until this returns.
+   * @param end Set for the last part. Call `next` to get the next one.
+   */
+  part(kvs: Uint8Array, end: RangeEnd | undefined): void;
+  fail(failure: RequestFailure): void;
+}
+
+/**
+ * Reads a range in slices of about 2 MiB, all at the revision of the first one. Each slice is a range request of its own, so no
+ * member keeps state for it and different members can answer. The range fails if its revision is compacted in between.
+ */
+export class RangeSlices implements Abandonable {
+  readonly #request: RangeRequest;
+  readonly #message: etcdserverpb.RangeRequest.$Properties;
+  #from: Uint8Array;
+  #pinned: number;
+  #sent = 0;
+  #count = 0;
+  #more = false;
+  #header: Uint8Array | undefined;
+  /** The kind of the next request: more keys, a check for one more key after the limit, or the count of the rest. */
+  #wanted: "keys" | "one-more" | "count" = "keys";
+  #call: Abandonable | undefined;
+  #over = false;
+
+  constructor(
+    { request, bytes }: { readonly request: RangeRequest; readonly bytes: Uint8Array },
+    private readonly context: CallContext,
+    private readonly dependencies: { readonly kv: SliceReader; readonly listener: RangeSlicesListener },
+  ) {
+    this.#request = request;
+    this.#message = etcdserverpb.RangeRequest.decode(bytes);
+    this.#from = request.key;
+    this.#pinned = request.revision;
+  }
+
+  abandon(): void {
+    this.#over = true;
+    this.#call?.abandon();
+  }
+
+  /** Requests the next part. */
+  next(): void {
+    // The state at an applied revision never changes, so later slices need no quorum.
+    this.#ask(this.#header === undefined ? this.#request.serializable : true);
+  }
+
+  /** @param outcome The response to the whole range, which contains only its first slice. */
+  take(outcome: CallOutcome): void {
+    this.#answered(outcome, true);
+  }
+
+  #ask(serializable: boolean): void {
+    const { limit, countOnly } = this.#request;
+    const bytes = etcdserverpb.RangeRequest.encode({
+      ...this.#message,
+      key: this.#from,
+      revision: this.#pinned,
+      limit: this.#wanted === "one-more" ? 1 : limit > 0 ? limit - this.#sent : 0,
+      countOnly: countOnly || this.#wanted === "count",
+      serializable,
+    }).finish();
+    this.#call = this.dependencies.kv.slice(
+      bytes,
+      { key: this.#request.key, serializable, long: true, takesLarge: false },
+      this.context,
+      (outcome) => this.#answered(outcome, serializable),
+    );
+  }
+
+  #answered(outcome: CallOutcome, serializable: boolean): void {
+    if (this.#over) return;
+    if (outcome.kind === "failed") {
+      // This member lags behind the one that chose the revision. A linearizable read waits until it has caught up.
+      const lags = outcome.failure.code === "future-revision" && this.#header !== undefined;
+      return lags && serializable ? this.#ask(false) : this.#fail(outcome.failure);
+    }
+    let page: RangePage;
+    try {
+      page = rangePageOf(outcome.bytes);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      return this.#fail(definite("internal", error.message));
+    }
+    this.#take(page, outcome.next);
+  }
+
+  #take(page: RangePage, next: Uint8Array | undefined): void {
+    const { listener } = this.dependencies;
+    this.#header ??= new Uint8Array(page.header);
+    if (this.#pinned <= 0) this.#pinned = page.revision;
+    this.#count += page.count;
+    const isProbe = this.#wanted === "one-more";
+    const kvs = isProbe ? page.kvs.subarray(0, 0) : page.kvs;
+    if (isProbe && page.keys > 0) this.#more = true;
+    if (!isProbe) this.#sent += page.keys;
+    if (page.more) this.#more = true;
+    if (next === undefined) {
+      this.#over = true;
+      return listener.part(kvs, { header: this.#header, more: this.#more, count: this.#count });
+    }
+    this.#from = new Uint8Array(next);
+    const { limit } = this.#request;
+    this.#wanted = this.#more ? "count" : limit > 0 && this.#sent >= limit ? "one-more" : "keys";
+    if (kvs.length === 0) this.next();
+    else listener.part(kvs, undefined);
+  }
+
+  #fail(failure: RequestFailure): void {
+    this.#over = true;
+    this.dependencies.listener.fail(failure);
+  }
+}

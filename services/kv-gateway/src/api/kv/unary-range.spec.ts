@@ -1,0 +1,143 @@
+import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, saturatingNumber } from "@quorate/wire";
+import fc from "fast-check";
+import type { CallOutcome } from "../../call/routed-call";
+import { CURRENT, SlicedStore } from "../../../testing/sliced-store";
+import { testGateway } from "../../../testing/test-gateway";
+
+type Request = etcdserverpb.RangeRequest.$Properties;
+
+function build(keys: number, keysAtOnce: number, largeAnswerBytesMax = 100_000, keyBytes = 6) {
+  const time = new VirtualTime();
+  const { gateway, nodes } = testGateway(
+    { clock: time, scheduler: time },
+    { readPreference: "leader", largeAnswerBytesMax },
+  );
+  const names = Array.from({ length: keys }, (_, at) => `k${String(at).padStart(keyBytes - 1, "0")}`);
+  const store = new SlicedStore(names, keysAtOnce);
+  for (const node of nodes) node.read = store.read;
+  nodes[0].leads(5);
+  time.advance(1000);
+  const ask = (request: Request, received: (outcome: CallOutcome) => void) => {
+    const message = { key: utf8("k"), rangeEnd: utf8("l"), ...request };
+    const bytes = etcdserverpb.RangeRequest.encode(message).finish();
+    const running = gateway.kv.range(bytes, { timeoutMs: Infinity, requireLeader: false }, received);
+    time.advance(5000);
+    return running;
+  };
+  const range = (request: Request) => {
+    const outcomes: unknown[] = [];
+    ask(request, (outcome) => {
+      outcomes.push(outcome.kind === "ok" ? readable(outcome.bytes) : outcome.failure.code);
+    });
+    return outcomes;
+  };
+  return { ask, range, names, store, nodes, time };
+}
+
+function readable(bytes: Uint8Array) {
+  const { header, kvs, more, count } = etcdserverpb.RangeResponse.decode(Uint8Array.from(bytes));
+  const keys = kvs.map(({ key }) => textOf(key!));
+  return { revision: saturatingNumber(header!.revision!), keys, more, count: saturatingNumber(count) };
+}
+
+describe("a Range whose response comes in slices", () => {
+  it("has the same response as a whole one, with any limit and slice size", () => {
+    const cases = fc.record({
+      keys: fc.nat(40),
+      keysAtOnce: fc.integer({ min: 1, max: 12 }),
+      limit: fc.nat(45),
+      countOnly: fc.boolean(),
+    });
+    fc.assert(
+      fc.property(cases, ({ keys, keysAtOnce, limit, countOnly }) => {
+        const { range, names } = build(keys, keysAtOnce);
+        const expected = countOnly ? [] : names.slice(0, limit > 0 ? limit : undefined);
+        const more = !countOnly && expected.length < keys;
+        expect(range({ limit, countOnly })).toEqual([
+          { revision: CURRENT, keys: expected, more, count: keys },
+        ]);
+      }),
+      { numRuns: 150 },
+    );
+  });
+
+  it("is refused if it exceeds the memory, which is free for the next one", () => {
+    const { range, names } = build(100, 10, 1500);
+    expect(range({})).toEqual(["answer-too-large"]);
+    expect(range({})).toEqual(["answer-too-large"]);
+    expect(range({ limit: 20 })).toMatchObject([{ keys: names.slice(0, 20), count: 100 }]);
+  });
+
+  it("has the same limits if it comes whole", () => {
+    const { range } = build(100, 1000, 2_900_000, 30_000);
+    expect(range({})).toEqual(["answer-too-large"]);
+    expect(range({ limit: 50 })).toMatchObject([{ count: 100 }]);
+  });
+
+  it.each([
+    ["comes in slices", 10, 3000, 6],
+    ["comes whole", 1000, 4_000_000, 30_000],
+  ])("keeps its memory until the receiver releases it, if it %s", (_, keysAtOnce, bytesMax, keyBytes) => {
+    const { ask, range, time } = build(100, keysAtOnce, bytesMax, keyBytes);
+    const kept: CallOutcome[] = [];
+    ask({}, (outcome) => {
+      kept.push(outcome);
+      if (outcome.kind === "ok") outcome.hold!.keep();
+    });
+    const [first] = kept;
+    if (first?.kind !== "ok") throw new Error("The first answer has room");
+    const later: string[] = [];
+    ask({}, ({ kind }) => later.push(kind));
+    expect(later).toEqual([]);
+    first.hold!.release();
+    time.advance(5000);
+    expect(later).toEqual(["ok"]);
+    expect(range({})).toMatchObject([{ count: 100 }]);
+  });
+
+  it("starts again if its revision is compacted, unless the client named the revision", () => {
+    const { range, store, nodes, names } = build(50, 20);
+    let compactions = 1;
+    for (const node of nodes) {
+      node.read = (read) => {
+        const { revision } = etcdserverpb.RangeRequest.decode(read.reads[0]!.bytes);
+        if (saturatingNumber(revision) === 0 || compactions === 0) return store.read(read);
+        compactions -= 1;
+        return { kind: "results", results: [{ ok: false, failure: { code: "compacted", detail: "" } }] };
+      };
+    }
+    expect(range({})).toMatchObject([{ keys: names, count: 50 }]);
+    compactions = 1;
+    expect(range({ revision: 400 })).toEqual(["compacted"]);
+    compactions = 1000;
+    expect(range({})).toEqual(["compacted"]);
+  });
+
+  it("takes no memory for an empty slice", () => {
+    const { ask, range, store, nodes, time } = build(10, 20, 3000);
+    const unread = new SlicedStore([], 0);
+    let turns = 3;
+    for (const node of nodes) {
+      node.read = (read) => (turns-- > 0 ? unread.read(read) : store.read(read));
+    }
+    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.hold?.keep()));
+    expect(turns).toBe(-1);
+    turns = 0;
+    time.advance(5000);
+    expect(range({})).toMatchObject([{ count: 10 }]);
+    // Each request is for the whole range, not for the rest at a revision.
+    expect(store.asked).toEqual(["slice k limit=0 rev=0", "slice k limit=0 rev=0"]);
+  });
+
+  it("stops and frees its memory when the caller leaves", () => {
+    const { ask, range, store, nodes, time } = build(100, 10, 3000);
+    for (const node of nodes) node.read = (read) => (store.asked.length < 3 ? store.read(read) : undefined);
+    ask({}, () => undefined)!.abandon();
+    const asked = store.asked.length;
+    for (const node of nodes) node.read = store.read;
+    time.advance(20_000);
+    expect(store.asked).toHaveLength(asked);
+    expect(range({})).toMatchObject([{ count: 100 }]);
+  });
+});

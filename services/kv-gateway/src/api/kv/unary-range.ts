@@ -1,0 +1,183 @@
+import { equalBytes } from "@quorate/base";
+import type { RangeRequest } from "@quorate/mvcc";
+import type { TraceContext } from "@quorate/service";
+import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
+import type { CallOutcome, ReadCall } from "../../call/routed-call";
+import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget";
+import { partOf, type Reply } from "../api-calls";
+import { ANSWER_BYTES_MAX, type Abandonable, type CallContext } from "../../call/api-method";
+import { RangeSlices, type SliceReader } from "./range-slices";
+import { definite, type RequestFailure } from "../../call/request-failure";
+
+export interface UnaryRangeCall {
+  readonly request: RangeRequest;
+  /** The client's encoded request. */
+  readonly bytes: Uint8Array;
+  readonly context: CallContext;
+}
+
+interface UnaryRangeDependencies {
+  readonly kv: SliceReader;
+  readonly answers: AnswerBudget;
+  readonly reply: Reply;
+}
+
+/** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
+const ATTEMPTS_MAX = 3;
+/** Larger responses count as memory in use until the client has them. */
+const FREE_BYTES_MAX = 2 * 1024 * 1024;
+
+/**
+ * Runs a Range call. Usually one request to a node is enough. A response in slices is joined here, within the memory for large
+ * responses.
+ */
+export class UnaryRange implements Abandonable {
+  readonly #call: UnaryRangeCall;
+  #running: Abandonable;
+
+  constructor(
+    call: UnaryRangeCall,
+    private readonly dependencies: UnaryRangeDependencies,
+  ) {
+    this.#call = call;
+    const first = this.#ask(call.context, () => first.traceContext);
+    this.#running = first;
+  }
+
+  abandon(): void {
+    this.#running.abandon();
+  }
+
+  /** @param whole Returns the trace context of the first request, which exists only after that request was sent. */
+  #ask(context: CallContext, whole: () => TraceContext | undefined): ReadCall {
+    const { request, bytes } = this.#call;
+    const { kv, reply } = this.dependencies;
+    const options = {
+      key: request.key,
+      serializable: request.serializable,
+      long: isLongRange(request),
+      takesLarge: true,
+    };
+    return kv.slice(bytes, options, context, (outcome) => {
+      if (outcome.kind === "failed") return reply(outcome);
+      if (outcome.next === undefined)
+        return outcome.bytes.length > FREE_BYTES_MAX ? this.#replyLarge(outcome) : reply(outcome);
+      const parts = partOf(this.#call.context, whole());
+      // The slice is empty, because the other calls of the batch filled the response. So there is nothing to join yet.
+      const isUnread = equalBytes(outcome.next, request.key);
+      this.#running = isUnread
+        ? this.#ask(parts, whole)
+        : new LargeRange({ ...this.#call, context: parts }, this.dependencies, outcome);
+    });
+  }
+
+  /** A whole response has the same limits as one that is joined. */
+  #replyLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>): void {
+    const { answers, reply } = this.dependencies;
+    const fail = (code: AnswerRefusal): void => reply({ kind: "failed", failure: definite(code) });
+    if (bytes.length > bytesMaxOf(this.#call.context, answers)) return fail("answer-too-large");
+    const kept = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
+    const claim = answers.open();
+    this.#running = { abandon: () => claim.release() };
+    claim.grow(kept.length, (refusal) => {
+      if (refusal === undefined) return replyHolding(kept, claim, reply);
+      claim.release();
+      fail(refusal);
+    });
+  }
+}
+
+/** The most bytes that the caller and the memory for large responses allow. */
+function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers: AnswerBudget): number {
+  return Math.min(answerBytesMax, answers.bytesMax);
+}
+
+/** Replies with bytes that `claim` has memory for, and frees it once they are sent. */
+function replyHolding(bytes: Uint8Array, claim: AnswerClaim, reply: Reply): void {
+  let kept = false;
+  const release = (): void => claim.release();
+  reply({ kind: "ok", bytes, hold: { keep: () => void (kept = true), release } });
+  if (!kept) release();
+}
+
+class LargeRange implements Abandonable {
+  #claim: AnswerClaim;
+  readonly #bytesMax: number;
+  /** Grows in place, so parts are copied once and only written bytes take memory. */
+  readonly #buffer: ArrayBuffer;
+  #length = 0;
+  #slices: RangeSlices;
+  #attempts = 1;
+  #over = false;
+
+  constructor(
+    private readonly call: UnaryRangeCall,
+    private readonly dependencies: UnaryRangeDependencies,
+    first: CallOutcome,
+  ) {
+    this.#bytesMax = bytesMaxOf(call.context, dependencies.answers);
+    this.#claim = dependencies.answers.open();
+    this.#buffer = new ArrayBuffer(0, { maxByteLength: this.#bytesMax });
+    this.#slices = this.#open();
+    this.#slices.take(first);
+  }
+
+  abandon(): void {
+    this.#over = true;
+    this.#slices.abandon();
+    this.#claim.release();
+  }
+
+  #open(): RangeSlices {
+    return new RangeSlices(this.call, this.call.context, {
+      kv: this.dependencies.kv,
+      listener: { part: (kvs, end) => this.#add(kvs, end), fail: (failure) => this.#failed(failure) },
+    });
+  }
+
+  #add(part: Uint8Array, end: RangeEnd | undefined): void {
+    // The part is borrowed, and memory for it may only become free later.
+    const kvs = new Uint8Array(part);
+    const head = end === undefined ? undefined : encodeRangeHead(end.header);
+    const tail = end === undefined ? undefined : encodeRangeTail(end);
+    const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
+    if (this.#length + bytes > this.#bytesMax) return this.#end(definite("answer-too-large"));
+    this.#claim.grow(bytes, (refusal) => {
+      if (this.#over) return;
+      if (refusal !== undefined) return this.#end(definite(refusal));
+      // Concatenated protobuf messages merge, so the header may come last.
+      for (const piece of [kvs, head, tail]) if (piece !== undefined) this.#append(piece);
+      if (end === undefined) this.#slices.next();
+      else this.#succeed();
+    });
+  }
+
+  #append(piece: Uint8Array): void {
+    this.#buffer.resize(this.#length + piece.length);
+    new Uint8Array(this.#buffer, this.#length, piece.length).set(piece);
+    this.#length += piece.length;
+  }
+
+  #failed(failure: RequestFailure): void {
+    const { request } = this.call;
+    const mayMove = request.revision <= 0 && this.#attempts < ATTEMPTS_MAX;
+    if (failure.code !== "compacted" || !mayMove) return this.#end(failure);
+    // The caller asked for the current state and has got nothing yet, so a newer revision will do.
+    this.#attempts += 1;
+    this.#length = 0;
+    this.#claim.release();
+    this.#claim = this.dependencies.answers.open();
+    this.#slices = this.#open();
+    this.#slices.next();
+  }
+
+  #succeed(): void {
+    this.#over = true;
+    replyHolding(new Uint8Array(this.#buffer, 0, this.#length), this.#claim, this.dependencies.reply);
+  }
+
+  #end(failure: RequestFailure): void {
+    this.abandon();
+    this.dependencies.reply({ kind: "failed", failure });
+  }
+}

@@ -1,0 +1,151 @@
+import type { Clock, Timer } from "@quorate/base";
+import type { Subscription } from "@quorate/transport";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
+
+export interface KeepAliveStreamsOptions {
+  /** The nodes' minimum election timeout, in milliseconds. */
+  readonly electionTimeoutMs: number;
+}
+
+export interface KeepAliveStreamsDependencies {
+  readonly keepAlive: ApiMethod;
+  readonly tracker: LeaderTracker;
+  readonly clock: Clock;
+}
+
+/** As in etcd, a stream that requires a leader ends after three election timeouts without one. */
+const ELECTION_TIMEOUTS_WITHOUT_LEADER = 3;
+/** Unanswered requests of one stream. The stream reads no more requests above it, which slows the client down. */
+const OUTSTANDING_MAX = 1000;
+
+/** `Lease.LeaseKeepAlive`. */
+export class KeepAliveStreams {
+  readonly #streams = new Set<KeepAliveStream>();
+
+  constructor(
+    private readonly options: KeepAliveStreamsOptions,
+    private readonly dependencies: KeepAliveStreamsDependencies,
+  ) {}
+
+  readonly open: StreamMethod = (context, sink) => {
+    const stream = new KeepAliveStream(context, {
+      ...this.dependencies,
+      sink,
+      withoutLeaderMs: ELECTION_TIMEOUTS_WITHOUT_LEADER * this.options.electionTimeoutMs,
+      ended: () => this.#streams.delete(stream),
+    });
+    this.#streams.add(stream);
+    stream.start();
+    return stream;
+  };
+
+  /** Ends all streams so that the process can stop. Clients reconnect to another gateway. */
+  stop(): void {
+    for (const stream of [...this.#streams]) stream.fail(definite("stopped"));
+  }
+}
+
+interface Outstanding {
+  call: Abandonable | undefined;
+  /** `undefined` until it arrives. */
+  response: Uint8Array | undefined;
+}
+
+/** One stream of renewals for any number of leases. Responses are sent in the order of the requests. */
+class KeepAliveStream implements StreamCall {
+  readonly #outstanding: Outstanding[] = [];
+  #leaderChange: Subscription | undefined;
+  #withoutLeader: Timer | undefined;
+  #isPaused = false;
+  #halfClosed = false;
+  #ended = false;
+
+  constructor(
+    private readonly context: CallContext,
+    private readonly dependencies: KeepAliveStreamsDependencies & {
+      readonly sink: StreamSink;
+      readonly withoutLeaderMs: number;
+      readonly ended: () => void;
+    },
+  ) {}
+
+  start(): void {
+    const { tracker } = this.dependencies;
+    if (!this.context.requireLeader) return;
+    if (tracker.leader === undefined) return this.fail(definite("no-leader"));
+    this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
+  }
+
+  receive(request: Uint8Array): void {
+    if (this.#ended) return;
+    const outstanding: Outstanding = { call: undefined, response: undefined };
+    this.#outstanding.push(outstanding);
+    outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
+      if (outcome.kind === "failed") return this.fail(outcome.failure);
+      outstanding.response = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
+      this.#answer();
+    });
+    if (this.#outstanding.length < OUTSTANDING_MAX || this.#isPaused) return;
+    this.#isPaused = true;
+    this.dependencies.sink.pause();
+  }
+
+  endOfRequests(): void {
+    this.#halfClosed = true;
+    this.#answer();
+  }
+
+  /** Nothing to do: responses are small, and the number of unanswered requests is limited. */
+  drained(): void {}
+
+  cancel(): void {
+    this.#end();
+  }
+
+  fail(failure: RequestFailure): void {
+    if (this.#ended) return;
+    this.#end();
+    this.dependencies.sink.end(failure);
+  }
+
+  #answer(): void {
+    if (this.#ended) return;
+    const { sink } = this.dependencies;
+    let answered = 0;
+    for (const { response } of this.#outstanding) {
+      if (response === undefined) break;
+      sink.send(response);
+      answered += 1;
+    }
+    this.#outstanding.splice(0, answered);
+    if (this.#isPaused && this.#outstanding.length < OUTSTANDING_MAX) {
+      this.#isPaused = false;
+      sink.resume();
+    }
+    if (!this.#halfClosed || this.#outstanding.length > 0) return;
+    this.#end();
+    sink.end();
+  }
+
+  #leaderChanged(): void {
+    const { tracker, clock, withoutLeaderMs } = this.dependencies;
+    if (tracker.leader !== undefined) {
+      this.#withoutLeader?.cancel();
+      this.#withoutLeader = undefined;
+    } else {
+      this.#withoutLeader ??= clock.setTimer(withoutLeaderMs, () => this.fail(definite("no-leader")));
+    }
+  }
+
+  #end(): void {
+    this.#ended = true;
+    this.#leaderChange?.unsubscribe();
+    this.#withoutLeader?.cancel();
+    for (const { call } of this.#outstanding) call?.abandon();
+    this.#outstanding.length = 0;
+    this.dependencies.ended();
+  }
+}

@@ -1,0 +1,116 @@
+import type { ActorRef } from "@quorate/base";
+import { LEASE_TTL_SECONDS_MAX, leaseTtlSecondsMin, NO_LEASE, type LeaseId } from "@quorate/lease";
+import {
+  decodeLeaseGrantRequest,
+  decodeLeaseKeepAliveRequest,
+  decodeLeaseRevokeRequest,
+  decodeLeaseTimeToLiveRequest,
+  decodeMessage,
+  encodeLeaseAccess,
+  encodeLeaseGrantRequest,
+  etcdserverpb,
+  type LeaseAccess,
+} from "@quorate/wire";
+import type {
+  LeaseQueryCall,
+  LeaseQueryKind,
+  RoutedCall,
+  ReadCall,
+  WriteCall,
+  WriteKind,
+} from "../../call/routed-call";
+import type { ApiCalls, Reply } from "../api-calls";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+
+export interface LeaseApiOptions {
+  /** The nodes' minimum election timeout in milliseconds. The shortest TTL is one and a half times that. */
+  readonly electionTimeoutMs: number;
+}
+
+export interface LeaseApiDependencies {
+  readonly calls: ApiCalls;
+  readonly proposer: ActorRef<WriteCall>;
+  /** Sends queries to the leader, and repeats them if needed. */
+  readonly leaseReader: ActorRef<LeaseQueryCall>;
+  readonly serializableReader: ActorRef<ReadCall>;
+  readonly linearizableReader: ActorRef<ReadCall>;
+  /** Random positive 63-bit ids, different in every gateway and at each start. */
+  readonly drawLeaseId: () => LeaseId;
+}
+
+/**
+ * etcd's Lease service. Grants and revocations go through the log. Renewals and TTL queries go to the leader, which alone knows
+ * when leases expire. They are safe to repeat.
+ */
+export class LeaseApi {
+  constructor(
+    private readonly options: LeaseApiOptions,
+    private readonly dependencies: LeaseApiDependencies,
+  ) {}
+
+  readonly grant: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const request = decodeLeaseGrantRequest(bytes);
+      if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
+      // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
+      const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
+      const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.options.electionTimeoutMs));
+      return this.#write("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, reply);
+    });
+
+  readonly revoke: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      decodeLeaseRevokeRequest(bytes);
+      return this.#write("lease-revoke", bytes, context, reply);
+    });
+
+  /** Renews a lease once. `KeepAliveStreams` serves the stream of etcd's API. */
+  readonly keepAlive: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const id = decodeLeaseKeepAliveRequest(bytes);
+      return this.#withAccess({ id, access: "write" }, context, reply, () =>
+        this.#query("keep-alive", bytes, context, reply),
+      );
+    });
+
+  readonly timeToLive: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
+      const query = (): RoutedCall => this.#query("time-to-live", bytes, context, reply);
+      // Every user may ask without the keys. No key is attached to NO_LEASE, so only the user is checked.
+      return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, reply, query);
+    });
+
+  /** Returns the leases that one member knows, like a serializable read. */
+  readonly leases: ApiMethod = (bytes, context, reply) =>
+    this.dependencies.calls.checked(context, reply, () => {
+      decodeMessage("LeaseLeasesRequest", etcdserverpb.LeaseLeasesRequest, bytes);
+      const call = this.dependencies.calls.begin("leases", bytes, context, reply);
+      this.dependencies.serializableReader.tell(call);
+      return call;
+    });
+
+  /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
+  #withAccess(wanted: LeaseAccess, context: CallContext, reply: Reply, next: () => RoutedCall): RoutedCall {
+    if (context.caller === undefined) return next();
+    const { calls, linearizableReader } = this.dependencies;
+    const call = calls.begin("lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
+      if (outcome.kind === "failed") reply(outcome);
+      else next();
+    });
+    linearizableReader.tell(call);
+    return call;
+  }
+
+  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, reply: Reply): RoutedCall {
+    const call = this.dependencies.calls.begin(kind, bytes, context, reply);
+    this.dependencies.proposer.tell(call);
+    return call;
+  }
+
+  #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, reply: Reply): RoutedCall {
+    const call = this.dependencies.calls.begin(kind, bytes, context, reply);
+    this.dependencies.leaseReader.tell(call);
+    return call;
+  }
+}

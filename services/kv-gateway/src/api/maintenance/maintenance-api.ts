@@ -1,0 +1,237 @@
+import type { Clock } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { Alarm } from "@quorate/state-machine";
+import {
+  ALARM_NAMES,
+  etcdserverpb,
+  wireId,
+  type NodeAnswer,
+  type NodeStatus,
+  type RawMaintenanceQuery,
+} from "@quorate/wire";
+import { LeaderStatus } from "../../routing/leader-status";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { MemberId } from "../../routing/leader-view";
+import type { MemberDirectory } from "../../routing/member-directory";
+import type { NodeQueries } from "../../routing/node-queries";
+import type { Reply } from "../api-calls";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+import { fail, isReadable, lacksLeader } from "../request-checks";
+import { definite } from "../../call/request-failure";
+import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
+
+export interface MaintenanceApiOptions {
+  /** The member that this gateway represents. A gateway of the whole cluster has none and asks the leader. */
+  readonly homeMember: MemberId | undefined;
+  /** The longest time for a hash or a compaction, in milliseconds. It is long, because a hash reads the whole store. */
+  readonly longestMs: number;
+  /** The time for a member to finish a compaction before it is asked again, in milliseconds. */
+  readonly compactionAnswerMs: number;
+  /** The longest time for `Status`, in milliseconds. */
+  readonly requestTimeoutMs: number;
+  /** The time for a member to return its status before the next one is asked, in milliseconds. */
+  readonly answerMs: number;
+}
+
+export interface MaintenanceApiDependencies {
+  readonly queries: NodeQueries;
+  readonly directory: MemberDirectory;
+  readonly tracker: LeaderTracker;
+  readonly clock: Clock;
+}
+
+const ASK_AGAIN_MS = 100;
+
+/** The methods of etcd's Maintenance service that are about the state of one member. */
+export class MaintenanceApi {
+  readonly #leaderStatus: LeaderStatus;
+
+  constructor(
+    private readonly options: MaintenanceApiOptions,
+    private readonly dependencies: MaintenanceApiDependencies,
+  ) {
+    this.#leaderStatus = new LeaderStatus(options, dependencies);
+  }
+
+  /**
+   * Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. A gateway without
+   * a home member returns the leader's view.
+   */
+  readonly status: ApiMethod = (request, context, reply) => {
+    if (!isReadable(etcdserverpb.StatusRequest, request, reply)) return undefined;
+    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    return this.#tellStatus(encodeStatus, context, reply);
+  };
+
+  /**
+   * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for an unknown
+   * target. Returning to an earlier build of Quorate doesn't need this call: see docs/operating/upgrade.md.
+   */
+  readonly downgrade: ApiMethod = (request, context, reply) => {
+    if (!isReadable(etcdserverpb.DowngradeRequest, request, reply)) return undefined;
+    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    const { action, version } = etcdserverpb.DowngradeRequest.decode(request);
+    if (action !== etcdserverpb.DowngradeRequest.DowngradeAction.CANCEL) {
+      const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
+      fail(reply, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
+      return undefined;
+    }
+    return this.#tellStatus(encodeNoDowngrade, context, reply);
+  };
+
+  /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
+  readonly hashKv: ApiMethod = (request, context, reply) => {
+    if (!isReadable(etcdserverpb.HashKVRequest, request, reply)) return undefined;
+    return this.ask({ kind: "hash-kv", bytes: request }, context, reply);
+  };
+
+  /** Returns a hash of everything that a member stores, for tests. It may differ between members. */
+  readonly hash: ApiMethod = (request, context, reply) => {
+    if (!isReadable(etcdserverpb.HashRequest, request, reply)) return undefined;
+    return this.ask({ kind: "hash", bytes: request }, context, reply);
+  };
+
+  /** Succeeds at once, for scripts that call it. RocksDB frees space while it runs, so there is nothing to do. */
+  readonly defragment: ApiMethod = (request, context, reply) => {
+    if (!isReadable(etcdserverpb.DefragmentRequest, request, reply)) return undefined;
+    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    reply({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
+    return undefined;
+  };
+
+  /**
+   * Waits until the member has deleted the versions that a compaction at `revision` removed. It asks repeatedly, because the
+   * member may restart or the leader may change.
+   *
+   * @param done Called once, with false after `timeoutMs`.
+   */
+  whenCompacted(revision: Revision, timeoutMs: number, done: (compacted: boolean) => void): void {
+    const { clock } = this.dependencies;
+    this.#awaitCompaction(revision, clock.now() + Math.min(timeoutMs, this.options.longestMs), done);
+  }
+
+  #awaitCompaction(revision: Revision, deadline: number, done: (compacted: boolean) => void): void {
+    const { clock, queries } = this.dependencies;
+    const leftMs = deadline - clock.now();
+    if (leftMs <= 0) return done(false);
+    const again = (): void => {
+      clock.setTimer(Math.min(ASK_AGAIN_MS, leftMs), () => this.#awaitCompaction(revision, deadline, done));
+    };
+    const [member] = this.#candidates();
+    if (member === undefined) return again();
+    const timeoutMs = Math.min(leftMs, this.options.compactionAnswerMs);
+    queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (answer) => {
+      const isDone = answer !== "absent" && answer?.kind === "results" && answer.results[0]?.ok === true;
+      if (isDone) done(true);
+      else again();
+    });
+  }
+
+  #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, reply: Reply): undefined {
+    const deadline = this.dependencies.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
+    this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
+      if (status === undefined) fail(reply, "member-unreachable");
+      else reply({ kind: "ok", bytes: encode(status) });
+    });
+    return undefined;
+  }
+
+  /** Sends a query that may take long to the home member, or else to the leader. */
+  ask(query: RawMaintenanceQuery, context: CallContext, reply: Reply): undefined {
+    const { tracker, clock } = this.dependencies;
+    if (lacksLeader(context, tracker, reply)) return undefined;
+    const deadline = clock.now() + Math.min(context.timeoutMs, this.options.longestMs);
+    this.#askInTurn(this.#candidates(), query, deadline, reply);
+    return undefined;
+  }
+
+  /** Asks the next candidate only if a member isn't connected. A slow hash would not be faster at another member. */
+  #askInTurn(
+    candidates: readonly MemberId[],
+    query: RawMaintenanceQuery,
+    deadline: number,
+    reply: Reply,
+  ): void {
+    const [member, ...others] = candidates;
+    const leftMs = deadline - this.dependencies.clock.now();
+    if (leftMs <= 0) return fail(reply, "timeout");
+    if (member === undefined) return fail(reply, "member-unreachable");
+    this.dependencies.queries.maintenance(member, query, leftMs, (answer) => {
+      if (answer === "absent") this.#askInTurn(others, query, deadline, reply);
+      else if (answer === undefined) fail(reply, "timeout");
+      else settle(answer, reply);
+    });
+  }
+
+  /** Returns only the home member, or all members with the leader first. */
+  #candidates(): readonly MemberId[] {
+    const { homeMember } = this.options;
+    return homeMember === undefined ? this.dependencies.directory.leaderFirst : [homeMember];
+  }
+}
+
+type StatusEncoder = (status: NodeStatus) => Uint8Array;
+
+/** The header of `Status` and `Downgrade`. It has a revision, unlike that of `MemberList`. */
+function headerOf({
+  clusterId,
+  memberId,
+  term,
+  revision,
+}: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
+  return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term, revision };
+}
+
+function encodeNoDowngrade(status: NodeStatus): Uint8Array {
+  return etcdserverpb.DowngradeResponse.encode({
+    header: headerOf(status),
+    version: ETCD_CLUSTER_VERSION,
+  }).finish();
+}
+
+function encodeStatus(status: NodeStatus): Uint8Array {
+  return etcdserverpb.StatusResponse.encode({
+    ...status.statusResponse,
+    header: headerOf(status),
+    version: ETCD_COMPATIBLE_VERSION,
+    // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows it.
+    storageVersion: `${ETCD_STORAGE_VERSION}+quorate.${status.clusterVersion}`,
+    // Compression can make the files smaller than the bytes in use. etcdctl divides by the size, so it must not be 0.
+    dbSize: Math.max(1, status.dbSizeBytes, status.storedBytes),
+    dbSizeInUse: status.storedBytes,
+    dbSizeQuota: status.quotaBytes,
+    leader: wireId(status.leader ?? 0n),
+    raftTerm: status.term,
+    raftIndex: status.commitIndex,
+    raftAppliedIndex: status.appliedIndex,
+    errors: [
+      ...(status.leader === undefined ? ["etcdserver: no leader"] : []),
+      ...status.alarms.map(alarmText),
+      ...status.unsafeOptions.map((option) => `unsafe option in use: ${option}`),
+      ...(status.heldIndex > 0 ? [`quorate: this member can't apply entry ${status.heldIndex}`] : []),
+      ...(status.repairing ? ["quorate: the log of this member is being repaired"] : []),
+      ...(status.statusResponse?.errors ?? []),
+    ],
+    isLearner: status.members.some(({ id, learner }) => id === status.memberId && learner),
+    downgradeInfo: { enabled: false, targetVersion: "" },
+  }).finish();
+}
+
+/** Formats an alarm as Go prints the message. */
+function alarmText({ type, memberId }: Alarm): string {
+  const member = memberId === 0n ? "" : `memberID:${memberId} `;
+  return `${member}alarm:${ALARM_NAMES[type]} `;
+}
+
+function settle(answer: NodeAnswer, reply: Reply): void {
+  if (answer.kind === "refused") {
+    const { reason } = answer.refusal;
+    if (reason === "overloaded") fail(reply, "too-many-requests");
+    else reply({ kind: "failed", failure: definite("internal", `the member refused: ${reason}`) });
+    return;
+  }
+  const [result] = answer.results;
+  if (result === undefined) return fail(reply, "member-unreachable");
+  if (result.ok) reply({ kind: "ok", bytes: result.bytes });
+  else reply({ kind: "failed", failure: definite(result.failure.code, result.failure.detail) });
+}

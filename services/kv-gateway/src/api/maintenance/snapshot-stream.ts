@@ -1,0 +1,163 @@
+import { createHash } from "node:crypto";
+import type { Clock } from "@quorate/base";
+import { StateChunks, StateLostError } from "@quorate/state-source";
+import type { Transport } from "@quorate/transport";
+import { etcdserverpb, type Subjects } from "@quorate/wire";
+import type { MemberId } from "../../routing/leader-view";
+import type { NodeQueries } from "../../routing/node-queries";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { StreamSink } from "../../call/stream-method";
+import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
+
+export interface SnapshotStreamOptions {
+  /** The directory for the temporary file. */
+  readonly directory: string;
+  /** The members to read the state from, in order of preference. */
+  readonly candidates: readonly MemberId[];
+}
+
+export interface SnapshotStreamDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+  readonly queries: NodeQueries;
+  /** 53 random bits at each call. */
+  readonly drawTransfer: () => number;
+  readonly sink: StreamSink;
+  /** Called when the temporary file is closed. */
+  readonly ended: () => void;
+}
+
+/** The data in one message, as in etcd. */
+const BLOB_BYTES = 32 * 1024;
+const READ_BYTES = 16 * BLOB_BYTES;
+/** The format that `etcd-snapshot.ts` writes. */
+const STORAGE_VERSION = "3.5.0";
+const CONFIRM_MS = 1000;
+/** No rate limit, since a client waits for the state. */
+const CHUNKS = {
+  since: 0,
+  bytesPerSecondMax: Infinity,
+  windowChunks: 4,
+  answerMs: 2000,
+  giveUpMs: 15_000,
+};
+const SORT_BYTES_MAX = 16 * 1024 * 1024;
+
+/**
+ * Writes the state of a member to a temporary file in etcd's database format, then sends the file. The file is needed because
+ * the first message already contains the total size. It also frees the member early if the client is slow.
+ *
+ * The stream ends with a digest or with a failure, so a client can't mistake a part for the whole.
+ */
+export class SnapshotStream {
+  #source: StateChunks | undefined;
+  #cancelled = false;
+  #wake: (() => void) | undefined;
+
+  constructor(
+    private readonly options: SnapshotStreamOptions,
+    private readonly dependencies: SnapshotStreamDependencies,
+  ) {}
+
+  start(): void {
+    void this.#run().then((failure) => {
+      this.dependencies.ended();
+      if (!this.#cancelled) this.dependencies.sink.end(failure);
+    });
+  }
+
+  /** Called when the client has read everything sent so far. */
+  drained(): void {
+    this.#wake?.();
+  }
+
+  /** Called when the client has left. */
+  cancel(): void {
+    this.#cancelled = true;
+    this.#source?.[Symbol.dispose]();
+    this.#wake?.();
+  }
+
+  /** Called when the gateway stops. */
+  stop(): void {
+    if (this.#cancelled) return;
+    this.dependencies.sink.end(definite("stopped"));
+    this.cancel();
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<RequestFailure | undefined> {
+    try {
+      const source = await this.#open();
+      if (!(source instanceof StateChunks)) return source;
+      await using file = await SpoolFile.create(this.options.directory);
+      const bytes = await this.#fill(file, source);
+      await this.#send(file, bytes);
+      return undefined;
+    } catch (error) {
+      if (error instanceof StateLostError) return definite("member-unreachable");
+      return definite("internal", `the snapshot could not be made: ${String(error)}`);
+    } finally {
+      this.#source?.[Symbol.dispose]();
+    }
+  }
+
+  /**
+   * Prefers a member that has applied every acknowledged write, confirmed by a quorum. Without a quorum it takes the state that
+   * a member has.
+   */
+  async #open(): Promise<StateChunks | RequestFailure> {
+    const { candidates } = this.options;
+    let busy = false;
+    for (const unconfirmed of [false, true]) {
+      for (const member of candidates) {
+        if (!unconfirmed && !(await this.#confirm(member))) continue;
+        if (this.#cancelled) return definite("stopped");
+        const { drawTransfer } = this.dependencies;
+        this.#source = new StateChunks({ ...CHUNKS, member, transfer: drawTransfer() }, this.dependencies);
+        const answer = await this.#source.open();
+        if (answer === "open") return this.#source;
+        busy ||= answer === "busy";
+        this.#source[Symbol.dispose]();
+      }
+      if (busy) break;
+    }
+    return definite(busy ? "too-many-requests" : "member-unreachable");
+  }
+
+  #confirm(member: MemberId): Promise<boolean> {
+    return new Promise((resolve) => this.dependencies.queries.confirm(member, CONFIRM_MS, resolve));
+  }
+
+  async #fill(file: SpoolFile, source: StateChunks): Promise<number> {
+    const options = { directory: this.options.directory, sortBytesMax: SORT_BYTES_MAX };
+    await using snapshot = new EtcdSnapshot(options, { file });
+    for await (const { columns } of source.chunks()) await snapshot.add(columns);
+    source[Symbol.dispose]();
+    return await snapshot.end();
+  }
+
+  async #send(file: SpoolFile, bytes: number): Promise<void> {
+    const digest = createHash("sha256");
+    for (let offset = 0; offset < bytes; offset += READ_BYTES) {
+      const part = await file.read(offset, Math.min(READ_BYTES, bytes - offset));
+      digest.update(part);
+      for (let at = 0; at < part.length; at += BLOB_BYTES) {
+        const blob = part.subarray(at, at + BLOB_BYTES);
+        await this.#write(blob, bytes - offset - at - blob.length);
+        if (this.#cancelled) return;
+      }
+    }
+    await this.#write(digest.digest(), 0);
+  }
+
+  async #write(blob: Uint8Array, remainingBytes: number): Promise<void> {
+    if (this.#cancelled) return;
+    const message = { remainingBytes, blob, version: STORAGE_VERSION };
+    const hasRoom = this.dependencies.sink.send(etcdserverpb.SnapshotResponse.encode(message).finish());
+    if (hasRoom) return;
+    await new Promise<void>((resolve) => (this.#wake = resolve));
+    this.#wake = undefined;
+  }
+}

@@ -1,0 +1,87 @@
+import { equalBytes } from "@quorate/base";
+import {
+  ContenderQueue,
+  isQueued,
+  operation,
+  valueChange,
+  type Contender,
+  type ResponseHeader,
+} from "@quorate/client";
+import type { LeaseId } from "@quorate/lease";
+import type { FailureCode } from "../../call/request-failure";
+import type { Deletions } from "./deletions";
+import { RecipeError } from "./recipe-error";
+import type { Caller, RecipeStore } from "./recipe-store";
+
+export interface ContendRequest {
+  /** The name of the lock or the election. */
+  readonly name: Uint8Array;
+  readonly lease: LeaseId;
+  readonly value: Uint8Array;
+  /** If the lease already has a key in the queue, replaces the key's value. */
+  readonly overwrites: boolean;
+  /** The failure to report if the contender's key is deleted. */
+  readonly lost: FailureCode;
+}
+
+/** The contender that holds the lock or leads now. */
+export interface ContendResult {
+  readonly contender: Contender;
+  /** The header of the response that created the key. */
+  readonly joined: ResponseHeader;
+  /** The header of the response that showed the key to be the first one. */
+  readonly header: ResponseHeader;
+}
+
+export interface ContendDependencies {
+  readonly store: RecipeStore;
+  readonly deletions: Deletions;
+  /** Repeats an attempt until the cluster answers, also after the caller has left. */
+  readonly afterwards: (attempt: () => Promise<unknown>) => void;
+}
+
+/**
+ * Waits until the lease holds the lock or leads. The client library has the rules of the queue, and the gateway adds its own
+ * callers and failures.
+ *
+ * If the call fails or the caller leaves, the key is deleted. As in etcd, that includes a key that an earlier call created,
+ * unless that key was already the first one in the queue.
+ */
+export async function contend(
+  { name, lease, value, overwrites, lost }: ContendRequest,
+  { store, deletions, afterwards }: ContendDependencies,
+  caller: Caller,
+): Promise<ContendResult> {
+  const queue = new ContenderQueue(name, {
+    write: (plan) => store.write(plan, caller),
+    read: (plan) => store.read(plan, caller),
+    untilDeleted: (keys, fromRevision) => deletions.untilAny(keys, fromRevision, caller.signal),
+  });
+  const { contender, header: joined, existing, isFirst } = await queue.join(lease, value);
+  try {
+    // A caller that left while its key was created must not hold the lock.
+    if (existing === undefined) caller.signal.throwIfAborted();
+    if (overwrites && existing !== undefined && !equalBytes(existing.value, value)) {
+      const { succeeded } = await store.write(valueChange(contender, value), caller);
+      if (!succeeded) throw RecipeError.of(lost);
+    }
+    const header = isFirst ? joined : await queue.untilFirst(contender);
+    if (header === undefined) throw RecipeError.of(lost);
+    return { contender, joined, header };
+  } catch (error) {
+    afterwards(() => withdraw(contender, store, caller));
+    throw error;
+  }
+}
+
+/** Deletes the contender's key, unless it was replaced by a later one. Safe to repeat. */
+export async function withdraw(
+  contender: Contender,
+  store: RecipeStore,
+  caller: Caller,
+): Promise<ResponseHeader> {
+  const deletion = operation.delete(contender.key);
+  const plan = { conditions: [isQueued(contender)], then: [deletion], otherwise: [] };
+  const { header } = await store.write(plan, caller);
+  return header;
+}

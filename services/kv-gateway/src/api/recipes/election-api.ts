@@ -1,0 +1,81 @@
+import { EMPTY_BYTES, type Clock } from "@quorate/base";
+import { contenderKeys, FIRST_CONTENDER, valueChange, type Contender } from "@quorate/client";
+import type { LeaseId } from "@quorate/lease";
+import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/wire";
+import type { ApiMethod } from "../../call/api-method";
+import type { StreamMethod } from "../../call/stream-method";
+import { contend, withdraw, type ContendDependencies } from "./contend";
+import { LeaderObservation } from "./leader-observation";
+import type { RecipeCalls } from "./recipe-calls";
+import { RecipeError } from "./recipe-error";
+import { leaseOf } from "./recipe-store";
+import { wireHeader, wireKeyValue } from "./wire-messages";
+import type { WatchApi } from "../watch/watch-api";
+
+export interface ElectionApiDependencies extends ContendDependencies {
+  readonly calls: RecipeCalls;
+  readonly watch: WatchApi;
+  readonly clock: Clock;
+}
+
+const {
+  CampaignRequest,
+  CampaignResponse,
+  LeaderRequest,
+  LeaderResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+} = v3electionpb;
+
+/** etcd's Election service. A leader can lose its leadership without noticing, as the owner of a lock can. */
+export class ElectionApi {
+  readonly campaign: ApiMethod;
+  readonly proclaim: ApiMethod;
+  readonly leader: ApiMethod;
+  readonly resign: ApiMethod;
+  readonly observe: StreamMethod;
+
+  constructor(dependencies: ElectionApiDependencies) {
+    const { calls, store } = dependencies;
+    this.campaign = calls.method("CampaignRequest", CampaignRequest, async (request, caller) => {
+      const { name, value } = request;
+      const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
+      const contending = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
+      const { contender, joined } = await contend(contending, dependencies, caller);
+      const { key, createRevision } = contender;
+      const leader = { name, key, rev: createRevision, lease: wireId(lease) };
+      return CampaignResponse.encode({ header: wireHeader(joined), leader }).finish();
+    });
+    this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
+      const contender = contenderOf(leader);
+      // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for ever.
+      const lease = await leaseOf(contender.lease as LeaseId, store, caller);
+      const { header, succeeded } = await store.write(valueChange({ ...contender, lease }, value), caller);
+      if (!succeeded) throw RecipeError.of("not-elected");
+      return ProclaimResponse.encode({ header: wireHeader(header) }).finish();
+    });
+    this.leader = calls.method("LeaderRequest", LeaderRequest, async ({ name }, caller) => {
+      const { header, keyValues } = await store.range(contenderKeys(name), FIRST_CONTENDER, caller);
+      const [leader] = keyValues;
+      if (leader === undefined) throw RecipeError.of("nobody-elected");
+      return LeaderResponse.encode({ header: wireHeader(header), kv: wireKeyValue(leader) }).finish();
+    });
+    this.resign = calls.method("ResignRequest", ResignRequest, async ({ leader }, caller) => {
+      const header = await withdraw(contenderOf(leader), store, caller);
+      return ResignResponse.encode({ header: wireHeader(header) }).finish();
+    });
+    this.observe = (context, sink) => new LeaderObservation(context, { ...dependencies, sink });
+  }
+}
+
+/** @throws {RecipeError} The request has no leader key. */
+function contenderOf(leader: v3electionpb.LeaderKey.$Properties | null | undefined): Contender {
+  if (leader == null) throw RecipeError.of("leader-not-provided");
+  return {
+    key: leader.key ?? EMPTY_BYTES,
+    createRevision: saturatingNumber(leader.rev ?? 0),
+    lease: signedId(leader.lease ?? 0),
+  };
+}

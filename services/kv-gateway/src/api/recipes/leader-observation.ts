@@ -1,0 +1,110 @@
+import type { Clock, Timer } from "@quorate/base";
+import { contenderKeys, FIRST_CONTENDER, leaderEvents, type LeaderEventSource } from "@quorate/client";
+import { decodeMessage, DecodeError, v3electionpb } from "@quorate/wire";
+import type { CallContext } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { StreamCall, StreamSink } from "../../call/stream-method";
+import type { WatchApi } from "../watch/watch-api";
+import { LeaderWatch, type ObservedEvent } from "./leader-watch";
+import { failureOf, TIMER_MS_MAX } from "./recipe-calls";
+import type { RecipeStore } from "./recipe-store";
+import { wireHeader, wireKeyValue } from "./wire-messages";
+
+export interface LeaderObservationDependencies {
+  readonly store: RecipeStore;
+  readonly watch: WatchApi;
+  readonly clock: Clock;
+  readonly sink: StreamSink;
+}
+
+/** The `Observe` method of etcd's Election service: sends the leader's key, each of its values and each new leader. */
+export class LeaderObservation implements StreamCall {
+  readonly #over = new AbortController();
+  readonly #deadline: Timer | undefined;
+  #watch: LeaderWatch | undefined;
+  #drained: () => void = () => undefined;
+
+  constructor(
+    private readonly context: CallContext,
+    private readonly dependencies: LeaderObservationDependencies,
+  ) {
+    const { clock } = dependencies;
+    if (context.timeoutMs > TIMER_MS_MAX) return;
+    this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definite("deadline-exceeded")));
+  }
+
+  /** Only the first request counts, as in etcd. */
+  receive(request: Uint8Array): void {
+    if (this.#watch !== undefined) return;
+    try {
+      const { name } = decodeMessage("LeaderRequest", v3electionpb.LeaderRequest, request);
+      this.#begin(name);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      this.#end(definite("malformed", error.message));
+    }
+  }
+
+  /** An empty HTTP body is a request without a name. */
+  endOfRequests(): void {
+    if (this.#watch === undefined) this.#begin(new Uint8Array(0));
+  }
+
+  drained(): void {
+    this.#drained();
+  }
+
+  cancel(): void {
+    this.#over.abort();
+    this.#deadline?.cancel();
+    this.#watch?.end();
+    this.#drained();
+  }
+
+  #begin(name: Uint8Array): void {
+    const { watch } = this.dependencies;
+    this.#watch = new LeaderWatch(watch, this.context, (failure) => this.#end(failure));
+    if (this.#isOver) return;
+    this.#observe(name, this.#watch).catch((error: unknown) => {
+      if (!this.#isOver) this.#end(failureOf(error));
+    });
+  }
+
+  async #observe(name: Uint8Array, watch: LeaderWatch): Promise<void> {
+    const { store, sink } = this.dependencies;
+    const contenders = contenderKeys(name);
+    let caller = { context: this.context, signal: this.#over.signal };
+    const source: LeaderEventSource<ObservedEvent> = {
+      first: async () => {
+        const read = (): ReturnType<RecipeStore["range"]> => store.range(contenders, FIRST_CONTENDER, caller);
+        const { header, revision, keyValues } = await store.patiently(read, caller.signal);
+        caller = { ...caller, context: afterLogin(this.context) };
+        const [keyValue] = keyValues;
+        return { revision, leader: keyValue === undefined ? undefined : { type: "put", keyValue, header } };
+      },
+      watch: (range, fromRevision) => watch.events(range, fromRevision),
+    };
+    for await (const { header, keyValue } of leaderEvents(contenders, source)) {
+      if (this.#isOver) return;
+      const response = { header: wireHeader(header), kv: wireKeyValue(keyValue) };
+      if (sink.send(v3electionpb.LeaderResponse.encode(response).finish())) continue;
+      await new Promise<void>((resolve) => (this.#drained = resolve));
+    }
+  }
+
+  get #isOver(): boolean {
+    return this.#over.signal.aborted;
+  }
+
+  #end(failure: RequestFailure): void {
+    if (this.#isOver) return;
+    this.cancel();
+    this.dependencies.sink.end(failure);
+  }
+}
+
+/** A change of other users ends a JSON Web Token, but not the observer that began with it. */
+function afterLogin(context: CallContext): CallContext {
+  const { caller } = context;
+  return caller === undefined ? context : { ...context, caller: { ...caller, revision: undefined } };
+}

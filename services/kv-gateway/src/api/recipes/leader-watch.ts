@@ -1,0 +1,109 @@
+import { Deque } from "@quorate/base";
+import {
+  keyValueOf,
+  responseHeader,
+  WatchCompactedError,
+  type KeyRange,
+  type LeaderEvent,
+  type ResponseHeader,
+} from "@quorate/client";
+import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId } from "@quorate/wire";
+import { failureFor } from "../../middleware/auth/permissions";
+import type { CallContext, WatchableRanges } from "../../call/api-method";
+import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import type { WatchApi } from "../watch/watch-api";
+import type { WatchStream } from "../watch/watch-stream";
+import { createRequest } from "./create-request";
+
+/** An event with the header that the observer gets. */
+export interface ObservedEvent extends LeaderEvent {
+  readonly header: ResponseHeader;
+}
+
+/**
+ * Reads events from a watch stream of its own, one watcher after the other. The stream is paused while events wait here, so a
+ * slow observer only holds up itself.
+ */
+export class LeaderWatch {
+  readonly #stream: WatchStream | undefined;
+  readonly #events = new Deque<ObservedEvent>();
+  #watchId = 0n;
+  #compactRevision: number | undefined;
+  #refusal: FailureCode | undefined;
+  #wake: () => void = () => undefined;
+  #isEnded = false;
+
+  /** @param failed Called when the stream fails, possibly before the constructor returns. */
+  constructor(
+    watch: WatchApi,
+    { requireLeader, watchable }: Pick<CallContext, "requireLeader" | "watchable">,
+    private readonly failed: (failure: RequestFailure) => void,
+  ) {
+    // To its client, all watchers of an observer are one watch, which outlives the token.
+    const refusalOf: WatchableRanges["refusalOfOpen"] = (range) =>
+      (this.#refusal ??= watchable?.refusalOfOpen(range));
+    this.#stream = watch.open(
+      {
+        write: (response) => this.#receive(response),
+        writeShared: (responses) => responses.sendWhole((response) => this.#receive(response)),
+        fail: failed,
+      },
+      requireLeader,
+      undefined,
+      undefined,
+      watchable && { ...watchable, refusalOfNew: refusalOf, refusalOfOpen: refusalOf },
+    );
+  }
+
+  /** Yields the events of a range. Ends with {@link end}. @throws {WatchCompactedError} */
+  async *events(range: KeyRange, fromRevision: number): AsyncGenerator<ObservedEvent, undefined> {
+    this.#watchId += 1n;
+    const watchId = this.#watchId;
+    this.#compactRevision = undefined;
+    this.#events.drain();
+    const watched = { key: range.start, rangeEnd: range.end };
+    this.#stream?.receive(createRequest(watchId, watched, fromRevision));
+    try {
+      while (!this.#isEnded) {
+        const event = this.#events.shift();
+        if (event !== undefined) {
+          yield event;
+          continue;
+        }
+        if (this.#compactRevision !== undefined) throw new WatchCompactedError(this.#compactRevision);
+        const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+        this.#stream?.drained();
+        await woken;
+      }
+      return undefined;
+    } finally {
+      this.#stream?.receive({ kind: "cancel", watchId });
+    }
+  }
+
+  end(): void {
+    this.#isEnded = true;
+    this.#stream?.end();
+    this.#wake();
+  }
+
+  /** @returns false if the stream has to wait until the events were read. */
+  #receive(bytes: Uint8Array): boolean {
+    const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
+    if (this.#refusal !== undefined) {
+      this.failed(failureFor("recipe", definite(this.#refusal)));
+      return false;
+    }
+    if (signedId(response.watchId) !== this.#watchId) return true; // of a cancelled watcher
+    if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
+    for (const { type, kv } of response.events) {
+      if (kv == null) continue;
+      const keyValue = keyValueOf(kv);
+      const header = { ...responseHeader(response), revision: keyValue.modRevision };
+      const isDelete = type === mvccpb.Event.EventType.DELETE;
+      this.#events.push({ type: isDelete ? "delete" : "put", keyValue, header });
+    }
+    if (this.#events.size > 0 || response.canceled) this.#wake();
+    return this.#events.size === 0;
+  }
+}

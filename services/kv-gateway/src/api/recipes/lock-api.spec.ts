@@ -1,0 +1,222 @@
+import { textOf, utf8 } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/wire";
+import type { CallContext } from "../../call/api-method";
+import { RecipeBench, type Asked } from "../../../testing/recipe-bench";
+import { refuse } from "../../../testing/scripted-node";
+
+const { LockRequest, LockResponse, UnlockRequest, UnlockResponse } = v3lockpb;
+
+class Bench extends RecipeBench {
+  lock(lease: bigint, context: Partial<CallContext> = {}): Asked<v3lockpb.LockResponse> {
+    const request = LockRequest.encode({ name: utf8("m"), lease: wireId(lease) });
+    return this.ask(this.parts.gateway.lock.lock, request, LockResponse, context);
+  }
+
+  unlock(key: string): Asked<v3lockpb.UnlockResponse> {
+    return this.ask(this.parts.gateway.lock.unlock, UnlockRequest.encode({ key: utf8(key) }), UnlockResponse);
+  }
+}
+
+function keyOf({ answer, failure }: Asked<v3lockpb.LockResponse>): string | undefined {
+  return answer === undefined ? failure : textOf(answer.key);
+}
+
+describe("LockApi", () => {
+  let bench: Bench;
+
+  beforeEach(async () => {
+    bench = new Bench();
+    for (const lease of [1n, 2n, 3n]) await bench.grant(lease);
+  });
+
+  it("gives a free lock at once, with a key that has the lease in hexadecimal", async () => {
+    await bench.grant(0xabcn);
+    const { key, header } = await bench.answered(bench.lock(0xabcn));
+    expect(textOf(key)).toBe("m/abc");
+    expect(saturatingNumber(header?.revision ?? 0)).toBe(bench.store.revision);
+    expect(await bench.keys()).toEqual(["m/abc"]);
+  });
+
+  it("gives the lock again to the lease that holds it", async () => {
+    await bench.answered(bench.lock(1n));
+    const { revision } = bench.store;
+    await bench.answered(bench.lock(1n));
+    expect(bench.store.revision).toBe(revision);
+  });
+
+  it("lets others wait in order", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    const third = bench.lock(3n);
+    await bench.pass(5000);
+    expect([keyOf(second), keyOf(third)]).toEqual([undefined, undefined]);
+    await bench.answered(bench.unlock("m/1"));
+    expect([keyOf(second), keyOf(third)]).toEqual(["m/2", undefined]);
+    await bench.answered(bench.unlock("m/2"));
+    expect(keyOf(third)).toBe("m/3");
+  });
+
+  it("sends no requests while it waits", async () => {
+    await bench.answered(bench.lock(1n));
+    bench.lock(2n);
+    await bench.pass(100);
+    const asked = bench.parts.nodes.map(({ reads, proposals }) => reads.length + proposals.length);
+    await bench.pass(10_000);
+    expect(bench.parts.nodes.map(({ reads, proposals }) => reads.length + proposals.length)).toEqual(asked);
+  });
+
+  it("reports an expired session as soon as a waiting key is deleted", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    await bench.revoke(2n);
+    expect(keyOf(second)).toBe("2 mutex: session is expired");
+  });
+
+  it("doesn't give the lock to a lease that ended together with the owner's", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    bench.store.hold();
+    await bench.revoke(1n);
+    await bench.revoke(2n);
+    expect(keyOf(second)).toBeUndefined();
+    bench.store.release();
+    await bench.pass();
+    expect(keyOf(second)).toBe("2 mutex: session is expired");
+  });
+
+  it("misses no deletion between its read and its watch", async () => {
+    await bench.answered(bench.lock(1n));
+    const deletion = etcdserverpb.DeleteRangeRequest.encode({ key: utf8("m/1") }).finish();
+    for (const node of bench.parts.nodes) {
+      node.read = (read) => {
+        const answer = bench.store.read(read.reads);
+        bench.store.propose([{ kind: "delete-range", bytes: deletion }]);
+        return answer;
+      };
+    }
+    const second = bench.lock(2n);
+    await bench.pass(100);
+    expect(keyOf(second)).toBe("m/2");
+  });
+
+  it("deletes the key of a caller that leaves, and wakes the next one", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    const third = bench.lock(3n);
+    await bench.pass();
+    second.abandon();
+    await bench.pass();
+    expect(await bench.keys()).toEqual(["m/1", "m/3"]);
+    await bench.answered(bench.unlock("m/1"));
+    expect([keyOf(second), keyOf(third)]).toEqual([undefined, "m/3"]);
+    expect(bench.parts.gateway.idle).toBe(true);
+  });
+
+  it("releases a lock whose caller left before the response", async () => {
+    const asked = bench.lock(1n);
+    asked.abandon();
+    await bench.pass();
+    expect(await bench.keys()).toEqual([]);
+  });
+
+  it("keeps a lock whose owner requests it again and leaves", async () => {
+    await bench.answered(bench.lock(1n));
+    bench.lock(1n).abandon();
+    await bench.pass();
+    expect(await bench.keys()).toEqual(["m/1"]);
+  });
+
+  it("deletes the key at the caller's deadline, and reports the deadline", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n, { timeoutMs: 500 });
+    await bench.pass(490);
+    expect(keyOf(second)).toBeUndefined();
+    await bench.pass(50);
+    expect(keyOf(second)).toBe("4 context deadline exceeded");
+    expect(await bench.keys()).toEqual(["m/1"]);
+  });
+
+  it("deletes the key even if the cluster doesn't answer for a long time", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    const { propose } = bench.parts.nodes[0];
+    bench.parts.nodes[0].propose = () => undefined;
+    second.abandon();
+    await bench.pass(20_000);
+    expect(bench.parts.gateway.recipeCalls.idle).toBe(false);
+    bench.parts.nodes[0].propose = propose;
+    await bench.pass(8000);
+    expect(await bench.keys()).toEqual(["m/1"]);
+    expect(bench.parts.gateway.recipeCalls.idle).toBe(true);
+  });
+
+  it("continues to wait when the fan-out and the leader change", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    bench.parts.network.crash("fanout1");
+    bench.startFanout(2); // it has no past events
+    bench.parts.nodes[0].propose = () => refuse("not-leader", 6, bench.parts.nodes[1].options.member);
+    for (const node of bench.parts.nodes) node.follows(bench.parts.nodes[1].options.member, 6);
+    await bench.answered(bench.unlock("m/1"));
+    await bench.pass(5000);
+    expect(keyOf(second)).toBe("m/2");
+  });
+
+  it("reads the keys again after a compaction", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    bench.parts.network.crash("fanout1");
+    await bench.answered(bench.unlock("m/1"));
+    bench.lock(3n);
+    await bench.pass();
+    bench.startFanout(2);
+    bench.store.fanout!.hub.compacted(bench.store.revision as Revision);
+    await bench.pass(5000);
+    expect(keyOf(second)).toBe("m/2");
+  });
+
+  it("grants a lease of a minute to a caller without one, and doesn't renew it", async () => {
+    expect(keyOf(bench.lock(0n))).toBeUndefined();
+    await bench.pass();
+    expect(await bench.keys()).toEqual(["m/1ea5e"]);
+    await bench.pass(60_000);
+    expect(bench.parts.nodes.flatMap(({ leaseAsks }) => leaseAsks)).toEqual([]);
+  });
+
+  it("forwards errors of the store without their code, as etcd does", async () => {
+    const unknown = bench.lock(77n);
+    const nothing = bench.unlock("");
+    await bench.pass();
+    expect(keyOf(unknown)).toBe("2 etcdserver: requested lease not found");
+    expect(nothing.failure).toBe("2 etcdserver: key is not provided");
+    await bench.answered(bench.unlock("no such key"));
+  });
+
+  it("refuses an invalid request, and one that requires a leader when there is none", () => {
+    const bytes = { finish: () => utf8("\x0a\xff") };
+    const malformed = bench.ask(bench.parts.gateway.lock.lock, bytes, LockResponse);
+    expect(malformed.failure).toMatch(/^13 grpc: error unmarshalling request/);
+    bench.parts.nodes[0].follows(undefined, 6);
+    bench.time.advance(10);
+    expect(keyOf(bench.lock(1n, { requireLeader: true }))).toBe("14 etcdserver: no leader");
+  });
+
+  it("ends with the gateway, after its key was deleted", async () => {
+    await bench.answered(bench.lock(1n));
+    const second = bench.lock(2n);
+    await bench.pass();
+    bench.parts.gateway.recipeCalls.stop();
+    await bench.pass();
+    expect(keyOf(second)).toBe("14 etcdserver: server stopped");
+    expect(keyOf(bench.lock(3n))).toBe("14 etcdserver: server stopped");
+    expect(await bench.keys()).toEqual(["m/1"]);
+  });
+});

@@ -1,0 +1,118 @@
+import type { Clock } from "@quorate/base";
+import { DecodeError, decodeMessage } from "@quorate/wire";
+import type { ApiCalls, Reply } from "../api-calls";
+import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import { RecipeError } from "./recipe-error";
+import type { Caller, RecipeStore } from "./recipe-store";
+
+export interface RecipeCallsOptions {
+  /** Calls that may run at once. Most of them wait for another contender. One more fails with "too many requests". */
+  readonly callsMax: number;
+}
+
+export interface RecipeCallsDependencies {
+  readonly calls: ApiCalls;
+  readonly store: RecipeStore;
+  readonly clock: Clock;
+}
+
+/** The longest delay of a timer, 24 days. A longer deadline counts as none. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+interface MessageType<Request> {
+  decode(bytes: Uint8Array): Request;
+}
+
+/**
+ * Runs the calls of locks and elections. It limits their number, and aborts a call when its caller leaves, its deadline passes
+ * or the gateway stops. A call whose key is still to be deleted counts until that is done.
+ */
+export class RecipeCalls {
+  readonly #running = new Set<AbortController>();
+  #cleanups = 0;
+  #isStopping = false;
+  readonly #closed = new AbortController();
+
+  constructor(
+    private readonly options: RecipeCallsOptions,
+    private readonly dependencies: RecipeCallsDependencies,
+  ) {}
+
+  /** True if no call runs and no key has to be deleted. */
+  get idle(): boolean {
+    return this.#count === 0;
+  }
+
+  /** Makes an API method. @param run Must stop when the caller's signal is aborted. */
+  method<Request>(
+    name: string,
+    type: MessageType<Request>,
+    run: (request: Request, caller: Caller) => Promise<Uint8Array>,
+  ): ApiMethod {
+    return (bytes, context, reply) =>
+      this.dependencies.calls.checked(context, reply, () => {
+        const request = decodeMessage(name, type, bytes);
+        if (this.#isStopping) return "stopped";
+        if (this.#count >= this.options.callsMax) return "too-many-requests";
+        return this.#begin((caller) => run(request, caller), context, reply);
+      });
+  }
+
+  /** Repeats `attempt` until the cluster answers, although no caller waits for it. */
+  readonly afterwards = (attempt: () => Promise<unknown>): void => {
+    this.#cleanups += 1;
+    const over = (): void => void (this.#cleanups -= 1);
+    // A refusal ends it too: the caller may have lost the permission to delete the key.
+    this.dependencies.store.patiently(attempt, this.#closed.signal).then(over, over);
+  };
+
+  /** Ends all calls and refuses new ones. Their keys are still deleted. */
+  stop(): void {
+    this.#isStopping = true;
+    for (const call of [...this.#running]) call.abort(RecipeError.of("stopped"));
+  }
+
+  /** Stops deleting keys as well. */
+  close(): void {
+    this.stop();
+    this.#closed.abort(RecipeError.of("stopped"));
+  }
+
+  get #count(): number {
+    return this.#running.size + this.#cleanups;
+  }
+
+  #begin(run: (caller: Caller) => Promise<Uint8Array>, context: CallContext, reply: Reply): Abandonable {
+    const call = new AbortController();
+    this.#running.add(call);
+    const { timeoutMs } = context;
+    const deadline =
+      timeoutMs > TIMER_MS_MAX
+        ? undefined
+        : this.dependencies.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
+    const settle = (answer: () => void): void => {
+      this.#running.delete(call);
+      deadline?.cancel();
+      if (!isAbandoned) answer();
+    };
+    let isAbandoned = false;
+    run({ context, signal: call.signal }).then(
+      (bytes) => settle(() => reply({ kind: "ok", bytes })),
+      (error: unknown) => settle(() => reply({ kind: "failed", failure: failureOf(error) })),
+    );
+    return {
+      abandon: () => {
+        isAbandoned = true;
+        call.abort(RecipeError.of("stopped"));
+      },
+    };
+  }
+}
+
+/** Returns the failure to report. @throws The error itself if it is a bug. */
+export function failureOf(error: unknown): RequestFailure {
+  if (error instanceof RecipeError) return error.failure;
+  if (error instanceof DecodeError) return definite("internal", error.message);
+  throw error;
+}

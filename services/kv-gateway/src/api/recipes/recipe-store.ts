@@ -1,0 +1,171 @@
+import type { Clock } from "@quorate/base";
+import {
+  rangeRequest,
+  rangeResult,
+  responseHeader,
+  transactionRequest,
+  transactionResult,
+  type KeyRange,
+  type RangeOptions,
+  type RangeResult,
+  type ResponseHeader,
+  type TransactionPlan,
+  type TransactionResult,
+} from "@quorate/client";
+import { NO_LEASE, type LeaseId } from "@quorate/lease";
+import { decodeMessage, etcdserverpb, signedId } from "@quorate/wire";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+import type { KvApi } from "../kv/kv-api";
+import type { LeaseApi } from "../lease/lease-api";
+import type { RequestFailure } from "../../call/request-failure";
+import { isTemporary, RecipeError } from "./recipe-error";
+
+/** The caller of a lock or election method. */
+export interface Caller {
+  readonly context: CallContext;
+  /** Aborted with a {@link RecipeError} when the caller no longer waits. */
+  readonly signal: AbortSignal;
+}
+
+export interface RecipeStoreDependencies {
+  readonly kv: Pick<KvApi, "range" | "txn" | "deleteRange">;
+  readonly lease: Pick<LeaseApi, "grant">;
+  readonly clock: Clock;
+}
+
+/** The TTL of a lease for callers that bring none, as in etcd. The gateway doesn't renew it. */
+const SESSION_TTL_SECONDS = 60;
+const RETRY_MS = 250;
+
+type ResponseType<T> = { decode(bytes: Uint8Array): T };
+
+/**
+ * The gateway's KV and Lease services as locks and elections call them: with promises, and with failures thrown as
+ * {@link RecipeError}.
+ */
+export class RecipeStore {
+  constructor(private readonly dependencies: RecipeStoreDependencies) {}
+
+  /**
+   * Runs a transaction that writes. It goes on when the caller leaves, because its effect must be undone then. It is sent once:
+   * if the outcome is unknown, the caller is told so, and a key that it may have created ends with its lease.
+   */
+  write(plan: TransactionPlan, caller: Caller): Promise<TransactionResult> {
+    return this.#txn(plan, { ...caller, signal: undefined });
+  }
+
+  /** Runs a transaction that only reads, and repeats it until the cluster answers or the caller leaves. */
+  read(plan: TransactionPlan, caller: Caller): Promise<TransactionResult> {
+    return this.patiently(() => this.#txn(plan, caller), caller.signal);
+  }
+
+  range(range: KeyRange, options: RangeOptions, caller: Caller): Promise<RangeResult> {
+    const bytes = etcdserverpb.RangeRequest.encode(rangeRequest(range, options)).finish();
+    return ask(this.dependencies.kv.range, bytes, etcdserverpb.RangeResponse, rangeResult, caller);
+  }
+
+  deleteKey(key: Uint8Array, caller: Caller): Promise<ResponseHeader> {
+    const { DeleteRangeRequest, DeleteRangeResponse } = etcdserverpb;
+    const bytes = DeleteRangeRequest.encode({ key }).finish();
+    return ask(this.dependencies.kv.deleteRange, bytes, DeleteRangeResponse, responseHeader, caller);
+  }
+
+  /** Grants a lease for a caller that has none. */
+  grantLease(caller: Caller): Promise<LeaseId> {
+    const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
+    const bytes = LeaseGrantRequest.encode({ TTL: SESSION_TTL_SECONDS }).finish();
+    const idOf = ({ ID }: etcdserverpb.LeaseGrantResponse): LeaseId => signedId(ID) as LeaseId;
+    return ask(this.dependencies.lease.grant, bytes, LeaseGrantResponse, idOf, caller);
+  }
+
+  /** Repeats `attempt` until the cluster answers. Only for attempts that are safe to repeat. */
+  async patiently<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isTemporary(error)) throw error;
+      }
+      await this.#pause(RETRY_MS, signal);
+    }
+  }
+
+  #txn(
+    plan: TransactionPlan,
+    caller: Omit<Caller, "signal"> & { readonly signal: AbortSignal | undefined },
+  ): Promise<TransactionResult> {
+    const bytes = etcdserverpb.TxnRequest.encode(transactionRequest(plan)).finish();
+    return ask(this.dependencies.kv.txn, bytes, etcdserverpb.TxnResponse, transactionResult, caller);
+  }
+
+  #pause(ms: number, signal: AbortSignal): Promise<void> {
+    return untilOver(signal, (resolve) => {
+      const timer = this.dependencies.clock.setTimer(ms, resolve);
+      return () => timer.cancel();
+    });
+  }
+}
+
+/** Returns the caller's lease, or grants one if it has none. */
+export async function leaseOf(lease: LeaseId, store: RecipeStore, caller: Caller): Promise<LeaseId> {
+  return lease === NO_LEASE ? store.grantLease(caller) : lease;
+}
+
+/**
+ * Makes a promise that rejects with the signal's reason when the signal is aborted.
+ *
+ * @param start Starts the operation. The function it returns is called once, when the promise settles.
+ */
+export function untilOver<T>(
+  signal: AbortSignal | undefined,
+  start: (resolve: (value: T) => void, reject: (error: Error) => void) => () => void,
+): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    if (signal?.aborted === true) return reject(signal.reason as RecipeError);
+    let finish = (): void => undefined;
+    let isOver = false;
+    const over = (settle: () => void): void => {
+      if (isOver) return;
+      isOver = true;
+      signal?.removeEventListener("abort", aborted);
+      finish();
+      settle();
+    };
+    const aborted = (): void => over(() => reject(signal!.reason as RecipeError));
+    signal?.addEventListener("abort", aborted);
+    finish = start(
+      (value) => over(() => resolve(value)),
+      (error) => over(() => reject(error)),
+    );
+    if (isOver) finish();
+  });
+}
+
+function ask<Response, Result>(
+  method: ApiMethod,
+  bytes: Uint8Array,
+  type: ResponseType<Response>,
+  convert: (response: Response) => Result,
+  { context, signal }: { readonly context: CallContext; readonly signal: AbortSignal | undefined },
+): Promise<Result> {
+  return untilOver(signal, (resolve, reject) => {
+    // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was checked when the
+    // caller's request began.
+    const own: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false };
+    const call = method(bytes, own, (outcome) => {
+      if (outcome.kind === "failed") return reject(new RecipeError(forwarded(outcome.failure)));
+      try {
+        // Decoded messages are views, and `bytes` is only valid during this callback.
+        resolve(convert(decodeMessage("response", type, new Uint8Array(outcome.bytes))));
+      } catch (error) {
+        reject(error as Error);
+      }
+    });
+    return () => call?.abandon();
+  });
+}
+
+/** Marks a failure of the store as etcd's Lock and Election services forward it. Only "stopped" keeps its status code. */
+function forwarded(failure: RequestFailure): RequestFailure {
+  return failure.code === "stopped" ? failure : { ...failure, indirect: true };
+}

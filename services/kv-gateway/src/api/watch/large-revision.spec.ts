@@ -1,0 +1,172 @@
+import { utf8, VirtualTime } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { HistoryChunk, HistoryQuery, WatchEvent } from "@quorate/watch";
+import { etcdserverpb, mvccpb } from "@quorate/wire";
+import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
+import type { RequestFailure } from "../../call/request-failure";
+import { testGateway } from "../../../testing/test-gateway";
+import type { WatchSink, WatchStream } from "./watch-stream";
+
+const LARGE = 11 as Revision;
+const BUDGET_BYTES = 5_000_000;
+/** Two such values don't fit into a fragment. */
+const VALUE_BYTES = 1_200_000;
+
+/** A gateway with one client. */
+class Client {
+  readonly responses: etcdserverpb.WatchResponse[] = [];
+  readonly stream: WatchStream;
+  failure: RequestFailure | undefined;
+  reads = true;
+
+  constructor(private readonly bench: Bench) {
+    const write = (response: Uint8Array): boolean => {
+      this.responses.push(etcdserverpb.WatchResponse.decode(Uint8Array.from(response)));
+      return this.reads;
+    };
+    this.stream = bench.open({
+      write,
+      writeShared: (responses) => responses.sendWhole(write),
+      fail: (failure) => void (this.failure = failure),
+    });
+  }
+
+  watch(key: string, fragment = false): this {
+    const range = { key: utf8(key), rangeEnd: utf8(`${key}~`) };
+    this.stream.receive({
+      kind: "create",
+      range,
+      startRevision: 0 as Revision,
+      watchId: 0n,
+      prevKv: false,
+      progressNotify: false,
+      fragment,
+      noPut: false,
+      noDelete: false,
+    });
+    this.bench.time.advance(20);
+    this.responses.length = 0;
+    return this;
+  }
+
+  /** Returns the responses as text: the watcher and the keys. */
+  received(ms = 20): string[] {
+    this.bench.time.advance(ms);
+    return this.responses.splice(0).map(({ watchId, created, canceled, fragment, events }) => {
+      const keys = events.map(({ kv }) => Buffer.from(kv!.key!).toString());
+      const signs = [created && "created", canceled && "canceled", fragment && "fragment"];
+      return [watchId, ...signs.filter(Boolean), ...keys].join(" ");
+    });
+  }
+}
+
+class Bench {
+  readonly time = new VirtualTime();
+  readonly #parts = testGateway(
+    { clock: this.time, scheduler: this.time },
+    { largeAnswerBytesMax: BUDGET_BYTES },
+  );
+  readonly fanout = new ScriptedFanout(
+    { source: 7, revision: 10 },
+    {
+      transport: this.#parts.network.connect("fanout"),
+      subjects: this.#parts.subjects,
+      history: (query) => this.#read(query),
+    },
+  );
+  #keys: readonly string[] = [];
+
+  constructor() {
+    this.#parts.nodes[0].leads(5);
+    this.time.advance(10);
+  }
+
+  open(sink: WatchSink): WatchStream {
+    return this.#parts.gateway.watch.open(sink, false)!;
+  }
+
+  /** Commits revision 11 with these keys. It comes in parts of two events. */
+  commit(...keys: readonly string[]): void {
+    this.#keys = keys;
+    this.fanout.hub.skipTo(LARGE);
+    this.fanout.flush();
+    this.time.advance(20);
+  }
+
+  #read(query: HistoryQuery): HistoryChunk {
+    const { sub } = query.from;
+    const isLast = sub + 2 >= this.#keys.length;
+    const next = isLast ? { main: (LARGE + 1) as Revision, sub: 0 } : { main: LARGE, sub: sub + 2 };
+    return { ...query, next, events: this.#keys.slice(sub, sub + 2).map(eventOf) };
+  }
+}
+
+function eventOf(key: string): WatchEvent {
+  const kv = { key: utf8(key), value: new Uint8Array(VALUE_BYTES), createRevision: 2, modRevision: LARGE };
+  const bytes = mvccpb.Event.encode({ kv }).finish();
+  return { kind: "put", main: LARGE, key, bytes, headBytes: bytes.length };
+}
+
+describe("a revision in parts", () => {
+  it("is one response for each watcher, before later revisions", () => {
+    const bench = new Bench();
+    const client = new Client(bench).watch("a").watch("c").watch("b");
+    bench.commit("a1", "b1", "a2", "a3", "b2");
+    bench.fanout.put("a4", 12);
+    expect(client.received(5000).sort()).toEqual(["0 a1 a2 a3", "0 a4", "2 b1 b2"]);
+  });
+
+  it("is sent as consecutive fragments if the client accepts them", () => {
+    const bench = new Bench();
+    const client = new Client(bench).watch("a", true).watch("b", true);
+    bench.commit("a1", "b1", "a2", "b2", "b3");
+    const received = client.received(5000);
+    const ofFirst = received.indexOf("0 fragment a1");
+    const ofSecond = received.indexOf("1 fragment b1");
+    expect(received.slice(ofFirst, ofFirst + 2)).toEqual(["0 fragment a1", "0 a2"]);
+    expect(received.slice(ofSecond, ofSecond + 3)).toEqual(["1 fragment b1", "1 fragment b2", "1 b3"]);
+    expect(received).toHaveLength(5);
+  });
+
+  it("ends only the watcher for which it exceeds the memory, with a reason", () => {
+    const bench = new Bench();
+    const client = new Client(bench).watch("a").watch("b");
+    bench.commit("a1", "b1", "a2", "a3", "a4", "a5", "a6", "b2");
+    bench.fanout.put("a7", 12);
+    bench.fanout.put("b7", 13);
+    bench.time.advance(20);
+    const cancelReason = expect.stringContaining("watch from revision 12 on") as string;
+    expect(client.responses).toContainEqual(expect.objectContaining({ canceled: true, cancelReason }));
+    expect(client.received().sort()).toEqual(["0 canceled", "1 b1 b2", "1 b7"]);
+  });
+
+  it("frees its memory when the watcher is cancelled", () => {
+    const bench = new Bench();
+    const [slow, waiting] = [new Client(bench).watch("a"), new Client(bench).watch("b")];
+    slow.reads = false;
+    bench.commit("a1", "a2", "a3", "b1", "b2", "b3");
+    slow.received();
+    expect(waiting.received()).toEqual([]);
+    slow.stream.end();
+    expect(waiting.received()).toEqual(["0 b1 b2 b3"]);
+  });
+
+  it("ends the younger of two streams that wait for each other's memory", () => {
+    const bench = new Bench();
+    const [first, second] = [new Client(bench).watch("a"), new Client(bench).watch("a")];
+    bench.commit("a1", "a2", "a3");
+    expect(second.failure).toMatchObject({ code: "stopped" });
+    expect([first.received(), first.failure]).toEqual([["0 a1 a2 a3"], undefined]);
+  });
+
+  it("frees its budget after 30 seconds if the client doesn't read", () => {
+    const bench = new Bench();
+    const [slow, waiting] = [new Client(bench).watch("a"), new Client(bench).watch("b")];
+    slow.reads = false;
+    bench.commit("a1", "a2", "a3", "b1", "b2");
+    slow.received();
+    expect(waiting.received()).toEqual([]);
+    bench.time.advance(30_000);
+    expect(waiting.received()).toEqual(["0 b1 b2"]);
+  });
+});

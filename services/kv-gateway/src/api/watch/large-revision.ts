@@ -1,0 +1,77 @@
+import { pushAll } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import { encodeWatchEvents } from "@quorate/wire";
+import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget";
+import { EVENT_HEAD_BYTES, fragmentsOf } from "./fragments";
+
+export interface LargeRevisionOptions {
+  readonly revision: Revision;
+  /** The size above which events are split into several responses. `undefined`: the client doesn't accept fragments. */
+  readonly fragmentBytes: number | undefined;
+  /** The largest response that the client accepts, in bytes. */
+  readonly responseBytesMax: number;
+}
+
+/**
+ * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all are here, because
+ * a revision must be one response, or fragments without other responses between them. The memory comes from a budget.
+ */
+export class LargeRevision {
+  readonly #claim: AnswerClaim;
+  readonly #bytesMax: number;
+  readonly #isLimitedByBudget: boolean;
+  #announcedBytes = 0;
+  #parts: Uint8Array[] = [];
+  #isReleased = false;
+  /** True after the last part. */
+  isComplete = false;
+
+  constructor(
+    private readonly options: LargeRevisionOptions,
+    budget: AnswerBudget,
+  ) {
+    const { fragmentBytes, responseBytesMax } = options;
+    this.#claim = budget.open();
+    this.#isLimitedByBudget = fragmentBytes !== undefined || budget.bytesMax <= responseBytesMax;
+    this.#bytesMax = this.#isLimitedByBudget ? budget.bytesMax : responseBytesMax;
+  }
+
+  /** Counts the bytes of a part. @returns The reason for ending the watcher if the revision is too large. */
+  announce(events: readonly Uint8Array[]): string | undefined {
+    for (const { length } of events) this.#announcedBytes += length + EVENT_HEAD_BYTES;
+    if (this.#announcedBytes <= this.#bytesMax) return undefined;
+    const { revision } = this.options;
+    const remedy = this.#isLimitedByBudget ? "raise --large-answer-bytes-max" : "watch with fragment";
+    return (
+      `quorate: revision ${revision} has more than ${this.#bytesMax} bytes of changes for this watcher. Read the keys and watch ` +
+      `from revision ${revision + 1} on, watch without previous values, or ${remedy}`
+    );
+  }
+
+  /** Adds a part. @param added Called once, possibly at once: when there was memory, or with the reason why there is none. */
+  add(events: readonly Uint8Array[], added: (refusal: AnswerRefusal | undefined) => void): void {
+    if (this.#isReleased) return added(undefined);
+    const { fragmentBytes } = this.options;
+    const runs = fragmentBytes === undefined ? [events] : fragmentsOf(events, fragmentBytes);
+    const parts = runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    this.#claim.grow(bytes, (refusal) => {
+      if (refusal === undefined) pushAll(this.#parts, parts);
+      added(refusal);
+    });
+  }
+
+  /** Takes the encoded events, one entry for each response. */
+  take(): readonly Uint8Array[] {
+    const parts = this.#parts;
+    this.#parts = [];
+    return this.options.fragmentBytes !== undefined || parts.length < 2 ? parts : [Buffer.concat(parts)];
+  }
+
+  /** Frees the memory. Idempotent. */
+  release(): void {
+    this.#isReleased = true;
+    this.#parts = [];
+    this.#claim.release();
+  }
+}

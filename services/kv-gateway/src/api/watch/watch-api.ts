@@ -1,0 +1,169 @@
+import { WatchConnection } from "@quorate/client";
+import type { Clock, Prng, Scheduler } from "@quorate/base";
+import { parseTraceContext, type Tracer } from "@quorate/service";
+import type { Transport } from "@quorate/transport";
+import type { SeenRevision, StreamId } from "@quorate/watch";
+import type { AnswerAs, Subjects } from "@quorate/wire";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { NodeQueries } from "../../routing/node-queries";
+import { AnswerBudget } from "../answer-budget";
+import type { WatchableRanges } from "../../call/api-method";
+import { definite } from "../../call/request-failure";
+import { LeaderProbe } from "./leader-probe";
+import { WatchStream, type WatchSink } from "./watch-stream";
+
+export interface WatchApiOptions {
+  /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
+  readonly gateway: bigint;
+  /** The fan-out in the same process, if there is one. It is asked first. */
+  readonly nearFanout?: bigint | undefined;
+  /** The interval of progress notifications in milliseconds. Each stream adds up to a tenth at random. */
+  readonly progressNotifyMs: number;
+  /** The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this interval. */
+  readonly electionTimeoutMs: number;
+  /** Responses above this size are split if the client accepts fragments. */
+  readonly fragmentBytes: number;
+  /** Bytes of events in flight to one stream or waiting for its client. */
+  readonly streamWindowBytes: number;
+  /** The most watchers that one stream may have. */
+  readonly streamWatchersMax: number;
+  /** Memory for revisions that come in parts, for all streams together. */
+  readonly largeAnswerBytesMax: number;
+}
+
+export interface WatchApiDependencies {
+  /** A separate connection, so that events don't delay requests. */
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly prng: Prng;
+  readonly tracer: Tracer;
+  readonly tracker: LeaderTracker;
+  readonly queries: NodeQueries;
+  /** Returns the member that response headers name. */
+  readonly answerAs: () => AnswerAs;
+  readonly newest: SeenRevision;
+}
+
+const HEARTBEAT_MS = 1000;
+const ANSWER_MS = 1000;
+/** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
+const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
+
+/** Opens watch streams. Each has its own stream from a fan-out. */
+export class WatchApi {
+  readonly #streams = new Set<WatchStream>();
+  readonly #probe: LeaderProbe;
+  readonly #answers: AnswerBudget;
+  #opened = 0;
+
+  constructor(
+    private readonly options: WatchApiOptions,
+    private readonly dependencies: WatchApiDependencies,
+  ) {
+    this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax });
+    this.#probe = new LeaderProbe({ intervalMs: options.electionTimeoutMs }, dependencies);
+  }
+
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
+  get watcherCount(): number {
+    let count = 0;
+    for (const stream of this.#streams) count += stream.watcherCount;
+    return count;
+  }
+
+  /** The lag of the slowest client, and the number of watchers whose clients lag. */
+  get lag(): { readonly revisions: number; readonly watchers: number } {
+    let [revisions, watchers] = [0, 0];
+    for (const { lagRevisions, watcherCount } of this.#streams) {
+      revisions = Math.max(revisions, lagRevisions);
+      if (lagRevisions > 0) watchers += watcherCount;
+    }
+    return { revisions, watchers };
+  }
+
+  /**
+   * @param requireLeader Ends the stream if there is no leader now, or none for three election timeouts.
+   * @param traceparent The caller's W3C trace context.
+   * @param responseBytesMax The largest response that the caller accepts.
+   * @param watchable The ranges that the caller may watch. `undefined`: all.
+   */
+  open(
+    sink: WatchSink,
+    requireLeader: boolean,
+    traceparent?: string,
+    responseBytesMax = RESPONSE_BYTES_MAX,
+    watchable?: WatchableRanges,
+  ): WatchStream | undefined {
+    const { prng, tracker, clock, tracer, answerAs, newest } = this.dependencies;
+    if (requireLeader && tracker.leader === undefined) {
+      sink.fail(definite("no-leader"));
+      return undefined;
+    }
+    const { progressNotifyMs, electionTimeoutMs, fragmentBytes, streamWatchersMax } = this.options;
+    const jitter = 1 + (prng.next() % 1000) / 10_000;
+    const stream = new WatchStream(
+      {
+        progressNotifyMs: progressNotifyMs * jitter,
+        leaderCheckMs: requireLeader ? electionTimeoutMs : undefined,
+        fragmentBytes,
+        responseBytesMax,
+        watchersMax: streamWatchersMax,
+      },
+      {
+        clock,
+        tracker,
+        sink,
+        answerAs,
+        newest,
+        answers: this.#answers,
+        watchable,
+        connect: (consumer) => this.#connect(consumer),
+        ...(tracer.enabled
+          ? {
+              startSpan: (name) =>
+                tracer.startRequest(name, parseTraceContext(traceparent), undefined, { kind: "server" }),
+            }
+          : {}),
+        ended: () => {
+          this.#streams.delete(stream);
+          if (requireLeader) this.#probe.release();
+        },
+      },
+    );
+    if (requireLeader) this.#probe.acquire();
+    this.#streams.add(stream);
+    return stream;
+  }
+
+  /** Ends every stream. Clients reconnect to another gateway. */
+  close(): void {
+    for (const stream of [...this.#streams]) stream.fail(definite("stopped"));
+  }
+
+  #connect(consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"]): WatchConnection {
+    const { subjects, prng } = this.dependencies;
+    const { nearFanout } = this.options;
+    this.#opened += 1;
+    return new WatchConnection(
+      {
+        openSubject: subjects.watchOpen,
+        nearOpenSubject: nearFanout === undefined ? undefined : subjects.watchOpenAt(nearFanout),
+        controlSubject: (source) => subjects.watchControl(source),
+        deliverSubject: subjects.watchDelivery(this.options.gateway, this.#opened.toString(36)),
+        windowBytes: this.options.streamWindowBytes,
+        heartbeatMs: HEARTBEAT_MS,
+        answerMs: ANSWER_MS,
+      },
+      {
+        ...this.dependencies,
+        newStreamId: () => ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as StreamId,
+        consumer,
+      },
+    );
+  }
+}

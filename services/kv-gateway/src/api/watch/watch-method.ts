@@ -1,0 +1,64 @@
+import { DecodeError, decodeWatchRequest, type WatchRequest } from "@quorate/wire";
+import { definite } from "../../call/request-failure";
+import type { StreamCall, StreamMethod } from "../../call/stream-method";
+import type { WatchApi } from "./watch-api";
+
+/** The call of a stream that ended while it was opened. */
+const ENDED: StreamCall = {
+  receive: () => undefined,
+  endOfRequests: () => undefined,
+  drained: () => undefined,
+  cancel: () => undefined,
+};
+
+/** `Watch.Watch`: a stream with any number of watchers. */
+export function watchMethod(api: WatchApi): StreamMethod {
+  return (context, sink) => {
+    let [isFull, isBusy] = [false, false];
+    const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
+    // A client that doesn't read can't send requests either, or their responses would pile up here.
+    const pauseIfFull = (hasRoom: boolean): boolean => {
+      if (hasRoom) return true;
+      isFull = true;
+      steer();
+      return false;
+    };
+    const { requireLeader, traceparent, answerBytesMax, watchable } = context;
+    const stream = api.open(
+      {
+        write: (response) => pauseIfFull(sink.send(response)),
+        writeShared: (responses) => pauseIfFull(sink.sendShared(responses)),
+        fail: (failure) => sink.end(failure),
+        busy: (is) => {
+          isBusy = is;
+          steer();
+        },
+      },
+      requireLeader,
+      traceparent,
+      answerBytesMax,
+      watchable,
+    );
+    if (stream === undefined) return ENDED;
+    return {
+      receive: (request) => {
+        let decoded: WatchRequest;
+        try {
+          decoded = decodeWatchRequest(request);
+        } catch (error) {
+          if (!(error instanceof DecodeError)) throw error;
+          return stream.fail(definite("malformed", error.message));
+        }
+        stream.receive(decoded);
+      },
+      // A client that sends no more requests still gets events.
+      endOfRequests: () => undefined,
+      drained: () => {
+        isFull = false;
+        steer();
+        stream.drained();
+      },
+      cancel: () => stream.end(),
+    };
+  };
+}

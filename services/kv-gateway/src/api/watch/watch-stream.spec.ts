@@ -1,0 +1,280 @@
+import { utf8, VirtualTime } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, type WatchRequest } from "@quorate/wire";
+import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
+import type { RequestFailure } from "../../call/request-failure";
+import type { SharedResponses } from "../../call/shared-responses";
+import { acceptAll } from "../../../testing/scripted-node";
+import { testGateway } from "../../../testing/test-gateway";
+import type { WatchStream } from "./watch-stream";
+
+type Create = Extract<WatchRequest, { kind: "create" }>;
+
+/** The gateway's watch API with a scripted fan-out and one client. */
+class Bench {
+  readonly time = new VirtualTime();
+  readonly parts = testGateway({ clock: this.time, scheduler: this.time }, { watchProgressNotifyMs: 1000 });
+  readonly fanout: ScriptedFanout;
+  readonly responses: etcdserverpb.WatchResponse[] = [];
+  readonly stream: WatchStream;
+  failure: RequestFailure | undefined;
+  reads = true;
+
+  constructor({ requireLeader = false } = {}) {
+    const { network, subjects, gateway, nodes } = this.parts;
+    this.fanout = new ScriptedFanout(
+      { source: 7, revision: 10 },
+      { transport: network.connect("fanout"), subjects },
+    );
+    nodes[0].leads(5);
+    this.time.advance(10);
+    const write = (response: Uint8Array): boolean => {
+      this.responses.push(etcdserverpb.WatchResponse.decode(Uint8Array.from(response)));
+      return this.reads;
+    };
+    const writeShared = (responses: SharedResponses): boolean => responses.sendWhole(write);
+    const fail = (failure: RequestFailure): void => void (this.failure = failure);
+    this.stream = gateway.watch.open({ write, writeShared, fail }, requireLeader)!;
+  }
+
+  create(more: Partial<Create> = {}): void {
+    this.stream.receive({
+      kind: "create",
+      range: { key: utf8("a"), rangeEnd: undefined },
+      startRevision: 0 as Revision,
+      watchId: 0n,
+      prevKv: false,
+      progressNotify: false,
+      fragment: false,
+      noPut: false,
+      noDelete: false,
+      ...more,
+    });
+  }
+
+  /** Returns the responses of the next milliseconds as text. */
+  received(ms = 20): string[] {
+    this.time.advance(ms);
+    return this.responses.splice(0).map(describe_);
+  }
+}
+
+function describe_(response: etcdserverpb.WatchResponse): string {
+  const { watchId, created, canceled, compactRevision, cancelReason, fragment, events, header } = response;
+  return [
+    `${watchId}@${header?.revision}`,
+    created ? "created" : "",
+    canceled ? "canceled" : "",
+    Number(compactRevision) > 0 ? `compacted=${compactRevision}` : "",
+    cancelReason,
+    fragment ? "fragment" : "",
+    events.map(({ kv }) => `${kv?.modRevision}`).join(","),
+  ]
+    .filter((part) => part !== "")
+    .join(" ");
+}
+
+describe("WatchStream", () => {
+  it("answers create requests in order, including refused ones", () => {
+    const bench = new Bench();
+    bench.create({ startRevision: -5 as Revision });
+    bench.create();
+    bench.create({ range: { key: utf8("b"), rangeEnd: utf8("a") } });
+    bench.create({ watchId: 2n });
+    bench.create({ watchId: 2n });
+    bench.create();
+    bench.create();
+    expect(bench.received()).toEqual([
+      "-1@10 created canceled etcdserver: mvcc: required revision has been compacted",
+      "0@10 created",
+      "-1@10 created canceled mvcc: watcher range is empty",
+      "2@10 created",
+      "-1@10 created canceled mvcc: duplicate watch ID provided on the WatchStream",
+      "1@10 created",
+      "3@10 created",
+    ]);
+  });
+
+  it("starts a watcher after the gateway's newest revision even if the fan-out lags behind it", () => {
+    const bench = new Bench();
+    const { gateway, nodes } = bench.parts;
+    nodes[0].propose = ({ commands }) => acceptAll(commands.length, 12);
+    const put = etcdserverpb.PutRequest.encode({ key: utf8("a") }).finish();
+    gateway.kv.put(put, { timeoutMs: 1000, requireLeader: false }, () => undefined);
+    bench.received();
+    bench.create({ startRevision: 11 as Revision });
+    bench.create();
+    expect(bench.received()).toEqual(["0@12 created", "1@12 created"]);
+    for (const revision of [11, 12, 13]) bench.fanout.put("a", revision);
+    expect(bench.received().sort()).toEqual(["0@12 11,12", "0@13 13", "1@13 13"]);
+  });
+
+  it("confirms a watcher with the revision of its creation, not the current one", () => {
+    const bench = new Bench();
+    bench.fanout.deliversLate = true;
+    bench.create();
+    while (bench.fanout.hub.watcherCount === 0) bench.time.advance(0.1);
+    bench.fanout.put("a", 11);
+    expect(bench.received()).toEqual(["0@10 created", "0@11 11"]);
+  });
+
+  it("refuses watchers above the limit until others are cancelled", () => {
+    const bench = new Bench();
+    for (let at = 0; at < 9; at += 1) bench.create();
+    expect(bench.received().at(-1)).toBe("-1@10 created canceled quorate: too many watchers on this stream");
+    bench.stream.receive({ kind: "cancel", watchId: 3n });
+    bench.create();
+    expect(bench.received()).toEqual(["3@10 canceled", "8@10 created"]);
+  });
+
+  it("confirms a cancel once, after the creation, and sends nothing more for that watcher", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.stream.receive({ kind: "cancel", watchId: 0n });
+    bench.stream.receive({ kind: "cancel", watchId: 0n });
+    bench.stream.receive({ kind: "cancel", watchId: 9n });
+    expect(bench.received()).toEqual(["0@10 created", "0@10 canceled"]);
+    bench.fanout.put("a", 11);
+    expect(bench.received()).toEqual([]);
+  });
+
+  it("keeps the id of a compacted watcher in use until it is cancelled", () => {
+    const bench = new Bench();
+    bench.fanout.hub.compacted(8 as Revision);
+    bench.create({ watchId: 4n, startRevision: 5 as Revision });
+    expect(bench.received()).toEqual(["4@10 created", "4@0 canceled compacted=8"]);
+    bench.create({ watchId: 4n });
+    expect(bench.received()).toEqual([
+      "-1@10 created canceled mvcc: duplicate watch ID provided on the WatchStream",
+    ]);
+    bench.stream.receive({ kind: "cancel", watchId: 4n });
+    bench.create({ watchId: 4n });
+    expect(bench.received()).toEqual(["4@10 canceled", "4@10 created"]);
+  });
+
+  it("notifies watchers of progress unless they got events", () => {
+    const bench = new Bench();
+    bench.create({ progressNotify: true });
+    bench.create({ progressNotify: true, range: { key: utf8("b"), rangeEnd: undefined } });
+    bench.create();
+    bench.received();
+    bench.fanout.put("a", 11);
+    expect(bench.received(1150)).toEqual(["0@11 11", "2@11 11", "1@11"]);
+    expect(bench.received(1150)).toEqual(["0@11", "1@11"]);
+  });
+
+  it("answers a progress request only when all watchers have started", () => {
+    const bench = new Bench();
+    bench.stream.receive({ kind: "progress" });
+    bench.create();
+    expect(bench.received()).toEqual(["0@10 created"]);
+    bench.stream.receive({ kind: "progress" });
+    expect(bench.received()).toEqual(["-1@10"]);
+    bench.create({ startRevision: 12 as Revision });
+    bench.stream.receive({ kind: "progress" });
+    expect(bench.received()).toEqual(["1@10 created"]);
+    bench.fanout.put("x", 11);
+    bench.fanout.put("x", 12);
+    bench.received();
+    bench.stream.receive({ kind: "progress" });
+    expect(bench.received()).toEqual(["-1@12"]);
+  });
+
+  it("sends progress after events that the client hasn't read yet", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.received();
+    bench.reads = false;
+    for (const revision of [11, 12]) bench.fanout.put("a", revision);
+    bench.received();
+    bench.stream.receive({ kind: "progress" });
+    expect(bench.received()).toEqual([]);
+    bench.reads = true;
+    bench.stream.drained();
+    expect(bench.received()).toEqual(["0@12 12", "-1@12"]);
+  });
+
+  it("writes nothing to a client that doesn't read, and keeps one window for it at most", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.received();
+    bench.reads = false;
+    const value = "x".repeat(100_000);
+    for (let revision = 11; revision < 51; revision += 1) bench.fanout.put("a", revision, value);
+    expect(bench.received(2500)).toEqual(["0@11 11"]);
+    expect(bench.fanout.hub.unsyncedCount).toBe(1);
+    bench.reads = true;
+    bench.stream.drained();
+    const revisions = bench.received(5000).flatMap((text) => text.split(" ")[1]!.split(",").map(Number));
+    expect(revisions).toEqual(Array.from({ length: revisions.length }, (_, at) => 12 + at));
+    // The scripted fan-out has no history, so only the events in its window have come.
+    expect(revisions.length).toBeGreaterThan(5);
+  });
+
+  it("tells how far a client is behind while it doesn't read", () => {
+    const bench = new Bench();
+    const { watch } = bench.parts.gateway;
+    bench.create();
+    bench.received();
+    bench.reads = false;
+    for (let revision = 11; revision <= 15; revision += 1) {
+      bench.fanout.put("a", revision, "x");
+      bench.received();
+    }
+    expect(watch.lag).toEqual({ revisions: 4, watchers: 1 });
+    bench.reads = true;
+    bench.stream.drained();
+    expect(watch.lag).toEqual({ revisions: 0, watchers: 0 });
+  });
+
+  it("ends a stream that requires a leader after three checks without one", () => {
+    const bench = new Bench({ requireLeader: true });
+    bench.create();
+    bench.received();
+    for (const node of bench.parts.nodes) node.follows(undefined, 6);
+    bench.received(2500);
+    expect(bench.failure).toBeUndefined();
+    bench.received(1000);
+    expect(bench.failure).toMatchObject({ code: "no-leader" });
+    const fail = jest.fn();
+    expect(
+      bench.parts.gateway.watch.open({ write: () => true, writeShared: () => true, fail }, true),
+    ).toBeUndefined();
+    expect(fail).toHaveBeenCalledTimes(1);
+  });
+
+  it("notices by itself that the leader is gone", () => {
+    const bench = new Bench({ requireLeader: true });
+    bench.received();
+    bench.parts.network.crash(`node-${bench.parts.nodes[0].options.member}`);
+    bench.received(6000);
+    expect(bench.failure).toMatchObject({ code: "no-leader" });
+  });
+
+  it("sends each event once and in order after a lost connection", () => {
+    const bench = new Bench();
+    const { network } = bench.parts;
+    bench.create();
+    bench.fanout.put("a", 11);
+    bench.received();
+    network.disconnect("gateway");
+    bench.fanout.put("a", 12);
+    bench.fanout.put("other", 13);
+    expect(bench.received(100)).toEqual([]);
+    network.reconnect("gateway");
+    bench.fanout.put("a", 14);
+    expect(bench.received(3000)).toEqual(["0@14 12,14"]);
+    // The new stream continues after the last event that arrived.
+    expect(bench.fanout.wanted).toEqual([[0], [12]]);
+  });
+
+  it("ends all streams when the gateway stops", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.received();
+    bench.parts.gateway.close();
+    expect(bench.failure).toMatchObject({ code: "stopped" });
+    bench.received();
+    expect(bench.fanout.hub.streamCount).toBe(0);
+  });
+});

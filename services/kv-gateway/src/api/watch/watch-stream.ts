@@ -1,0 +1,567 @@
+import { assertNever, Deque, type Clock, type Timer } from "@quorate/base";
+import type { WatchConnection } from "@quorate/client";
+import { isEmptyRange, type Revision } from "@quorate/mvcc";
+import { traceHeaders, type Span } from "@quorate/service";
+import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
+import {
+  encodeWatchId,
+  encodeWatchResponse,
+  type AnswerAs,
+  type WatchOrigin,
+  type WatchRequest,
+} from "@quorate/wire";
+import { goErrorText, statusOf } from "../../call/status";
+import type { WatchableRanges } from "../../call/api-method";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import type { AnswerBudget } from "../answer-budget";
+import { SharedResponses } from "../../call/shared-responses";
+import { fragmentsOf } from "./fragments";
+import { LargeRevision } from "./large-revision";
+import { WaitingLine, type Wait } from "./waiting-line";
+
+/** Receives the responses of a stream. */
+export interface WatchSink {
+  /** Takes an encoded WatchResponse. @returns false if the stream should wait for `drained`. */
+  write(response: Uint8Array): boolean;
+  /** Takes as many of the responses as there is room for. @returns The same as `write`. */
+  writeShared(responses: SharedResponses): boolean;
+  /** Ends the stream. Nothing is written afterwards. */
+  fail(failure: RequestFailure): void;
+  /** Called with true when many requests wait for their check, so that no more should be read. */
+  busy?(isBusy: boolean): void;
+}
+
+export interface WatchStreamOptions {
+  readonly progressNotifyMs: number;
+  /** The interval of checks for a leader. `undefined`: the stream doesn't need one. */
+  readonly leaderCheckMs: number | undefined;
+  readonly fragmentBytes: number;
+  /** The largest response that the client accepts, in bytes. */
+  readonly responseBytesMax: number;
+  /** The most watchers of a stream. More are refused, and the stream continues. */
+  readonly watchersMax: number;
+}
+
+export interface WatchStreamDependencies {
+  readonly clock: Clock;
+  readonly tracker: LeaderTracker;
+  readonly sink: WatchSink;
+  /** Returns the member that response headers name. */
+  readonly answerAs: () => AnswerAs;
+  readonly newest: SeenRevision;
+  /** Memory for revisions that come in parts. */
+  readonly answers: AnswerBudget;
+  readonly connect: (
+    consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
+  ) => WatchConnection;
+  /** Set if tracing is on. Returns `undefined` for a trace that isn't sampled. */
+  readonly startSpan?: (name: string) => Span | undefined;
+  readonly ended: () => void;
+  /** `undefined`: the gateway watches for itself, and no event reaches a client. */
+  readonly watchable?: WatchableRanges | undefined;
+}
+
+type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
+
+/** A watcher of the client. */
+interface ClientWatcher {
+  readonly watchId: bigint;
+  /** The encoded `watchId`. */
+  readonly idBytes: Uint8Array;
+  readonly request: CreateRequest;
+  readonly number: WatcherNumber;
+  /** The store's revision when the watcher was created. `undefined` until then. */
+  createdAt: Revision | undefined;
+  /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
+  isCanceled: boolean;
+  /** Set if the gateway has cancelled it. */
+  cancelReason?: string;
+  /** True if it got events since the last tick of the progress timer. */
+  isActive: boolean;
+  /** The trace span of the creation, until that is confirmed. */
+  span: Span | undefined;
+  /** The last revision that came in parts. */
+  large: LargeRevision | undefined;
+}
+
+/** A create request without a response yet. Responses come in the order of the requests. */
+type PendingCreate =
+  | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
+  | { readonly kind: "refused"; readonly reason: string };
+
+/** An entry of the output queue: a response, or an action for when everything before it was written. */
+type Outgoing =
+  | { readonly response: Uint8Array }
+  | { readonly shared: SharedResponses }
+  | { readonly consumed: number }
+  | PartOfRevision
+  /** The client has read the whole revision. */
+  | { readonly sent: LargeRevision; readonly timer: Timer };
+
+interface PartOfRevision {
+  readonly part: EventsItem;
+  readonly watchId: bigint;
+  readonly large: LargeRevision;
+}
+
+type EventsItem = Extract<WatchItem, { kind: "events" }>;
+
+/** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
+const NO_WATCH_ID = -1n;
+/** Leaves the id out of the part of a response that several watchers share. */
+const SHARED_ID = 0n;
+const LEADER_CHECKS = 3;
+const WAITING_REQUESTS_MAX = 1000;
+/**
+ * The time after which a large revision no longer counts against the budget if its client doesn't read. Other streams wait for
+ * it.
+ */
+const UNREAD_MS = 30_000;
+
+const REFUSED_REVISION = "etcdserver: mvcc: required revision has been compacted";
+const REFUSED_RANGE = "mvcc: watcher range is empty";
+/** etcd has no such limit. */
+const REFUSED_NUMBER = "quorate: too many watchers on this stream";
+const REFUSED_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+
+/**
+ * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and fragments. Events come
+ * through a `WatchConnection`, which survives the loss of a fan-out.
+ *
+ * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they were written, and the
+ * fan-out stops when its window is full. So a client that never reads takes two windows of memory at most.
+ *
+ * A new watcher waits for the current users and roles. Events wait for those under which they were written.
+ */
+export class WatchStream {
+  readonly #connection: WatchConnection;
+  readonly #byId = new Map<bigint, ClientWatcher>();
+  readonly #byNumber = new Map<WatcherNumber, ClientWatcher>();
+  readonly #creates = new Deque<PendingCreate>();
+  readonly #requests = new WaitingLine();
+  readonly #deliveries = new WaitingLine();
+  #isBusy = false;
+  readonly #outgoing = new Deque<Outgoing>();
+  /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
+  readonly #unwritten = new Deque<number>();
+  #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0 };
+  #nextId = 0n;
+  #isBlocked = false;
+  /** The revision whose next part waits for memory. The output queue waits with it. */
+  #waiting: LargeRevision | undefined;
+  #progressTimer: Timer | undefined;
+  #leaderTimer: Timer | undefined;
+  #leaderless = 0;
+  #isEnded = false;
+  readonly #forgetPermissions: (() => void) | undefined;
+
+  constructor(
+    private readonly options: WatchStreamOptions,
+    private readonly dependencies: WatchStreamDependencies,
+  ) {
+    this.#connection = dependencies.connect((items, delivery, origin) =>
+      this.#admit(items, delivery, origin),
+    );
+    if (options.leaderCheckMs !== undefined) this.#checkLeader(options.leaderCheckMs);
+    this.#forgetPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
+  }
+
+  get watcherCount(): number {
+    return this.#byId.size;
+  }
+
+  /** Revisions by which the client is behind because it doesn't read; 0 if nothing waits. */
+  get lagRevisions(): number {
+    const newest = Math.max(this.#connection.revision, this.dependencies.newest.revision);
+    return Math.max(0, newest - (this.#unwritten.peek() ?? newest));
+  }
+
+  receive(request: WatchRequest): void {
+    if (this.#isEnded) return;
+    const wait = request.kind === "create" ? this.#untilCurrent(undefined) : undefined;
+    this.#requests.add(() => this.#handle(request), wait);
+    if (this.#requests.size >= WAITING_REQUESTS_MAX) this.#setBusy(true);
+  }
+
+  #untilCurrent(authVersion: number | undefined): Wait | undefined {
+    const { watchable } = this.dependencies;
+    return watchable && ((done) => watchable.whenCurrent(authVersion, done));
+  }
+
+  #setBusy(isBusy: boolean): void {
+    if (isBusy === this.#isBusy) return;
+    this.#isBusy = isBusy;
+    this.dependencies.sink.busy?.(isBusy);
+  }
+
+  #handle(request: WatchRequest): void {
+    this.#carryOut(request);
+    if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
+  }
+
+  #carryOut(request: WatchRequest): void {
+    switch (request.kind) {
+      case "create":
+        return this.#create(request);
+      case "cancel":
+        return this.#cancel(request.watchId);
+      case "progress":
+        if (this.#byNumber.size > 0) this.#connection.progress([]);
+        return;
+      case "none":
+        return;
+      default:
+        return assertNever(request);
+    }
+  }
+
+  /** Called when the client reads again. */
+  drained(): void {
+    this.#isBlocked = false;
+    this.#flush();
+  }
+
+  /** Frees everything. The client gets no more responses. Idempotent. */
+  end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#progressTimer?.cancel();
+    this.#leaderTimer?.cancel();
+    this.#forgetPermissions?.();
+    this.#requests.clear();
+    this.#deliveries.clear();
+    this.#connection.close();
+    for (const each of this.#outgoing.drain()) {
+      if ("part" in each) each.large.release();
+      else if ("sent" in each) release(each);
+    }
+    for (const { span, large } of this.#byNumber.values()) {
+      span?.end();
+      large?.release();
+    }
+    this.dependencies.ended();
+  }
+
+  fail(failure: RequestFailure): void {
+    if (this.#isEnded) return;
+    this.end();
+    this.dependencies.sink.fail(failure);
+  }
+
+  #create(request: CreateRequest): void {
+    const reason = this.#refusal(request);
+    if (reason !== undefined) {
+      this.#creates.push({ kind: "refused", reason });
+      this.#connection.open();
+      return this.#answerCreates();
+    }
+    const { range, startRevision, prevKv, noPut, noDelete } = request;
+    const span = this.dependencies.startSpan?.("watch.create");
+    const spec = { range, prevKv, noPut, noDelete };
+    const { revision, compactRevision } = this.dependencies.newest;
+    const seen = { revision, compactRevision };
+    const number = this.#connection.create(spec, startRevision, traceHeaders(span?.context), seen);
+    const watchId = request.watchId === 0n ? this.#takeId() : request.watchId;
+    const watcher: ClientWatcher = {
+      watchId,
+      idBytes: encodeWatchId(watchId),
+      request,
+      number,
+      createdAt: undefined,
+      isCanceled: false,
+      isActive: false,
+      span,
+      large: undefined,
+    };
+    this.#byId.set(watcher.watchId, watcher);
+    this.#byNumber.set(number, watcher);
+    this.#creates.push({ kind: "watcher", watcher });
+    if (request.progressNotify) this.#startProgress();
+  }
+
+  #refusal({ startRevision, range, watchId }: CreateRequest): string | undefined {
+    const forbidden = this.dependencies.watchable?.refusalOfNew(range);
+    if (startRevision < 0) return REFUSED_REVISION;
+    if (forbidden !== undefined) return reasonOf(forbidden);
+    if (isEmptyRange(range)) return REFUSED_RANGE;
+    if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
+    return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
+  }
+
+  #cancelForbidden(): void {
+    for (const watcher of [...this.#byId.values()]) {
+      if (watcher.isCanceled) continue;
+      const forbidden = this.dependencies.watchable?.refusalOfOpen(watcher.request.range);
+      if (forbidden === undefined) continue;
+      watcher.isCanceled = true;
+      watcher.cancelReason = reasonOf(forbidden);
+      if (watcher.createdAt !== undefined) this.#finishCancel(watcher);
+    }
+    this.#flush();
+  }
+
+  #takeId(): bigint {
+    while (this.#byId.has(this.#nextId)) this.#nextId += 1n;
+    const id = this.#nextId;
+    this.#nextId += 1n;
+    return id;
+  }
+
+  #cancel(watchId: bigint): void {
+    const watcher = this.#byId.get(watchId);
+    if (watcher === undefined || watcher.isCanceled) return;
+    if (watcher.createdAt === undefined) {
+      watcher.isCanceled = true; // confirmed later, since the creation must be confirmed first
+      return;
+    }
+    this.#finishCancel(watcher);
+    this.#flush();
+  }
+
+  #finishCancel(watcher: ClientWatcher): void {
+    const { cancelReason } = watcher;
+    this.#byId.delete(watcher.watchId);
+    if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
+    this.#forget(watcher);
+    this.#respond({
+      watchId: watcher.watchId,
+      revision: this.#connection.revision,
+      canceled: true,
+      ...(cancelReason === undefined ? {} : { cancelReason }),
+    });
+  }
+
+  #forget({ number, large }: ClientWatcher): void {
+    this.#byNumber.delete(number);
+    if (large === undefined || large.isComplete) return;
+    large.release();
+    if (this.#waiting === large) this.#waiting = undefined;
+  }
+
+  /** A fan-out of an earlier build tells no version. Its events wait for a linearizable read. */
+  #admit(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
+    // A position is of no use while deliveries wait. The next one follows within a second.
+    if (items.length === 0 && this.#deliveries.size > 0) return;
+    const { authVersion } = origin;
+    const mayPass =
+      this.dependencies.watchable?.knows(authVersion) === true ||
+      (authVersion === undefined && !items.some(({ kind }) => kind === "events"));
+    const wait = mayPass ? undefined : this.#untilCurrent(authVersion);
+    this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
+  }
+
+  #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
+    this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
+    for (const item of items) this.#take(item);
+    const next = items.findLast((item) => item.kind === "events")?.next;
+    this.#unwritten.push(next === undefined ? this.#connection.revision : next - 1);
+    this.#outgoing.push({ consumed: delivery });
+    this.#answerCreates(); // the response to a refused create may have waited for a revision
+    this.#flush();
+  }
+
+  #take(item: WatchItem): void {
+    if (item.kind === "progress") return this.#takeProgress(item.revision, item.watchers);
+    if (item.kind === "events") return this.#takeEvents(item);
+    const watcher = this.#byNumber.get(item.watcher);
+    if (watcher === undefined) return; // it was cancelled
+    switch (item.kind) {
+      case "created":
+        watcher.createdAt = item.revision;
+        watcher.span?.end();
+        watcher.span = undefined;
+        return this.#answerCreates();
+      case "compacted":
+        this.#forget(watcher); // as in etcd, its id stays in use until the client cancels it
+        return this.#respond({
+          watchId: watcher.watchId,
+          revision: 0,
+          canceled: true,
+          compactRevision: item.compactRevision,
+        });
+      default:
+        return assertNever(item);
+    }
+  }
+
+  /** Responds to create requests in order, up to the first one whose result isn't known yet. */
+  #answerCreates(): void {
+    const { revision } = this.#connection;
+    if (revision === 0) return;
+    for (let next = this.#creates.peek(); next !== undefined; next = this.#creates.peek()) {
+      if (next.kind === "watcher" && next.watcher.createdAt === undefined) break;
+      this.#creates.shift();
+      if (next.kind === "refused") {
+        const { reason } = next;
+        this.#respond({
+          watchId: NO_WATCH_ID,
+          revision,
+          created: true,
+          canceled: true,
+          cancelReason: reason,
+        });
+        continue;
+      }
+      // Not the current revision: clients may resume from this one, and later events haven't been sent yet.
+      const { watchId, createdAt = revision } = next.watcher;
+      this.#respond({ watchId, revision: createdAt, created: true });
+      if (next.watcher.isCanceled) this.#finishCancel(next.watcher);
+    }
+    this.#flush();
+  }
+
+  #takeEvents(item: EventsItem): void {
+    const { watchers, revision, events, nextSub } = item;
+    const idBytes: Uint8Array[] = [];
+    for (const number of watchers) {
+      const watcher = this.#byNumber.get(number);
+      if (watcher === undefined) continue; // it was cancelled
+      watcher.isActive = true;
+      if (nextSub !== undefined || watcher.large?.isComplete === false) this.#takePart(watcher, item);
+      else if (watcher.request.fragment) this.#respondFragments(watcher, revision, events);
+      else idBytes.push(watcher.idBytes);
+    }
+    if (idBytes.length === 0) return;
+    const rest = encodeWatchResponse({ origin: this.#origin, revision, watchId: SHARED_ID, events });
+    this.#outgoing.push({ shared: new SharedResponses(idBytes, rest) });
+  }
+
+  #takePart(watcher: ClientWatcher, part: EventsItem): void {
+    const { watchId, request, number } = watcher;
+    const { answers } = this.dependencies;
+    const { responseBytesMax } = this.options;
+    const fragmentBytes = request.fragment ? this.options.fragmentBytes : undefined;
+    if (watcher.large?.isComplete !== false)
+      watcher.large = new LargeRevision({ revision: part.next, fragmentBytes, responseBytesMax }, answers);
+    const { large } = watcher;
+    const cancelReason = large.announce(part.events);
+    if (cancelReason !== undefined) {
+      this.#connection.cancel(number);
+      this.#forget(watcher);
+      return this.#respond({ watchId, revision: part.revision, canceled: true, cancelReason });
+    }
+    large.isComplete = part.nextSub === undefined;
+    this.#outgoing.push({ part, watchId, large });
+  }
+
+  /** Adds the part at the head of the queue to its revision, when there is memory for it. */
+  #hold({ part, watchId, large }: PartOfRevision): void {
+    let isLater = false;
+    this.#waiting = large;
+    large.add(part.events, (refusal) => {
+      this.#waiting = undefined;
+      // All streams that hold memory wait for more. The client reopens this one and continues with the same revision.
+      if (refusal !== undefined) return this.fail(definite("stopped"));
+      this.#outgoing.shift();
+      if (part.nextSub === undefined) this.#sendNext(watchId, part.revision, large);
+      if (isLater) this.#flush();
+    });
+    isLater = true;
+  }
+
+  /** Puts the responses of a complete revision before everything else in the queue. */
+  #sendNext(watchId: bigint, revision: Revision, large: LargeRevision): void {
+    const behind = this.#outgoing.drain();
+    const responses = large.take();
+    responses.forEach((events, at) => {
+      const fragment = at < responses.length - 1;
+      const head = encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment });
+      this.#outgoing.push({ shared: new SharedResponses([head], events) });
+    });
+    const timer = this.dependencies.clock.setTimer(UNREAD_MS, () => large.release());
+    this.#outgoing.push({ sent: large, timer });
+    for (const each of behind) this.#outgoing.push(each);
+  }
+
+  #respondFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
+    const parts = fragmentsOf(events, this.options.fragmentBytes);
+    parts.forEach((part, at) => {
+      this.#respond({ watchId, revision, events: part, fragment: at < parts.length - 1 });
+    });
+  }
+
+  /** Progress follows all events up to `revision` of these watchers. */
+  #takeProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
+    const hasBegun = ({ request }: ClientWatcher): boolean => revision >= request.startRevision;
+    if (numbers.length === 0) {
+      if (
+        ![...this.#byNumber.values()].every((watcher) => watcher.createdAt !== undefined && hasBegun(watcher))
+      )
+        return;
+      if (this.#byNumber.size > 0) this.#respond({ watchId: NO_WATCH_ID, revision });
+      return;
+    }
+    for (const number of numbers) {
+      const watcher = this.#byNumber.get(number);
+      if (watcher !== undefined && !watcher.isActive && hasBegun(watcher)) {
+        this.#respond({ watchId: watcher.watchId, revision });
+      }
+    }
+  }
+
+  #startProgress(): void {
+    if (this.#progressTimer !== undefined) return;
+    this.#progressTimer = this.dependencies.clock.setTimer(this.options.progressNotifyMs, () => {
+      this.#progressTimer = undefined;
+      const notified = [...this.#byNumber.values()].filter(({ request }) => request.progressNotify);
+      const quiet = notified.filter((watcher) => watcher.createdAt !== undefined && !watcher.isActive);
+      for (const watcher of notified) watcher.isActive = false;
+      if (quiet.length > 0) this.#connection.progress(quiet.map(({ number }) => number));
+      if (notified.length > 0) this.#startProgress();
+    });
+  }
+
+  #checkLeader(everyMs: number): void {
+    this.#leaderTimer = this.dependencies.clock.setTimer(everyMs, () => {
+      this.#leaderless = this.dependencies.tracker.leader === undefined ? this.#leaderless + 1 : 0;
+      if (this.#leaderless >= LEADER_CHECKS) return this.fail(definite("no-leader"));
+      this.#checkLeader(everyMs);
+    });
+  }
+
+  #respond(response: Omit<Parameters<typeof encodeWatchResponse>[0], "origin">): void {
+    this.#outgoing.push({ response: encodeWatchResponse({ origin: this.#origin, ...response }) });
+  }
+
+  /** An error ends only this stream. */
+  #flush(): void {
+    try {
+      this.#write();
+    } catch (error) {
+      this.fail(definite("internal", `quorate: cannot send a watch response: ${String(error)}`));
+    }
+  }
+
+  #write(): void {
+    const { sink } = this.dependencies;
+    while (!this.#isBlocked && this.#waiting === undefined && !this.#isEnded) {
+      const next = this.#outgoing.peek();
+      if (next === undefined) return;
+      if ("part" in next) {
+        this.#hold(next);
+        continue;
+      }
+      if ("shared" in next) {
+        this.#isBlocked = !sink.writeShared(next.shared);
+        if (next.shared.left > 0) continue;
+      }
+      this.#outgoing.shift();
+      if ("consumed" in next) {
+        this.#unwritten.shift();
+        this.#connection.consumed(next.consumed);
+      } else if ("sent" in next) release(next);
+      else if ("response" in next) this.#isBlocked = !sink.write(next.response);
+    }
+  }
+}
+
+/** Go clients log in again when they find etcd's whole text. */
+function reasonOf(refusal: FailureCode): string {
+  return goErrorText(statusOf(definite(refusal)));
+}
+
+function release({ sent, timer }: { readonly sent: LargeRevision; readonly timer: Timer }): void {
+  timer.cancel();
+  sent.release();
+}

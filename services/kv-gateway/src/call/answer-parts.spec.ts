@@ -1,0 +1,122 @@
+import { seededPrng, VirtualTime } from "@quorate/base";
+import { MemoryNetwork } from "@quorate/transport";
+import {
+  ALL_PARTS,
+  decodeReadRequest,
+  encodeAnswerPart,
+  parseClusterName,
+  Subjects,
+  type AnswerPartRequest,
+} from "@quorate/wire";
+import { definite } from "./request-failure";
+import { memberId } from "../../testing/bench";
+import { AnswerParts, type NextPart } from "./answer-parts";
+
+const PARTS = 10;
+
+/** A member with a response of ten parts. Part 3 is three bytes of 3, and the last part has a single byte. */
+function build() {
+  const time = new VirtualTime();
+  const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
+  const subjects = new Subjects(parseClusterName("c"));
+  const member = network.connect("member");
+  const asked: AnswerPartRequest[] = [];
+  const state = { answers: true, holds: true };
+  member.subscribe(subjects.node(memberId(1), "read"), ({ payload, reply }) => {
+    const { part } = decodeReadRequest(new Uint8Array(payload));
+    asked.push(part!);
+    if (reply === undefined || !state.answers) return;
+    const { index } = part!;
+    const content = new Uint8Array(index === PARTS - 1 ? 1 : 3).fill(index);
+    const totalBytes = state.holds ? 3 * PARTS - 2 : 0;
+    member.publish(reply, encodeAnswerPart({ totalBytes, content }));
+  });
+  const parts = new AnswerParts(
+    { member: memberId(1), id: 9n, lost: definite("timeout-connection-lost") },
+    { transport: network.connect("gateway"), subjects, clock: time },
+  );
+  const next = (): NextPart | undefined => {
+    let part: NextPart | undefined;
+    parts.next((answer) => void (part = answer));
+    time.advance(10);
+    return part;
+  };
+  return { time, member, parts, next, asked, state };
+}
+
+describe("the parts of a large response", () => {
+  it("come in order, and the member is informed after the last one", () => {
+    const { next, asked } = build();
+    const all = Array.from({ length: PARTS }, next);
+    expect(all.map((part) => part?.kind === "part" && [...part.content])).toEqual([
+      ...Array.from({ length: PARTS - 1 }, (_, at) => [at, at, at]),
+      [PARTS - 1],
+    ]);
+    expect(all.map((part) => part?.kind === "part" && part.isLast)).toEqual([
+      ...Array<boolean>(PARTS - 1).fill(false),
+      true,
+    ]);
+    expect(asked.at(-1)).toEqual({ answer: 9n, index: 0, neededFrom: ALL_PARTS });
+    expect(asked).toHaveLength(PARTS + 1);
+  });
+
+  it("are requested only a little in advance", () => {
+    const { time, next, asked } = build();
+    next();
+    time.advance(1000);
+    expect(asked.map(({ index }) => index)).toEqual([0, 1, 2, 3, 4]);
+    next();
+    expect(asked.at(-1)).toMatchObject({ index: 5, neededFrom: 2 });
+  });
+
+  it("stay at the member while the caller pauses", () => {
+    const { time, next, asked } = build();
+    next();
+    const before = asked.length;
+    time.advance(59_000);
+    expect(asked.slice(before)).toMatchObject([{ index: 1, neededFrom: 1 }, { index: 1 }]);
+  });
+
+  it("are requested again without a response", () => {
+    const { time, parts, state } = build();
+    state.answers = false;
+    let part: NextPart | undefined;
+    parts.next((answer) => void (part = answer));
+    time.advance(6000);
+    state.answers = true;
+    time.advance(6000);
+    expect(part).toMatchObject({ kind: "part", totalBytes: 28 });
+  });
+
+  it.each([
+    ["does not hold the answer any more", { answers: true, holds: false }, 10],
+    ["stays silent", { answers: false, holds: true }, 60_000],
+  ])("are lost if the member %s", (_title, change, withinMs) => {
+    const { time, parts, state } = build();
+    Object.assign(state, change);
+    let part: NextPart | undefined;
+    parts.next((answer) => void (part = answer));
+    time.advance(withinMs);
+    expect(part).toEqual({ kind: "lost", failure: definite("timeout-connection-lost") });
+  });
+
+  it("are lost soon if the member isn't connected", () => {
+    const { time, parts, member } = build();
+    void member[Symbol.asyncDispose]();
+    let part: NextPart | undefined;
+    parts.next((answer) => void (part = answer));
+    time.advance(6000); // the first request was in flight
+    expect(part).toMatchObject({ kind: "lost" });
+  });
+
+  it("are not requested after the caller has left", () => {
+    const { time, parts, next, asked } = build();
+    next();
+    parts.close();
+    time.advance(10);
+    const before = asked.length;
+    time.advance(120_000);
+    expect(asked.at(-1)).toMatchObject({ neededFrom: ALL_PARTS });
+    expect(asked).toHaveLength(before);
+  });
+});

@@ -1,0 +1,171 @@
+import type { Clock, Timer } from "@quorate/base";
+import type { RequestResult, Transport } from "@quorate/transport";
+import {
+  ALL_PARTS,
+  decodeAnswerPart,
+  encodeAnswerPartRequest,
+  type AnswerPart,
+  type Subjects,
+} from "@quorate/wire";
+import type { RequestFailure } from "./request-failure";
+
+export interface AnswerPartsOptions {
+  /** The member that holds the response. */
+  readonly member: bigint;
+  /** The response's id at that member. */
+  readonly id: bigint;
+  /** The failure to report if the member no longer has the response. */
+  readonly lost: RequestFailure;
+}
+
+export interface AnswerPartsDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+}
+
+export type NextPart =
+  /** `content` is a copy. `totalBytes` is the size of all parts together. */
+  | {
+      readonly kind: "part";
+      readonly content: Uint8Array;
+      readonly totalBytes: number;
+      readonly isLast: boolean;
+    }
+  | { readonly kind: "lost"; readonly failure: RequestFailure };
+
+/** Parts requested in advance, about 2 MiB. That is enough to keep a fast connection busy. */
+const PARTS_AHEAD = 4;
+const PART_ANSWER_MS = 5000;
+const RETRY_MS = 200;
+/** The longest wait for a part. Encoding the first one can take seconds. */
+const GIVE_UP_MS = 30_000;
+/**
+ * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the response.
+ */
+const GONE_MS = 3000;
+/** A member drops a response without requests for a minute, and a slow client may need longer for a few parts. */
+const REMIND_MS = 20_000;
+
+/** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
+export class AnswerParts {
+  /** Called with the size of each part that the caller gets. */
+  read: ((bytes: number) => void) | undefined;
+  #size: { readonly totalBytes: number; readonly parts: number } | undefined;
+  readonly #arrived = new Map<number, Uint8Array>();
+  /** The next part to request. */
+  #nextRequested = 0;
+  /** The next part to return. */
+  #nextReturned = 0;
+  #reply: ((part: NextPart) => void) | undefined;
+  /** The time of the last part or of the last `next` call. */
+  #waitingSince: number;
+  #reminder: Timer;
+  #closed = false;
+
+  constructor(
+    private readonly options: AnswerPartsOptions,
+    private readonly dependencies: AnswerPartsDependencies,
+  ) {
+    this.#waitingSince = dependencies.clock.now();
+    this.#reminder = this.#remindLater();
+    this.#askAhead();
+  }
+
+  /** Requests the next part. @param reply Called once, possibly at once, but not after `close`. */
+  next(reply: (part: NextPart) => void): void {
+    this.#reply = reply;
+    this.#waitingSince = this.dependencies.clock.now();
+    this.#handOut();
+  }
+
+  /** Drops the rest of the response. Idempotent. */
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#reply = undefined;
+    this.#arrived.clear();
+    this.#reminder.cancel();
+    this.#notify(0, ALL_PARTS);
+  }
+
+  #askAhead(): void {
+    // The first part tells how many there are.
+    const end = this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextReturned + PARTS_AHEAD);
+    for (; this.#nextRequested < end; this.#nextRequested += 1) this.#ask(this.#nextRequested);
+  }
+
+  #ask(index: number): void {
+    const { transport, subjects } = this.dependencies;
+    const { member, id } = this.options;
+    const request = encodeAnswerPartRequest({ answer: id, index, neededFrom: this.#nextReturned });
+    transport.request(subjects.node(member, "read"), request, { timeoutMs: PART_ANSWER_MS }, (result) => {
+      if (!this.#closed) this.#answered(index, result);
+    });
+  }
+
+  #answered(index: number, result: RequestResult): void {
+    const { clock } = this.dependencies;
+    if (result.kind !== "answer") {
+      const patienceMs = result.kind === "no-responders" ? GONE_MS : GIVE_UP_MS;
+      if (this.#reply !== undefined && clock.now() - this.#waitingSince > patienceMs) return this.#lost();
+      clock.setTimer(RETRY_MS, () => {
+        if (!this.#closed) this.#ask(index);
+      });
+      return;
+    }
+    const part = readablePart(result.payload);
+    if (part === undefined || part.totalBytes === 0) return this.#lost();
+    const { totalBytes, content } = part;
+    this.#size ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
+    this.#waitingSince = clock.now();
+    this.#arrived.set(index, new Uint8Array(content)); // copied, since the payload is borrowed
+    this.#handOut();
+  }
+
+  #handOut(): void {
+    const content = this.#arrived.get(this.#nextReturned);
+    const reply = this.#reply;
+    if (content === undefined || reply === undefined || this.#size === undefined) return;
+    this.#arrived.delete(this.#nextReturned);
+    this.#nextReturned += 1;
+    this.#reply = undefined;
+    const { totalBytes, parts } = this.#size;
+    const isLast = this.#nextReturned === parts;
+    if (isLast) this.close();
+    else this.#askAhead();
+    this.read?.(content.length);
+    reply({ kind: "part", content, totalBytes, isLast });
+  }
+
+  #lost(): void {
+    const reply = this.#reply;
+    this.close();
+    reply?.({ kind: "lost", failure: this.options.lost });
+  }
+
+  #remindLater(): Timer {
+    return this.dependencies.clock.setTimer(REMIND_MS, () => {
+      this.#notify(this.#nextReturned, this.#nextReturned);
+      this.#reminder = this.#remindLater();
+    });
+  }
+
+  /** Sends a request that needs no response. */
+  #notify(index: number, neededFrom: number): void {
+    const { transport, subjects } = this.dependencies;
+    const { member, id } = this.options;
+    transport.publish(
+      subjects.node(member, "read"),
+      encodeAnswerPartRequest({ answer: id, index, neededFrom }),
+    );
+  }
+}
+
+function readablePart(payload: Uint8Array): AnswerPart | undefined {
+  try {
+    return decodeAnswerPart(payload);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,78 @@
+import type { Caller } from "@quorate/auth";
+import type { KeyRange } from "@quorate/mvcc";
+import type { JsonInputOptions, JsonOutputOptions } from "@quorate/wire";
+import type { CallOutcome } from "./routed-call";
+import type { ClientOrigin } from "./client-origin";
+import type { FailureCode } from "./request-failure";
+
+/** The largest answer that fits into one NATS answer or one JSON text. */
+export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
+
+/** The options of one call, from the headers of the request. */
+export interface CallContext {
+  /** The longest time that the caller waits, in milliseconds; Infinity: no limit is given. */
+  readonly timeoutMs: number;
+  /** True: fail at once if no leader is known (etcd's `hasleader` metadata). */
+  readonly requireLeader: boolean;
+  /** The largest answer that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
+  readonly answerBytesMax?: number;
+  /** True: a large answer may come in parts, see `parts` and `json` of `CallOutcome`. Otherwise it is joined first. */
+  readonly takesParts?: true;
+  /** How a request in JSON is read, and its answer written. Default: as in etcd. */
+  readonly json?: JsonInputOptions & JsonOutputOptions;
+  /** The caller's W3C trace context. */
+  readonly traceparent?: string;
+  /** False: the call belongs to a request that is not traced. */
+  readonly traced?: false;
+  /** The caller's authentication token. */
+  readonly token?: string;
+  /** The common name in the caller's certificate: the user who calls without a token. Only over gRPC with `--client-cert-auth`, as in etcd. */
+  readonly certifiedName?: string;
+  /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
+  readonly caller?: Caller;
+  /** Set for watches, whose ranges no member checks. */
+  readonly watchable?: WatchableRanges;
+  readonly client?: ClientOrigin;
+  /** Set if the request is written to the audit log. */
+  readonly observer?: CallObserver;
+}
+
+/** Hears what is found out about a request on its way. */
+export interface CallObserver {
+  /** @param user Empty for a caller without a user. */
+  identified(user: string): void;
+  /** @param context The trace context of the request's first span. */
+  traced(context: string): void;
+  /** @param refusal Why the caller may not watch the range, or no longer. `undefined`: a new watch is allowed. */
+  watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
+}
+
+/** The ranges that a caller may watch. They change with users and roles. */
+export interface WatchableRanges {
+  /** True if the gateway knows this version of the users and roles. */
+  knows(version: number | undefined): boolean;
+  /** Waits until the gateway knows this version, or the current one. @returns A function that ends the wait. */
+  whenCurrent(version: number | undefined, done: () => void): () => void;
+  /** Returns why the caller may not begin to watch the range. Must follow {@link whenCurrent}. */
+  refusalOfNew(range: KeyRange): FailureCode | undefined;
+  /** Returns why the caller may no longer watch the range. */
+  refusalOfOpen(range: KeyRange): FailureCode | undefined;
+  /** @returns A function that ends the calls of `listener`. */
+  onChange(listener: () => void): () => void;
+}
+
+export type Reply = (outcome: CallOutcome) => void;
+
+/** A call whose answer the caller may stop waiting for. */
+export interface Abandonable {
+  abandon(): void;
+}
+
+/**
+ * Answers one request, whether it came over gRPC, HTTP or NATS.
+ *
+ * @param request An encoded etcdserverpb request. The call keeps it: it must not change afterwards.
+ * @param reply Called exactly once, unless the call is abandoned first. May be called before this returns.
+ * @returns The call to abandon when the caller disconnects; `undefined` if there is nothing to abandon.
+ */
+export type ApiMethod = (request: Uint8Array, context: CallContext, reply: Reply) => Abandonable | undefined;

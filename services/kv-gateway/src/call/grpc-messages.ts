@@ -1,0 +1,128 @@
+import { gunzipSync, inflateSync } from "node:zlib";
+import { definite, type RequestFailure } from "./request-failure";
+
+/** A message may be larger than the largest request by this much, as in etcd. Larger messages are answered RESOURCE_EXHAUSTED. */
+export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
+
+/** The size of the prefix of each message: one byte says whether the message is compressed, and four bytes have its length. */
+export const PREFIX_BYTES = 5;
+
+/** The first byte of the prefix of a compressed message. */
+const COMPRESSED = 1;
+
+/** The text is grpc-go's. */
+export function tooLargeText(length: number, bytesMax: number): string {
+  return `grpc: received message larger than max (${length} vs. ${bytesMax})`;
+}
+
+/** The compressions that this server can read, for `grpc-accept-encoding`. */
+export const ACCEPTED_ENCODINGS = "identity,deflate,gzip";
+
+type Decompress = (bytes: Uint8Array, options: { readonly maxOutputLength: number }) => Uint8Array;
+
+const DECOMPRESSORS: ReadonlyMap<string, Decompress> = new Map([
+  ["gzip", gunzipSync],
+  ["deflate", inflateSync],
+]);
+
+/** As in grpc-go, an unknown `grpc-encoding` fails the call even if no message is compressed. */
+export function encodingFault(encoding: string): RequestFailure | undefined {
+  if (encoding === "" || encoding === "identity" || DECOMPRESSORS.has(encoding)) return undefined;
+  return definite("unimplemented", `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`);
+}
+
+/** Reads messages from the chunks of one stream. A message that is too long is refused as soon as its length is known. */
+export class MessageReader {
+  #chunks: Uint8Array[] = [];
+  #bytes = 0;
+
+  /**
+   * @param encoding The caller's `grpc-encoding`; it must have passed {@link encodingFault}.
+   * @param bytesMax The largest message.
+   */
+  constructor(
+    private readonly encoding: string,
+    private readonly bytesMax: number,
+  ) {}
+
+  /** True in the middle of a message. */
+  get isPartial(): boolean {
+    return this.#bytes > 0;
+  }
+
+  /** The bytes of the message that isn't complete yet. */
+  get partialBytes(): number {
+    return this.#bytes;
+  }
+
+  push(chunk: Uint8Array): void {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+  }
+
+  /** Returns a copy of the next message; `undefined` until it is complete. */
+  next(): Uint8Array | RequestFailure | undefined {
+    if (this.#bytes < PREFIX_BYTES) return undefined;
+    const prefix = this.#joined(PREFIX_BYTES);
+    const length = prefix.readUInt32BE(1);
+    if (length > this.bytesMax) return definite("message-too-large", tooLargeText(length, this.bytesMax));
+    const end = PREFIX_BYTES + length;
+    if (this.#bytes < end) return undefined;
+    const all = this.#joined(end);
+    const message = all.subarray(PREFIX_BYTES, end);
+    if (all.length > end) this.#chunks[0] = all.subarray(end);
+    else this.#chunks.shift();
+    this.#bytes -= end;
+    const format = prefix[0]!;
+    if (format === 0) return new Uint8Array(message);
+    if (format === COMPRESSED) return this.#decompressed(message);
+    return definite("unreadable-message", `grpc: received unexpected payload format ${format}`);
+  }
+
+  /** Returns the first chunk. Joins all chunks if it has fewer than `bytes` bytes. */
+  #joined(bytes: number): Buffer {
+    const [first] = this.#chunks;
+    if (first === undefined || first.length < bytes) this.#chunks = [Buffer.concat(this.#chunks)];
+    const { buffer, byteOffset, length } = this.#chunks[0]!;
+    return Buffer.from(buffer, byteOffset, length);
+  }
+
+  #decompressed(message: Uint8Array): Uint8Array | RequestFailure {
+    const decompress = DECOMPRESSORS.get(this.encoding);
+    if (decompress === undefined)
+      return definite("unreadable-message", "grpc: compressed flag set with identity or empty encoding");
+    try {
+      return decompress(message, { maxOutputLength: this.bytesMax });
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE")
+        return definite("message-too-large", tooLargeText(this.bytesMax + 1, this.bytesMax));
+      return definite(
+        "unreadable-message",
+        `grpc: failed to decompress the received message: ${String(error)}`,
+      );
+    }
+  }
+}
+
+/** Returns a message with its prefix. */
+export function framed(message: Uint8Array): Uint8Array {
+  const frame = new Uint8Array(PREFIX_BYTES + message.length);
+  writePrefix(frame, 0, message.length);
+  frame.set(message, PREFIX_BYTES);
+  return frame;
+}
+
+/** Returns the prefix of a message of `length` bytes. */
+export function prefixOf(length: number): Uint8Array {
+  const prefix = new Uint8Array(PREFIX_BYTES);
+  writePrefix(prefix, 0, length);
+  return prefix;
+}
+
+export function writePrefix(target: Uint8Array, at: number, length: number): void {
+  target[at] = 0;
+  target[at + 1] = length >>> 24;
+  target[at + 2] = length >>> 16;
+  target[at + 3] = length >>> 8;
+  target[at + 4] = length;
+}

@@ -1,0 +1,60 @@
+import { EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
+import { messageFromJson, messageToJson, parseJson, type JsonOutputOptions } from "@quorate/wire";
+import type { ApiMethod } from "./api-method";
+import type { CallOutcome } from "./routed-call";
+import { JsonText } from "./json-text";
+import { definite, type RequestFailure } from "./request-failure";
+
+/** The largest answer, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
+const JSON_AT_ONCE_BYTES = 256 * 1024;
+
+/** Wraps `method` so that it takes and gives JSON text, by etcd's mapping. */
+export function jsonMethod(
+  method: ApiMethod,
+  messages: { readonly request: string; readonly response: string },
+): ApiMethod {
+  return (text, context, reply) => {
+    let request: Uint8Array;
+    try {
+      // `nats request SUBJECT ""` sends an empty text for a request without fields.
+      const json = text.length === 0 ? {} : parseJson(textOf(text));
+      request = messageFromJson(messages.request, json, context.json);
+    } catch (error) {
+      reply({ kind: "failed", failure: malformed(messages.request, error) });
+      return undefined;
+    }
+    const { takesParts, ...inner } = context;
+    return method(request, inner, (outcome) => {
+      if (outcome.kind === "failed") return reply(outcome);
+      const { bytes, hold } = outcome;
+      if (bytes.length <= JSON_AT_ONCE_BYTES)
+        return reply(jsonOutcome(messages.response, bytes, context.json));
+      hold?.keep();
+      const json = new JsonText(
+        messages.response,
+        hold === undefined ? new Uint8Array(bytes) : bytes,
+        hold,
+        context.json,
+      );
+      if (takesParts === true) reply({ kind: "ok", bytes: EMPTY_BYTES, json });
+      else json.join((text) => reply(text === undefined ? unreadable() : { kind: "ok", bytes: text }));
+    });
+  };
+}
+
+/** The request is already carried out, so an answer that can't be converted is an internal error. */
+function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
+  try {
+    return { kind: "ok", bytes: utf8(JSON.stringify(messageToJson(type, bytes, options))) };
+  } catch (error) {
+    return unreadable((error as Error).message);
+  }
+}
+
+function unreadable(why = "it is no message"): CallOutcome {
+  return { kind: "failed", failure: definite("internal", `Cannot show the answer: ${why}`) };
+}
+
+function malformed(type: string, error: unknown): RequestFailure {
+  return definite("malformed", `Cannot read JSON of ${type}: ${(error as Error).message}`);
+}

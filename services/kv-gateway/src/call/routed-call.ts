@@ -1,0 +1,161 @@
+import type { Caller } from "@quorate/auth";
+import type { TraceContext } from "@quorate/service";
+import type { Headers } from "@quorate/transport";
+import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
+import type { AnswerParts } from "./answer-parts";
+import { EMPTY_BYTES, type Instant } from "@quorate/base";
+import type { JsonText } from "./json-text";
+import type { RequestFailure } from "./request-failure";
+
+/** The type of request in the bytes of a call. */
+export type ReadKind = RawRead["kind"];
+/** Writes of clients. Only the leader itself proposes the other kinds. */
+export type WriteKind = Exclude<RawCommand["kind"], "lease-expire" | "lease-checkpoint" | "apply-report">;
+export type LeaseQueryKind = RawLeaseQuery["kind"];
+export type CallKind = ReadKind | WriteKind | LeaseQueryKind;
+
+export type CallOutcome =
+  /** An encoded etcd response. Borrowed: valid until the callback returns. */
+  | {
+      readonly kind: "ok";
+      readonly bytes: Uint8Array;
+      /** Set for a slice of a range: the key at which the rest starts. Borrowed as well. */
+      readonly next?: Uint8Array;
+      /**
+       * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
+       * close it.
+       */
+      readonly parts?: AnswerParts;
+      /**
+       * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
+       * close it.
+       */
+      readonly json?: JsonText;
+      /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
+      readonly hold?: AnswerHold;
+    }
+  | { readonly kind: "failed"; readonly failure: RequestFailure };
+
+/** Keeps a large response in the memory budget for such responses. */
+export interface AnswerHold {
+  /** Keeps the bytes until `release` instead of until the callback returns. */
+  keep(): void;
+  /** Frees the memory. Idempotent. */
+  release(): void;
+}
+
+/** For a response in memory of its own, which counts for no budget. */
+const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
+
+export interface CallListener {
+  /** Called once. @param outcome `undefined`: the caller has left. */
+  ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
+}
+
+/** One sending of a batch to a member. Its calls share this object. */
+export interface Attempt {
+  readonly sentAt: Instant;
+  /** The trace that the member continues: that of the first sampled call. */
+  readonly trace: TraceContext | undefined;
+  answerHeaders: Headers | undefined;
+}
+
+export function beginAttempt(calls: readonly RoutedCall[], sentAt: Instant): Attempt {
+  const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
+  const attempt = { sentAt, trace, answerHeaders: undefined };
+  for (const call of calls) call.attempt = attempt;
+  return attempt;
+}
+
+export interface RoutedCallFields<K extends CallKind> {
+  readonly kind: K;
+  /** The client's original message. Owned by the call. */
+  readonly bytes: Uint8Array;
+  readonly startedAt: Instant;
+  /** The time at which the caller stops waiting. */
+  readonly deadline: Instant;
+  /** Set if the call is traced. */
+  readonly traceContext?: TraceContext;
+  /** Set while authentication is on. */
+  readonly caller?: Caller | undefined;
+  /** The address of the client. The gateway's own calls have none. */
+  readonly address?: string | undefined;
+  readonly listener?: CallListener | undefined;
+  readonly reply: (outcome: CallOutcome) => void;
+}
+
+/**
+ * A client's request on its way through the gateway.
+ *
+ * Invariant: `reply` is called at most once. It is a callback because a promise would cost more than everything else that the
+ * gateway does for a request.
+ */
+export class RoutedCall<K extends CallKind = CallKind> {
+  readonly kind: K;
+  readonly bytes: Uint8Array;
+  readonly startedAt: Instant;
+  readonly deadline: Instant;
+  readonly traceContext: TraceContext | undefined;
+  readonly caller: Caller | undefined;
+  readonly address: string | undefined;
+  readonly #listener: CallListener | undefined;
+  /** The first key that the request names. */
+  key = EMPTY_BYTES;
+  isWrite = false;
+  /** Unset while the call waits in a queue. */
+  attempt: Attempt | undefined;
+  /** True if one large answer is better than several smaller ones. */
+  takesLarge = false;
+  #reply: ((outcome: CallOutcome) => void) | undefined;
+
+  constructor(fields: RoutedCallFields<K>) {
+    this.kind = fields.kind;
+    this.bytes = fields.bytes;
+    this.startedAt = fields.startedAt;
+    this.deadline = fields.deadline;
+    this.traceContext = fields.traceContext;
+    this.caller = fields.caller;
+    this.address = fields.address;
+    this.#listener = fields.listener;
+    this.#reply = fields.reply;
+  }
+
+  /** True if the call was answered or abandoned. */
+  get settled(): boolean {
+    return this.#reply === undefined;
+  }
+
+  /** @param isLasting True if `bytes` never change, so that the receiver needs no copy. */
+  succeed(bytes: Uint8Array, next?: Uint8Array, isLasting = false): void {
+    const hold = isLasting ? { hold: LASTING } : {};
+    this.#settle(next === undefined ? { kind: "ok", bytes, ...hold } : { kind: "ok", bytes, next, ...hold });
+  }
+
+  /** @param header The beginning of the response. */
+  succeedInParts(header: Uint8Array, parts: AnswerParts): void {
+    if (this.settled) parts.close();
+    else this.#settle({ kind: "ok", bytes: header, parts });
+  }
+
+  fail(failure: RequestFailure): void {
+    this.#settle({ kind: "failed", failure });
+  }
+
+  /** Called when the caller has left. The call isn't sent if it still waits, and its response is dropped. */
+  abandon(): void {
+    if (!this.settled) this.#listener?.ended(this, undefined);
+    this.#reply = undefined;
+  }
+
+  #settle(outcome: CallOutcome): void {
+    const reply = this.#reply;
+    if (reply === undefined) return;
+    this.#reply = undefined;
+    this.#listener?.ended(this, outcome);
+    reply(outcome);
+  }
+}
+
+export type ReadCall = RoutedCall<ReadKind>;
+export type WriteCall = RoutedCall<WriteKind>;
+export type LeaseQueryCall = RoutedCall<LeaseQueryKind>;

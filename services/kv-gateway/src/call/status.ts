@@ -1,0 +1,188 @@
+import { ACCESS_STATUS } from "@quorate/wire";
+import type { FailureCode, RequestFailure } from "./request-failure";
+
+/** The gRPC status codes by name. */
+export const GrpcCode = {
+  OK: 0,
+  CANCELLED: 1,
+  UNKNOWN: 2,
+  INVALID_ARGUMENT: 3,
+  DEADLINE_EXCEEDED: 4,
+  NOT_FOUND: 5,
+  PERMISSION_DENIED: 7,
+  RESOURCE_EXHAUSTED: 8,
+  FAILED_PRECONDITION: 9,
+  OUT_OF_RANGE: 11,
+  UNIMPLEMENTED: 12,
+  INTERNAL: 13,
+  UNAVAILABLE: 14,
+  DATA_LOSS: 15,
+  UNAUTHENTICATED: 16,
+} as const;
+
+export interface ClientStatus {
+  readonly code: number;
+  readonly message: string;
+  /** After how many milliseconds the client may repeat the request. */
+  readonly retryMs?: number;
+}
+
+/** Stands for a text that comes from the failure itself. */
+const DETAIL = Symbol("the failure's detail");
+
+/**
+ * The status and text of each failure. The texts are etcd's, byte for byte: clients recognise errors by comparing them (etcd:
+ * api/v3rpc/rpctypes/error.go), so they are part of the protocol. A failed call gets its text only here.
+ */
+const STATUS: Readonly<Record<FailureCode, readonly [code: number, text: string | typeof DETAIL]>> = {
+  "key-not-provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key is not provided"],
+  // etcd has no text for an operation without a request, and sends that of another error.
+  "empty-operation": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key not found"],
+  "key-not-found": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key not found"],
+  "value-provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: value is provided"],
+  "lease-provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: lease is provided"],
+  "too-many-operations": [GrpcCode.INVALID_ARGUMENT, "etcdserver: too many operations in txn request"],
+  "duplicate-key": [GrpcCode.INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request"],
+  "invalid-sort-option": [GrpcCode.INVALID_ARGUMENT, "etcdserver: invalid sort option"],
+  "too-large": [GrpcCode.INVALID_ARGUMENT, "etcdserver: request is too large"],
+  compacted: [GrpcCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"],
+  "future-revision": [GrpcCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"],
+  "lease-not-found": [GrpcCode.NOT_FOUND, "etcdserver: requested lease not found"],
+  "lease-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: lease already exists"],
+  "lease-ttl-too-large": [GrpcCode.OUT_OF_RANGE, "etcdserver: too large lease TTL"],
+  "bad-member-urls": [GrpcCode.INVALID_ARGUMENT, "etcdserver: given member URLs are invalid"],
+  "bad-downgrade-version": [GrpcCode.INVALID_ARGUMENT, "etcdserver: wrong downgrade target version format"],
+  "bad-downgrade-target": [GrpcCode.INVALID_ARGUMENT, "etcdserver: invalid downgrade target version"],
+  "member-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: member ID already exist"],
+  "peer-urls-exist": [GrpcCode.FAILED_PRECONDITION, "etcdserver: Peer URLs already exists"],
+  "member-not-found": [GrpcCode.NOT_FOUND, "etcdserver: member not found"],
+  "member-not-learner": [GrpcCode.FAILED_PRECONDITION, "etcdserver: can only promote a learner member"],
+  "learner-not-ready": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: can only promote a learner member which is in sync with leader",
+  ],
+  "too-many-learners": [GrpcCode.FAILED_PRECONDITION, "etcdserver: too many learner members in cluster"],
+  "not-enough-started": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: re-configuration failed due to not enough started members",
+  ],
+  // etcd has no error of its own for the removal of the last voter, and sends this one too.
+  "no-voters-left": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: re-configuration failed due to not enough started members",
+  ],
+  "unhealthy-cluster": [GrpcCode.UNAVAILABLE, "etcdserver: unhealthy cluster"],
+  // etcd has no error for a change while another one is under way: the request waits until it times out.
+  "membership-unsettled": [GrpcCode.UNAVAILABLE, "etcdserver: request timed out"],
+  "bad-transferee": [GrpcCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee"],
+  "transfer-failed": [GrpcCode.UNKNOWN, "etcdserver: request timed out, leader transfer took too long"],
+  "no-space": [GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"],
+  "corrupt-cluster": [GrpcCode.DATA_LOSS, "etcdserver: corrupt cluster"],
+  "no-revision-left": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: the last revision, 9007199254740991, is taken: nothing can be changed any more. Import the keys into a new cluster",
+  ],
+  "root-user-missing": [GrpcCode.FAILED_PRECONDITION, "etcdserver: root user does not exist"],
+  "root-role-missing": [GrpcCode.FAILED_PRECONDITION, "etcdserver: root user does not have root role"],
+  ...ACCESS_STATUS,
+  "user-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: user name already exists"],
+  "role-name-empty": [GrpcCode.INVALID_ARGUMENT, "etcdserver: role name is empty"],
+  "role-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: role name already exists"],
+  "role-not-found": [GrpcCode.FAILED_PRECONDITION, "etcdserver: role name not found"],
+  "role-not-granted": [GrpcCode.FAILED_PRECONDITION, "etcdserver: role is not granted to the user"],
+  "permission-not-given": [GrpcCode.INVALID_ARGUMENT, "etcdserver: permission not given"],
+  "permission-not-granted": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: permission is not granted to the role",
+  ],
+  "invalid-auth-management": [GrpcCode.INVALID_ARGUMENT, "etcdserver: invalid auth management"],
+  "authentication-failed": [
+    GrpcCode.INVALID_ARGUMENT,
+    "etcdserver: authentication failed, invalid user ID or password",
+  ],
+  "no-password-user": [
+    GrpcCode.UNKNOWN,
+    "auth: authentication failed, password was given for no password user",
+  ],
+  "check-only-key": [GrpcCode.UNKNOWN, "auth: token signing attempted with verify-only key"],
+  "members-without-users": [
+    GrpcCode.FAILED_PRECONDITION,
+    "quorate: some members run an earlier build, which has no users: upgrade them first",
+  ],
+  "members-with-fixed-key": [
+    GrpcCode.FAILED_PRECONDITION,
+    "quorate: some members run an earlier build, which can't replace the key of tokens: upgrade them first",
+  ],
+  "auth-not-enabled": [GrpcCode.FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
+  // etcd doesn't have the next two errors, because it doesn't limit the size of an answer.
+  "range-too-large": [
+    GrpcCode.RESOURCE_EXHAUSTED,
+    "quorate: the answer to a range that is not in key order is limited to 32 MiB: ask with a limit",
+  ],
+  "answer-too-large": [
+    GrpcCode.RESOURCE_EXHAUSTED,
+    "quorate: the answer would be larger than a client can take or this member may hold, and nothing was changed: ask for fewer " +
+      "keys at once, without prev_kv, or for a RangeStream",
+  ],
+  // etcd documents RESOURCE_EXHAUSTED but sends UNKNOWN by mistake. Clients compare the text.
+  "too-many-requests": [GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
+  "not-leader": [GrpcCode.FAILED_PRECONDITION, "etcdserver: not leader"],
+  "no-leader": [GrpcCode.UNAVAILABLE, "etcdserver: no leader"],
+  timeout: [GrpcCode.UNAVAILABLE, "etcdserver: request timed out"],
+  "timeout-leader-failed": [
+    GrpcCode.UNAVAILABLE,
+    "etcdserver: request timed out, possibly due to previous leader failure",
+  ],
+  "timeout-connection-lost": [
+    GrpcCode.UNAVAILABLE,
+    "etcdserver: request timed out, possibly due to connection lost",
+  ],
+  stopped: [GrpcCode.UNAVAILABLE, "etcdserver: server stopped"],
+  "audit-log-behind": [
+    GrpcCode.UNAVAILABLE,
+    "quorate: the audit log can't be written, so this member refuses the request",
+  ],
+  // A client of etcd can't connect to a member that is down, and sees UNAVAILABLE. So it retries at another endpoint.
+  "member-unreachable": [GrpcCode.UNAVAILABLE, "etcdserver: server stopped"],
+  malformed: [GrpcCode.INVALID_ARGUMENT, DETAIL],
+  "unsupported-content-type": [GrpcCode.INVALID_ARGUMENT, DETAIL],
+  "message-too-large": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
+  "late-message": [GrpcCode.DEADLINE_EXCEEDED, DETAIL],
+  "unreadable-message": [GrpcCode.INTERNAL, DETAIL],
+  "unknown-service": [GrpcCode.NOT_FOUND, "unknown service"],
+  unimplemented: [GrpcCode.UNIMPLEMENTED, DETAIL],
+  "session-expired": [GrpcCode.UNKNOWN, "mutex: session is expired"],
+  "not-elected": [GrpcCode.UNKNOWN, "election: not leader"],
+  "nobody-elected": [GrpcCode.UNKNOWN, "election: no leader"],
+  "leader-not-provided": [GrpcCode.UNKNOWN, '"leader" field must be provided'],
+  "deadline-exceeded": [GrpcCode.DEADLINE_EXCEEDED, "context deadline exceeded"],
+  // etcd sends errors without a status of their own as UNKNOWN, with the internal text.
+  internal: [GrpcCode.UNKNOWN, DETAIL],
+};
+
+/** Returns the status that a client sees for `failure`. */
+export function statusOf(failure: RequestFailure): ClientStatus {
+  const [code, text] = STATUS[failure.code];
+  const message = text === DETAIL ? (failure.detail ?? failure.code) : text;
+  const status = { code: failure.indirect === true ? GrpcCode.UNKNOWN : code, message };
+  return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
+}
+
+/** Go's names of the codes that a caller is refused with. */
+const GO_NAMES: ReadonlyMap<number, string> = new Map([
+  [GrpcCode.INVALID_ARGUMENT, "InvalidArgument"],
+  [GrpcCode.PERMISSION_DENIED, "PermissionDenied"],
+  [GrpcCode.UNAUTHENTICATED, "Unauthenticated"],
+]);
+
+/** Returns the text that a Go program prints for the status of a refused caller. */
+export function goErrorText({ code, message }: ClientStatus): string {
+  return `rpc error: code = ${GO_NAMES.get(code) ?? "Unknown"} desc = ${message}`;
+}
+
+/** Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls that INTERNAL. */
+export function grpcStatusOf(failure: RequestFailure): ClientStatus {
+  const status = statusOf(failure);
+  if (failure.code !== "malformed") return status;
+  return { code: GrpcCode.INTERNAL, message: `grpc: error unmarshalling request: ${status.message}` };
+}

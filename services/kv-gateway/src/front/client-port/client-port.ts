@@ -1,0 +1,152 @@
+import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { startTimer } from "@quorate/base";
+import { listenOn, type Logger } from "@quorate/service";
+import { TlsTermination, type TlsOptions } from "@quorate/tls";
+import type { ConnectionLimits } from "../../middleware/limits/connection-limits";
+import { sniffProtocol, type SniffedProtocol } from "./protocol-sniffer";
+import { refuseAtLimit } from "./refuse-at-limit";
+
+export interface ClientPortOptions {
+  /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
+  readonly url: string;
+  /** A client that has not sent its first bytes after this many milliseconds is disconnected. Default: {@link SNIFF_MS}. */
+  readonly sniffMs?: number;
+  /** If set, TLS connections are accepted. */
+  readonly tls?: TlsOptions | undefined;
+  /** Whether plain connections are accepted. Default: only without `tls`. */
+  readonly plain?: boolean;
+  /** Default: every connection is served. */
+  readonly limits?: ConnectionLimits;
+}
+
+/** Serves a connection. Gets a paused socket with all bytes from the first one on, and must handle its errors. */
+export type ConnectionTaker = (socket: Socket, isEncrypted: boolean) => void;
+
+/** The servers for each protocol. */
+export interface ProtocolServers {
+  readonly http1: ConnectionTaker;
+  readonly http2: ConnectionTaker;
+  /** For refused clients and replaced certificates. */
+  readonly logger?: Pick<Logger, "info" | "warn">;
+}
+
+/** Clients send their first bytes at once. Silent connections must not pile up. */
+export const SNIFF_MS = 10_000;
+
+/** The response to `http://` on a TLS port, as Go's servers send it. */
+const NOT_ENCRYPTED =
+  "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+
+/**
+ * The port that etcd's clients connect to. gRPC and HTTP/1 share it. The first bytes tell them apart, also inside TLS, since
+ * not all clients negotiate the protocol (ALPN).
+ */
+export class ClientPort implements AsyncDisposable {
+  readonly #undecided = new Set<Socket>();
+  readonly #sniffMs: number;
+  readonly #server: Server;
+  readonly #tls: TlsTermination | undefined;
+  readonly #takesPlain: boolean;
+  readonly #limits: ConnectionLimits | undefined;
+  #url: string;
+
+  private constructor(
+    options: ClientPortOptions,
+    private readonly takers: ProtocolServers,
+  ) {
+    this.#url = options.url;
+    this.#sniffMs = options.sniffMs ?? SNIFF_MS;
+    this.#limits = options.limits;
+    this.#takesPlain = options.plain ?? options.tls === undefined;
+    this.#tls =
+      options.tls &&
+      new TlsTermination(options.tls, {
+        now: () => performance.now(),
+        opened: (socket) => this.#sniff(socket, true),
+        ...(takers.logger !== undefined && { logger: takers.logger }),
+      });
+    // Half-open: an HTTP/1 client may close its side after the request, and still read the answer.
+    // `noDelay`, as in Node's HTTP server, sends small responses at once.
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+      const admission = this.#limits?.admit(socket) ?? "served";
+      if (admission === "dropped") socket.destroy();
+      else this.#sniff(socket, false, admission === "refused");
+    });
+  }
+
+  /**
+   * @throws {ListenError} The address can't be used.
+   * @throws {TlsFilesError} The certificates are invalid.
+   */
+  static async listen(options: ClientPortOptions, takers: ProtocolServers): Promise<ClientPort> {
+    const clientPort = new ClientPort(options, takers);
+    clientPort.#url = await listenOn(clientPort.#server, options.url);
+    return clientPort;
+  }
+
+  /** The URL it listens on, with the real port. */
+  get url(): string {
+    return this.#url;
+  }
+
+  /** The port it listens on, or 0 after `stop`. */
+  get port(): number {
+    return (this.#server.address() as AddressInfo | null)?.port ?? 0;
+  }
+
+  /** Accepts no more connections and closes those whose protocol isn't known yet. Idempotent. */
+  stop(): void {
+    this.#server.close();
+    for (const socket of this.#undecided) socket.destroy();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.stop();
+  }
+
+  #dispatch(socket: Socket, protocol: SniffedProtocol, isEncrypted: boolean): void {
+    if (protocol === "tls") {
+      if (this.#tls !== undefined && !isEncrypted) this.#tls.take(socket);
+      else refuse(socket); // TLS clients report this at once
+      return;
+    }
+    if (!isEncrypted && !this.#takesPlain) return refuse(socket, protocol === "http1" ? NOT_ENCRYPTED : "");
+    // An HTTP/2 client that has closed its side is gone.
+    if (protocol === "http2") socket.allowHalfOpen = false;
+    this.takers[protocol](socket, isEncrypted);
+  }
+
+  #sniff(socket: Socket, isEncrypted: boolean, isRefused = false): void {
+    let received: Buffer | undefined;
+    const drop = (): void => void socket.destroy();
+    const forget = (): void => {
+      tooLate.cancel();
+      this.#undecided.delete(socket);
+      this.#limits?.heard(socket);
+    };
+    const tooLate = startTimer(this.#sniffMs, () => {
+      this.#limits?.tooLate();
+      drop();
+    });
+    this.#undecided.add(socket);
+    this.#limits?.awaitFirstBytes(socket);
+    const decide = (chunk: Buffer): void => {
+      received = received === undefined ? chunk : Buffer.concat([received, chunk]);
+      const protocol = sniffProtocol(received);
+      if (protocol === undefined) return;
+      forget();
+      socket.off("data", decide).off("end", drop).off("error", drop).off("close", forget);
+      // The servers read these bytes before they read from the connection.
+      socket.pause();
+      socket.unshift(received);
+      if (isRefused) return refuseAtLimit(socket, protocol);
+      this.#dispatch(socket, protocol, isEncrypted);
+    };
+    socket.on("data", decide).on("end", drop).on("error", drop).on("close", forget);
+  }
+}
+
+function refuse(socket: Socket, response = ""): void {
+  socket.on("error", () => socket.destroy());
+  socket.end(response, () => socket.destroy());
+}

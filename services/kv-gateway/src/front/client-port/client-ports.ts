@@ -1,0 +1,192 @@
+import {
+  answerText,
+  isEncryptedUrl,
+  withPort,
+  type HttpHandler,
+  type Logger,
+  tlsOptionsOf,
+  tlsWarnings,
+  type AutoTlsSettings,
+  type TlsSettings,
+} from "@quorate/service";
+import type { TlsOptions } from "@quorate/tls";
+import type { GrpcServerDependencies, GrpcServerOptions } from "../grpc/server";
+import { accessControl, type AccessOptions, type ConnectionHandler } from "../http/access-control";
+import type { HttpApi } from "../http/http-api";
+import { withLivePage, type PageCode } from "../http/live-page";
+import { ConnectionLimits } from "../../middleware/limits/connection-limits";
+import type { LimitListener } from "../../middleware/limits/limit-counters";
+import { connectionsWithinOpenFiles } from "../../middleware/limits/open-files";
+import { ClientPort } from "./client-port";
+import { ClientPortServer } from "./client-port-server";
+
+export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, AccessOptions {
+  readonly listenClientUrl: readonly string[];
+  /** If set, HTTP is served here, and the client URLs serve only gRPC. */
+  readonly listenClientHttpUrl?: readonly string[] | undefined;
+  readonly listenMetricsUrl?: readonly string[] | undefined;
+  /** If set, the page is served only here. */
+  readonly listenPageUrls?: readonly string[] | undefined;
+  readonly grpcKeepaliveMinTimeMs: number;
+  readonly grpcKeepaliveIntervalMs: number;
+  readonly grpcKeepaliveTimeoutMs: number;
+  readonly messageBytesMax: number;
+  readonly maxConnections: number;
+  readonly maxConnectionsPerAddress: number;
+  readonly maxConcurrentStreams: number;
+}
+
+export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others"> {
+  readonly api: HttpApi;
+  /** Default: no page is served. */
+  readonly page?: PageCode | undefined;
+  readonly logger: Logger;
+  readonly limitReached: LimitListener;
+}
+
+/** The addresses in use, with their real ports. */
+export interface ClientPortUrls {
+  readonly client: readonly string[];
+  /** The addresses for HTTP alone. */
+  readonly http: readonly string[];
+  readonly page: readonly string[];
+  readonly metrics: readonly string[];
+}
+
+/** The answer to gRPC calls at an address without gRPC is UNIMPLEMENTED, which names the service. */
+const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} };
+
+const METRICS_CONNECTIONS_MAX = 1000;
+
+const refuseHttp: HttpHandler = (_request, response) =>
+  answerText(response, 415, "This address serves only gRPC. JSON and pages have an address of their own.\n");
+
+/** Everything that a gateway serves to etcd's clients, at all its addresses. */
+export class ClientPorts {
+  readonly #ports: ClientPort[] = [];
+  readonly #servers: ClientPortServer[] = [];
+  #urls: ClientPortUrls = { client: [], http: [], page: [], metrics: [] };
+  /** One for all addresses, since `--auto-tls` may make a certificate each time. */
+  #tls: TlsOptions | undefined;
+  readonly #limits: ConnectionLimits;
+  /** Counted apart, so that a flood of clients can't hide itself from the monitoring. */
+  readonly #metricsLimits: ConnectionLimits;
+
+  private constructor(
+    private readonly options: ClientPortsOptions,
+    private readonly dependencies: ClientPortsDependencies,
+  ) {
+    const limits = {
+      connectionsMax: connectionsWithinOpenFiles(options.maxConnections),
+      addressConnectionsMax: options.maxConnectionsPerAddress,
+    };
+    this.#limits = new ConnectionLimits(limits, dependencies.limitReached);
+    this.#metricsLimits = new ConnectionLimits(
+      { ...limits, connectionsMax: METRICS_CONNECTIONS_MAX },
+      dependencies.limitReached,
+    );
+  }
+
+  /**
+   * @throws {ListenError} An address can't be used.
+   * @throws {TlsFilesError} A certificate or key is invalid.
+   */
+  static async listen(
+    options: ClientPortsOptions,
+    dependencies: ClientPortsDependencies,
+  ): Promise<ClientPorts> {
+    const { listenClientUrl, listenClientHttpUrl = [], listenMetricsUrl = [], listenPageUrls = [] } = options;
+    const { api, methods, page } = dependencies;
+    const withPage = accessControl(options, page ? withLivePage(page, api.everything) : api.everything);
+    const everything = listenPageUrls.length === 0 ? withPage : accessControl(options, api.everything);
+    const http = listenClientHttpUrl.length > 0 ? refuseHttp : everything;
+    for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
+    const ports = new ClientPorts(options, dependencies);
+    try {
+      ports.#urls = {
+        client: await ports.#open(listenClientUrl, methods, http),
+        http: await ports.#open(listenClientHttpUrl, NO_METHODS, everything),
+        page: await ports.#open(listenPageUrls, NO_METHODS, withPage),
+        metrics: await ports.#open(listenMetricsUrl, NO_METHODS, api.pages, ports.#metricsLimits),
+      };
+    } catch (error) {
+      ports.close();
+      throw error;
+    }
+    return ports;
+  }
+
+  get urls(): ClientPortUrls {
+    return this.#urls;
+  }
+
+  /** The number of client connections, without those to the addresses for metrics. */
+  get connectionCount(): number {
+    return this.#limits.count;
+  }
+
+  /** Accepts no more connections. Those that exist are served on. Idempotent. */
+  close(): void {
+    for (const port of this.#ports) port.stop();
+  }
+
+  /** Ends all streams, waits up to `graceMs` for running requests, then closes all connections. Idempotent. */
+  async stop(graceMs: number): Promise<void> {
+    this.close();
+    const stopped = this.#servers.map((server) => server.stop(graceMs));
+    this.dependencies.api.stop();
+    await Promise.all(stopped);
+  }
+
+  async #open(
+    urls: readonly string[],
+    methods: GrpcServerDependencies["methods"],
+    http: ConnectionHandler,
+    limits = this.#limits,
+  ): Promise<string[]> {
+    if (urls.length === 0) return [];
+    const { logger, api: _, ...dependencies } = this.dependencies;
+    const server = new ClientPortServer(this.#serverOptions(), { ...dependencies, methods, http });
+    this.#servers.push(server);
+    const opened: string[] = [];
+    for (const sameAddress of groupByAddress(urls)) {
+      const port = await ClientPort.listen(
+        {
+          url: sameAddress[0]!,
+          tls: sameAddress.some(isEncryptedUrl) ? (this.#tls ??= tlsOptionsOf(this.options)) : undefined,
+          plain: !sameAddress.every(isEncryptedUrl),
+          limits,
+        },
+        { http1: server.http1, http2: server.http2, logger },
+      );
+      this.#ports.push(port);
+      for (const url of sameAddress) opened.push(withPort(url, port.port));
+    }
+    return opened;
+  }
+
+  #serverOptions(): GrpcServerOptions {
+    const { options } = this;
+    const keepalive = {
+      minTimeMs: options.grpcKeepaliveMinTimeMs,
+      intervalMs: options.grpcKeepaliveIntervalMs,
+      timeoutMs: options.grpcKeepaliveTimeoutMs,
+    };
+    return {
+      messageBytesMax: options.messageBytesMax,
+      keepalive,
+      streamsMax: options.maxConcurrentStreams,
+      clientCertAuth: options.clientCertAuth,
+    };
+  }
+}
+
+/** As in etcd, `http://` and `https://` may share an address. */
+function groupByAddress(urls: readonly string[]): string[][] {
+  const groups = new Map<string, string[]>();
+  for (const url of urls) {
+    const address = url.replace(/^\w+:\/\//, "");
+    groups.set(address, [...(groups.get(address) ?? []), url]);
+  }
+  return [...groups.values()];
+}

@@ -1,0 +1,165 @@
+import type { IncomingHttpHeaders } from "node:http2";
+import { type Instant, startTimer, type Timer } from "@quorate/base";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { CallMeter } from "../../middleware/metrics/call-meter";
+import type { Http2Stream } from "@quorate/http2";
+import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
+import { RESPONSE_HEADERS, trailersOf } from "./headers";
+import { encodingFault, MessageReader } from "../../call/grpc-messages";
+import { GrpcCode, grpcStatusOf, type ClientStatus } from "../../call/status";
+
+/** Called for each call that failed. */
+export type FailureListener = (method: string, status: ClientStatus, unknownOutcome: boolean) => void;
+
+export interface GrpcCallOptions {
+  /** `etcdserverpb.KV/Range` */
+  readonly name: string;
+  /** The time until the caller's deadline, in milliseconds; Infinity: there is none. */
+  readonly timeoutMs: number;
+  /** The largest message that the caller may send. */
+  readonly messageBytesMax: number;
+}
+
+export interface GrpcCallDependencies {
+  readonly stream: Http2Stream;
+  readonly headers: IncomingHttpHeaders;
+  readonly meter: CallMeter;
+  readonly failed: FailureListener;
+  /** Limits the messages that arrive in part. Default: nothing does. */
+  readonly incomplete?: IncompleteRequests;
+}
+
+/** Receives the messages of a caller. */
+export interface GrpcCallHandler {
+  receive(message: Uint8Array): void;
+  endOfRequests(): void;
+  /** The caller disconnected, or its deadline passed. Nothing may be sent any more. */
+  cancel(): void;
+}
+
+/** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
+export class GrpcCall implements IncompleteRequest {
+  readonly #startedAt: Instant;
+  readonly #deadline: Timer | undefined;
+  #handler: GrpcCallHandler | undefined;
+  #open = true;
+  /** True while a message has arrived only in part. */
+  #isIncomplete = false;
+  #status: ClientStatus = { code: GrpcCode.OK, message: "" };
+
+  constructor(
+    private readonly options: GrpcCallOptions,
+    private readonly dependencies: GrpcCallDependencies,
+  ) {
+    const { stream, meter } = dependencies;
+    this.#startedAt = meter.start();
+    if (options.timeoutMs !== Infinity)
+      this.#deadline = startTimer(Math.ceil(options.timeoutMs), () => this.#onDeadline());
+    // A reset stream is "closed" too.
+    stream.on("close", () => this.#onDisconnect());
+  }
+
+  get isOpen(): boolean {
+    return this.#open;
+  }
+
+  /** Starts to pass messages to `handler`. */
+  read(handler: GrpcCallHandler): void {
+    if (!this.#open) return handler.cancel();
+    this.#handler = handler;
+    const { stream, headers } = this.dependencies;
+    const encoding = String(headers["grpc-encoding"] ?? "");
+    const fault = encodingFault(encoding);
+    if (fault !== undefined) return this.#abort(fault);
+    const reader = new MessageReader(encoding, this.options.messageBytesMax);
+    stream.on("data", (chunk: Buffer) => {
+      reader.push(chunk);
+      for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
+        if (next instanceof Uint8Array) handler.receive(next);
+        else this.#abort(next);
+      }
+      if (this.#open && (reader.isPartial || this.#isIncomplete)) this.#noteIncomplete(reader.partialBytes);
+    });
+    stream.on("end", () => {
+      if (!this.#open) return;
+      if (reader.isPartial) this.#abort(definite("unreadable-message", "grpc: unexpected end of a message"));
+      else handler.endOfRequests();
+    });
+  }
+
+  giveUp(why: "too-late" | "too-many"): void {
+    this.#abort(
+      why === "too-many"
+        ? definite("too-many-requests")
+        : definite("late-message", "grpc: the rest of a message did not arrive in time"),
+    );
+  }
+
+  /** Sends the headers of the answer, if they are not sent yet. */
+  begin(): void {
+    const { stream } = this.dependencies;
+    if (stream.headersSent || stream.closed) return;
+    stream.respond(RESPONSE_HEADERS);
+    stream.once("wantTrailers", () => {
+      if (!stream.closed) stream.sendTrailers(trailersOf(this.#status));
+    });
+  }
+
+  /**
+   * Ends the call. Idempotent.
+   *
+   * @param failure `undefined`: the call succeeded.
+   * @param last The last bytes of the answer.
+   */
+  end(failure?: RequestFailure, last?: Uint8Array): void {
+    if (!this.#open) return;
+    if (failure !== undefined) {
+      const status = grpcStatusOf(failure);
+      this.dependencies.failed(this.options.name, status, failure.unknownOutcome);
+      return this.#finish(status, undefined);
+    }
+    this.#finish(this.#status, last);
+  }
+
+  #noteIncomplete(bytes: number): void {
+    const { incomplete } = this.dependencies;
+    this.#isIncomplete = bytes > 0;
+    if (bytes > 0) incomplete?.hold(this, bytes);
+    else incomplete?.release(this);
+  }
+
+  #finish(status: ClientStatus, last: Uint8Array | undefined): void {
+    const { stream } = this.dependencies;
+    this.#close(status.code);
+    this.#status = status;
+    if (stream.closed) return;
+    if (last !== undefined) this.begin();
+    if (stream.headersSent) stream.end(last);
+    else stream.respond({ ...RESPONSE_HEADERS, ...trailersOf(status) }, { endStream: true });
+    stream.removeAllListeners("data").resume(); // discards the rest of the request
+  }
+
+  /** Ends the call and cancels its handler. */
+  #abort(failure: RequestFailure): void {
+    const handler = this.#handler;
+    this.end(failure);
+    handler?.cancel();
+  }
+
+  #onDeadline(): void {
+    if (this.#open) this.#abort(definite("deadline-exceeded"));
+  }
+
+  #onDisconnect(): void {
+    if (!this.#open) return;
+    this.#close(GrpcCode.CANCELLED);
+    this.#handler?.cancel();
+  }
+
+  #close(code: number): void {
+    this.#open = false;
+    if (this.#isIncomplete) this.#noteIncomplete(0);
+    this.#deadline?.cancel();
+    this.dependencies.meter.end(this.#startedAt, code);
+  }
+}

@@ -1,0 +1,141 @@
+import type { SharedResponses } from "../../call/shared-responses";
+import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
+import { framed, PREFIX_BYTES, writePrefix } from "../../call/grpc-messages";
+
+/** An HTTP/2 stream, as far as the writer needs it. */
+export interface MessageSink {
+  readonly writable: boolean;
+  /** @returns False if the writer should wait for "drain" before it writes more. */
+  write(bytes: Uint8Array, sent?: (error?: Error | null) => void): boolean;
+  on(event: "drain", listener: () => void): unknown;
+}
+
+export interface MessageWriterDependencies {
+  readonly chunks: ChunkPool;
+  /** Called when more can be written after a write returned false. */
+  readonly drained: () => void;
+}
+
+/**
+ * Writes messages to a stream. Small messages share a chunk, so the events of thousands of watchers need only a few writes. A write
+ * costs more than everything else that is done for a message.
+ */
+export class MessageWriter {
+  #chunk: Buffer | undefined;
+  #used = 0;
+  #blocked = false;
+  /** True after a write returned false: `drained` must be called. */
+  #mustCallDrained = false;
+
+  constructor(
+    private readonly stream: MessageSink,
+    private readonly dependencies: MessageWriterDependencies,
+  ) {
+    stream.on("drain", () => {
+      this.#blocked = false;
+      if (!this.#mustCallDrained) return;
+      this.#mustCallDrained = false;
+      dependencies.drained();
+    });
+  }
+
+  /** Writes one message. Its bytes are read before this returns. @returns False if the caller should wait for `drained`. */
+  write(message: Uint8Array): boolean {
+    const length = PREFIX_BYTES + message.length;
+    this.#makeRoom(length);
+    if (length > CHUNK_BYTES) {
+      this.#send(framed(message));
+    } else {
+      const at = this.#used + PREFIX_BYTES;
+      const chunk = this.#chunkInUse();
+      writePrefix(chunk, this.#used, message.length);
+      chunk.set(message, at);
+      this.#used += length;
+    }
+    return this.#canContinue();
+  }
+
+  /**
+   * Writes many messages, until none is left or the reader is too slow. Messages that differ only in their heads are copied in bulk, and
+   * their heads are written afterwards. That takes a few nanoseconds for each message instead of most of a microsecond.
+   */
+  writeShared(messages: SharedResponses): boolean {
+    while (messages.left > 0) {
+      const length = PREFIX_BYTES + messages.nextLength;
+      this.#makeRoom(length);
+      if (this.#blocked) break;
+      if (length > CHUNK_BYTES) {
+        const [head] = messages.takeAlike(1);
+        this.#sendLarge(head!, messages.rest);
+        continue;
+      }
+      const heads = messages.takeAlike(Math.floor((CHUNK_BYTES - this.#used) / length));
+      this.#writeAlike(heads, messages.rest);
+    }
+    return this.#canContinue();
+  }
+
+  /** Writes one large message without copying the part that it shares with others. */
+  #sendLarge(head: Uint8Array, rest: Uint8Array): void {
+    const first = new Uint8Array(PREFIX_BYTES + head.length);
+    writePrefix(first, 0, head.length + rest.length);
+    first.set(head, PREFIX_BYTES);
+    this.#send(first);
+    this.#send(rest);
+  }
+
+  /** Writes messages of one length. The chunk must have room for them. */
+  #writeAlike(heads: readonly Uint8Array[], rest: Uint8Array): void {
+    const chunk = this.#chunkInUse();
+    const from = this.#used;
+    const headLength = heads[0]!.length;
+    const length = PREFIX_BYTES + headLength + rest.length;
+    writePrefix(chunk, from, headLength + rest.length);
+    chunk.set(rest, from + PREFIX_BYTES + headLength);
+    this.#used = from + heads.length * length;
+    if (heads.length > 1) chunk.fill(chunk.subarray(from, from + length), from + length, this.#used);
+    let at = from + PREFIX_BYTES;
+    for (const head of heads) {
+      for (let byte = 0; byte < headLength; byte += 1) chunk[at + byte] = head[byte]!;
+      at += length;
+    }
+  }
+
+  #makeRoom(length: number): void {
+    if (this.#used + length > CHUNK_BYTES) this.flush();
+  }
+
+  #chunkInUse(): Buffer {
+    if (this.#chunk !== undefined) return this.#chunk;
+    queueMicrotask(() => this.flush());
+    return (this.#chunk = this.dependencies.chunks.take());
+  }
+
+  #canContinue(): boolean {
+    if (this.#blocked) this.#mustCallDrained = true;
+    return !this.#blocked;
+  }
+
+  /** Sends everything that is written so far. */
+  flush(): void {
+    const chunk = this.#chunk;
+    if (chunk === undefined) return;
+    this.#chunk = undefined;
+    const { chunks } = this.dependencies;
+    const used = chunk.subarray(0, this.#used);
+    this.#used = 0;
+    if (used.length * 2 < CHUNK_BYTES) {
+      // Copied, because the chunk would hold all its memory until the client has read these few bytes.
+      this.#send(new Uint8Array(used));
+      return chunks.giveBack(chunk);
+    }
+    this.#send(used, (error) => {
+      // After an error the socket may still read from the chunk.
+      if (error == null) chunks.giveBack(chunk);
+    });
+  }
+
+  #send(bytes: Uint8Array, sent?: (error?: Error | null) => void): void {
+    if (this.stream.writable && !this.stream.write(bytes, sent)) this.#blocked = true;
+  }
+}

@@ -1,0 +1,110 @@
+import { returnMemory, type ChunkPool } from "@quorate/base";
+import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import { definite } from "../../call/request-failure";
+import type { StreamMethod, StreamSink } from "../../call/stream-method";
+import type { AnswerParts } from "../../call/answer-parts";
+import type { GrpcCall } from "./call";
+import type { Http2Stream } from "@quorate/http2";
+import { SEND_BYTES_MAX } from "./headers";
+import { MessageWriter } from "./message-writer";
+import { framed, prefixOf } from "../../call/grpc-messages";
+
+/** Runs one call of a method. */
+export type GrpcMethod = (call: GrpcCall, stream: Http2Stream, context: CallContext) => void;
+
+/** Serves a method with one request and one answer. */
+export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
+  return (call, stream, context) => {
+    let request: Uint8Array | undefined;
+    let pending: Abandonable | undefined;
+    let parts: AnswerParts | undefined;
+    call.read({
+      receive: (message) => {
+        if (request === undefined) request = message;
+        else call.end(definite("unreadable-message", "grpc: more than one message for a unary call"));
+      },
+      endOfRequests: () => {
+        if (request === undefined)
+          return call.end(definite("unreadable-message", "grpc: no message was sent"));
+        pending = method(request, { ...context, takesParts: true }, (outcome) => {
+          if (outcome.kind === "failed") return call.end(outcome.failure);
+          const { bytes, hold } = outcome;
+          parts = outcome.parts;
+          if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
+          if (hold === undefined) return call.end(undefined, framed(bytes));
+          // A large answer is sent without a copy. It counts as memory in use until the client has it.
+          hold.keep();
+          stream.once("close", () => hold.release());
+          call.begin();
+          stream.write(prefixOf(bytes.length));
+          // After an error the socket may still read the memory.
+          stream.write(bytes, (error) => void (error == null && returnMemory(bytes)));
+          call.end();
+        });
+      },
+      cancel: () => {
+        pending?.abandon();
+        parts?.close();
+      },
+    });
+  };
+}
+
+/** Passes on the parts of an answer as they come from a member, as fast as the client reads. */
+function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, parts: AnswerParts): void {
+  const kept = new Uint8Array(header); // the header is valid only during the callback
+  let begun = false;
+  const next = (): void =>
+    parts.next((part) => {
+      if (!call.isOpen) return parts.close();
+      if (part.kind === "lost") return call.end(part.failure);
+      if (!begun) {
+        const length = kept.length + part.totalBytes;
+        if (length > SEND_BYTES_MAX) {
+          parts.close();
+          // The text is grpc-go's. Only old cluster versions allow writes with such answers.
+          const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
+          return call.end(definite("message-too-large", text));
+        }
+        begun = true;
+        call.begin();
+        stream.write(prefixOf(length));
+        stream.write(kept);
+      }
+      const goesOn = stream.write(part.content);
+      if (part.isLast) call.end();
+      else if (goesOn) next();
+      else stream.once("drain", next);
+    });
+  next();
+}
+
+/** Serves a method that streams in one or both directions. */
+export function streamGrpcMethod(method: StreamMethod, chunks: ChunkPool): GrpcMethod {
+  return (call, stream, context) => {
+    const drained = (): void => {
+      if (call.isOpen) handler.drained();
+    };
+    const writer = new MessageWriter(stream, { chunks, drained });
+    const sink: StreamSink = {
+      send: (response) => {
+        if (!call.isOpen) return true;
+        call.begin();
+        return writer.write(response);
+      },
+      sendShared: (responses) => {
+        if (!call.isOpen) return true;
+        call.begin();
+        return writer.writeShared(responses);
+      },
+      pause: () => void stream.pause(),
+      resume: () => void stream.resume(),
+      end: (failure) => {
+        writer.flush();
+        call.end(failure);
+      },
+    };
+    const handler = method(context, sink);
+    if (call.isOpen) call.read(handler);
+  };
+}

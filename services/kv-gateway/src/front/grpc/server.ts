@@ -1,0 +1,205 @@
+import { TLSSocket } from "node:tls";
+import { constants, type IncomingHttpHeaders } from "node:http2";
+import { commonNameOf } from "@quorate/tls";
+import type { Duplex } from "node:stream";
+import { ChunkPool, startTimer, type Clock } from "@quorate/base";
+import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
+import type { ApiMethods } from "../../operations/methods";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { CallMeter } from "../../middleware/metrics/call-meter";
+import type { CallMeters } from "../../middleware/metrics/call-meters";
+import { GrpcCall, type FailureListener } from "./call";
+import { Http2Connection, type Http2Limit, type Http2Stream } from "@quorate/http2";
+import { contextOf, RESPONSE_HEADERS, trailersOf } from "./headers";
+import { HEADERS_MS, type IncompleteRequests } from "../../middleware/limits/incomplete-requests";
+import type { LimitListener } from "../../middleware/limits/limit-counters";
+import { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
+import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
+import { grpcStatusOf } from "../../call/status";
+
+export interface GrpcServerOptions {
+  /** The largest message that a client may send. */
+  readonly messageBytesMax: number;
+  /** Default {@link KEEPALIVE}. */
+  readonly keepalive?: KeepaliveOptions;
+  /** The most calls at once on one connection. 0: no limit. Default {@link STREAMS_MAX}. */
+  readonly streamsMax?: number;
+  /** True: the common name in a client's certificate is its user. Default: false. */
+  readonly clientCertAuth?: boolean;
+}
+
+/**
+ * Answers a request that is no gRPC call.
+ *
+ * @param isEncrypted Whether its connection uses TLS.
+ * @param address The address of the client, as `addressOf` spells it.
+ */
+export type OtherRequest = (
+  stream: Http2Stream,
+  headers: IncomingHttpHeaders,
+  isEncrypted: boolean,
+  address: string,
+) => void;
+
+export interface GrpcServerDependencies {
+  readonly methods: ApiMethods;
+  readonly clock: Clock;
+  readonly meters: CallMeters;
+  readonly failed: FailureListener;
+  /** Default: such requests are refused. */
+  readonly others?: OtherRequest;
+  /** Called when a client reaches a limit. */
+  readonly limitReached?: LimitListener;
+  readonly incomplete?: IncompleteRequests;
+}
+
+interface Served {
+  readonly name: string;
+  readonly run: GrpcMethod;
+  readonly meter: CallMeter;
+}
+
+/** The flow-control windows: bytes that a client may send before the server reads them. */
+const STREAM_WINDOW_BYTES = 1024 * 1024;
+const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
+/**
+ * How many calls a client may reset, at once and per second. Attackers flood HTTP/2 servers with resets. But clients with short deadlines
+ * also reset many calls when a leader is lost.
+ */
+const RESETS = { burst: 10_000, perSecond: 2000 };
+const STREAMS_MAX = 20_000;
+/** What HTTP/2 can announce at most. */
+const STREAMS_UNLIMITED = 2 ** 32 - 1;
+/** Added to the deadline of a method, so that the gRPC server notices a late call first and answers with gRPC's own error. */
+const DEADLINE_MARGIN_MS = 1000;
+
+const { HTTP2_HEADER_METHOD, HTTP2_HEADER_PATH, HTTP2_HEADER_CONTENT_TYPE, HTTP2_HEADER_STATUS } = constants;
+
+/**
+ * Serves HTTP/2 connections: gRPC calls itself, other requests by `others`. It does not listen: `ClientPort` hands it connections, plain or
+ * already inside TLS.
+ */
+export class GrpcServer implements AsyncDisposable {
+  readonly #methods = new Map<string, Served>();
+  readonly #sessions = new Set<Http2Connection>();
+  readonly #chunks = new ChunkPool();
+
+  constructor(
+    private readonly options: GrpcServerOptions,
+    private readonly dependencies: GrpcServerDependencies,
+  ) {
+    const { methods } = dependencies;
+    for (const [name, method] of Object.entries(methods.unary)) this.#add(name, unaryGrpcMethod(method));
+    for (const [name, method] of Object.entries(methods.streams)) {
+      this.#add(name, streamGrpcMethod(method, this.#chunks));
+    }
+  }
+
+  /** Serves a connection, and owns it from now on. */
+  take(socket: Duplex, isEncrypted = false): void {
+    const { clock } = this.dependencies;
+    const options = {
+      streamWindowBytes: STREAM_WINDOW_BYTES,
+      connectionWindowBytes: CONNECTION_WINDOW_BYTES,
+      resets: RESETS,
+      streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
+      headersMs: HEADERS_MS,
+    };
+    const session = new Http2Connection(options, { socket, clock, chunks: this.#chunks });
+    const certifiedName = this.options.clientCertAuth === true ? certifiedNameOf(socket) : undefined;
+    this.#begin(session, isEncrypted, certifiedName, addressOf(socket as Duplex & RemoteEnd));
+  }
+
+  /** Takes no more calls, waits up to `graceMs` for running ones, then closes all connections. Idempotent. */
+  async stop(graceMs: number): Promise<void> {
+    const sessions = [...this.#sessions];
+    const closed = sessions.map(
+      (session) => new Promise<void>((resolve) => void session.once("close", resolve)),
+    );
+    for (const session of sessions) session.close();
+    const tooLong = startTimer(graceMs, () => {
+      for (const session of sessions) session.destroy();
+    });
+    await Promise.all(closed);
+    tooLong.cancel();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop(0);
+  }
+
+  #add(name: string, run: GrpcMethod): void {
+    this.#methods.set(`/${name}`, { name, run, meter: this.dependencies.meters.ofRpc(name) });
+  }
+
+  #begin(
+    session: Http2Connection,
+    isEncrypted: boolean,
+    certifiedName: string | undefined,
+    address: string,
+  ): void {
+    const client: ClientOrigin = { protocol: "grpc", address };
+    const { clock, others = refuseRequest } = this.dependencies;
+    this.#sessions.add(session);
+    keepAlive(session, this.options.keepalive ?? KEEPALIVE, { clock, isEncrypted });
+    session.on("close", () => this.#sessions.delete(session));
+    session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));
+    session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
+      if (stream.closed) return; // the client has already reset it
+      if (isGrpc(headers)) this.#call(stream, headers, client, certifiedName);
+      else others(stream, headers, isEncrypted, address);
+    });
+  }
+
+  #call(
+    stream: Http2Stream,
+    headers: IncomingHttpHeaders,
+    client: ClientOrigin,
+    certifiedName: string | undefined,
+  ): void {
+    const path = String(headers[HTTP2_HEADER_PATH]);
+    const served = this.#methods.get(path);
+    if (served === undefined) return refuseCall(stream, this.#unimplemented(path));
+    const context = contextOf(headers);
+    if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
+    const { meters: _, ...dependencies } = this.dependencies;
+    const { name, meter } = served;
+    const call = new GrpcCall(
+      { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
+      { ...dependencies, stream, headers, meter },
+    );
+    const named = certifiedName === undefined ? context : { ...context, certifiedName };
+    served.run(call, stream, { ...named, client, timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS });
+  }
+
+  /** The texts are grpc-go's. */
+  #unimplemented(path: string): RequestFailure {
+    const [, service = "", method = ""] = path.split("/");
+    const isKnown = [...this.#methods.keys()].some((known) => known.startsWith(`/${service}/`));
+    const text = isKnown ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
+    return definite("unimplemented", text);
+  }
+}
+
+/** Returns the common name in a client's certificate, if a CA that the gateway trusts has signed it. */
+function certifiedNameOf(socket: Duplex): string | undefined {
+  if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;
+  const certificate = socket.getPeerX509Certificate();
+  return (certificate && commonNameOf(certificate)) || undefined;
+}
+
+function isGrpc(headers: IncomingHttpHeaders): boolean {
+  const type = String(headers[HTTP2_HEADER_CONTENT_TYPE]);
+  return headers[HTTP2_HEADER_METHOD] === "POST" && type.startsWith("application/grpc");
+}
+
+function refuseRequest(stream: Http2Stream, headers: IncomingHttpHeaders): void {
+  const status = headers[HTTP2_HEADER_METHOD] === "POST" ? 415 : 405;
+  stream.respond({ [HTTP2_HEADER_STATUS]: status }, { endStream: true });
+  stream.resume();
+}
+
+function refuseCall(stream: Http2Stream, failure: RequestFailure): void {
+  stream.respond({ ...RESPONSE_HEADERS, ...trailersOf(grpcStatusOf(failure)) }, { endStream: true });
+  stream.resume();
+}

@@ -1,0 +1,38 @@
+import type { OutgoingHttpHeaders } from "node:http";
+import { utf8 } from "@quorate/base";
+import { answerJson, CORS_HEADERS, type HttpResponse } from "@quorate/service";
+import type { ClientStatus } from "../../call/status";
+
+/** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */
+const HTTP_STATUS = [
+  200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
+] as const;
+
+export function httpStatusOf({ code }: ClientStatus): number {
+  return HTTP_STATUS[code] ?? 500;
+}
+
+/**
+ * Sends an error in the formats of all etcd versions: clients of 3.5 and earlier read `error`, later ones `message` and `code`.
+ */
+export function answerError(
+  response: HttpResponse,
+  status: ClientStatus,
+  headers?: OutgoingHttpHeaders,
+  httpStatus = httpStatusOf(status),
+): void {
+  const { code, message, retryMs } = status;
+  const body = { error: message, code, message, details: [] };
+  const all = retryMs === undefined ? headers : { ...headers, "Retry-After": retryAfter(retryMs) };
+  answerJson(response, httpStatus, utf8(JSON.stringify(body)), all);
+}
+
+/** Returns the value of this header, which has whole seconds. */
+export function retryAfter(retryMs: number): string {
+  return `${Math.ceil(retryMs / 1000)}`;
+}
+
+/** Sends the headers of an answer whose length is not known yet. */
+export function beginStream(response: HttpResponse, status: number): void {
+  response.writeHead(status, { ...CORS_HEADERS, "Content-Type": "application/json" });
+}

@@ -1,0 +1,131 @@
+import {
+  type HttpHandler,
+  type HealthCheck,
+  healthPage,
+  type MetricRegistry,
+  pageHandler,
+  probePages,
+  type StopNotice,
+} from "@quorate/service";
+import type { Transport } from "@quorate/transport";
+import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
+import type { MemberId } from "../../routing/leader-view";
+import type { ApiMethods } from "../../operations/methods";
+import type { Gateway } from "../../gateway";
+import type { FailureListener } from "../grpc/call";
+import { HealthChecks } from "../../monitoring/health-checks";
+import type { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
+import type { CallMeters } from "../../middleware/metrics/call-meters";
+import { GatewayMetrics } from "../../monitoring/gateway-metrics";
+import { apiHandler } from "./api-handler";
+import { metricsPage } from "./metrics-page";
+import type { BodyLimits } from "./request-body";
+import { rpcRoutes } from "./rpc-routes";
+import { versionPage } from "./version-page";
+
+export interface HttpApiOptions {
+  readonly homeMember: MemberId | undefined;
+  /** The largest request once it is encoded. */
+  readonly messageBytesMax: number;
+  readonly limits?: BodyLimits;
+  /** Default: true. False: only the pages are served. */
+  readonly servesJson?: boolean;
+}
+
+export interface HttpApiDependencies {
+  readonly gateway: Gateway;
+  readonly registry: MetricRegistry;
+  /** Metrics that name prefixes and users. */
+  readonly namedMetrics?: MetricRegistry;
+  readonly meters: CallMeters;
+  readonly failed: FailureListener;
+  readonly methods: ApiMethods;
+  readonly transport: Pick<Transport, "status">;
+  readonly stopNotice: StopNotice;
+  /** Further checks for `/readyz`, of the member that runs in this process. */
+  readonly memberChecks?: readonly HealthCheck[];
+  readonly incomplete: IncompleteRequests;
+}
+
+/**
+ * A JSON body may be larger than the largest gRPC message by this factor. Base64 needs 1.33, and the rest is for field names. In a stream
+ * the limit holds for each JSON object.
+ */
+const BODY_BYTES_PER_MESSAGE_BYTE = 2;
+/** How long the metrics and health pages wait for a member's answer. */
+const MEMBER_ANSWER_MS = 1000;
+
+/**
+ * Returns the alarms that make a gateway unhealthy. The alarm of a damaged member doesn't, while a majority of sound members is left: that
+ * member has stopped itself, and the others serve clients. Otherwise one damaged member would put all gateways out of service.
+ */
+function alarmsOfCluster({ alarms, members }: NodeStatus): NodeStatus["alarms"] {
+  const named = members.filter(({ id }) =>
+    alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id),
+  );
+  const isMajoritySound = named.length * 2 < members.filter(({ learner }) => !learner).length;
+  return alarms.filter(
+    ({ type, memberId }) =>
+      type !== "corrupt" || !isMajoritySound || named.every(({ id }) => id !== memberId),
+  );
+}
+
+export interface HttpApi {
+  /** Serves etcd's JSON paths and all pages. */
+  readonly everything: HttpHandler;
+  /** Serves only the metrics, health and version pages, for `--listen-metrics-url`. */
+  readonly pages: HttpHandler;
+  /** Ends all streams with the error of a server that stops. */
+  stop(): void;
+}
+
+/** Builds what is served over HTTP: etcd's JSON paths, health, version and metrics. */
+export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependencies): HttpApi {
+  const { gateway, registry, meters, failed, methods, incomplete } = dependencies;
+  const { homeMember, messageBytesMax } = options;
+  const bytesMax = BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax;
+  const { limits = { bytesMax } } = options;
+  const checks = new HealthChecks(
+    { homeMember },
+    {
+      ...dependencies,
+      range: gateway.kv.range,
+      tracker: gateway.tracker,
+      directory: gateway.directory,
+      alarms: (tell) => {
+        const member = homeMember ?? gateway.tracker.leader?.member;
+        if (member === undefined) return tell([]);
+        gateway.queries.status(member, MEMBER_ANSWER_MS, (status) => {
+          tell(status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]));
+        });
+      },
+    },
+  );
+  const metrics = new GatewayMetrics({ homeMember, answerMs: MEMBER_ANSWER_MS }, { gateway, registry });
+  const named = (): string => dependencies.namedMetrics?.text() ?? "";
+  const pages = new Map([
+    ["/version", versionPage],
+    ["/metrics", metricsPage(metrics, named)],
+    healthPage(registry, (query, tell) =>
+      checks.overall(query.getAll("exclude"), query.get("serializable") === "true", tell),
+    ),
+    ...probePages("livez", checks.livez, registry),
+    ...probePages("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
+  ]);
+  // /metrics asks for no user. So clients must not learn names there that their roles hide from them.
+  const namedIfOpen = (): string => (gateway.users.access?.state.isEnabled === false ? named() : "");
+  const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedIfOpen)]]);
+  const rpcs = rpcRoutes(methods, {
+    failed,
+    meters,
+    limits,
+    messageBytesMax,
+    incomplete,
+  });
+  return {
+    everything:
+      options.servesJson === false ? pageHandler(clientPages) : apiHandler(rpcs.handlers, clientPages),
+    pages: pageHandler(pages),
+    stop: () => rpcs.stop(),
+  };
+}

@@ -1,0 +1,100 @@
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { startTimer } from "@quorate/base";
+import { createHttp1Server } from "@quorate/service";
+import { HEADERS_MS } from "../../middleware/limits/incomplete-requests";
+import type { ClientLimit, LimitListener } from "../../middleware/limits/limit-counters";
+import type { ConnectionHandler } from "./access-control";
+
+export interface Http1ServerOptions {
+  /** How long the headers of a request may take, in milliseconds. Default {@link HEADERS_MS}. */
+  readonly headersMs?: number;
+}
+
+/** Node's codes of the errors after which it has answered 431 and 408. */
+const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
+  ["HPE_HEADER_OVERFLOW", "header-bytes"],
+  ["ERR_HTTP_REQUEST_TIMEOUT", "header-time"],
+]);
+
+/**
+ * How long a connection without a request is kept. It is long, so that clients close their idle connections first. If the server closed
+ * first, a request could already be on its way and would fail.
+ */
+const KEEP_ALIVE_MS = 5 * 60_000;
+/**
+ * A client that has closed its side of the connection may still read the answer, or it is gone: nobody can tell. So its requests are given up
+ * when nothing was sent to it for this long.
+ */
+const HALF_CLOSED_MS = 1000;
+
+/** Serves HTTP/1. It does not listen: `ClientPort` hands it connections. */
+export class Http1Server implements AsyncDisposable {
+  readonly #server: Server;
+  #running = 0;
+  #stopping: (() => void) | undefined;
+
+  constructor(
+    { headersMs = HEADERS_MS }: Http1ServerOptions,
+    private readonly handler: ConnectionHandler,
+    private readonly limitReached: LimitListener = () => undefined,
+  ) {
+    // `IncompleteRequests` limits the time for a body. That of a stream has no limit.
+    const limits = { headersMs, requestMs: 0, keepAliveMs: KEEP_ALIVE_MS };
+    this.#server = createHttp1Server(limits, (request, response) => this.#respond(request, response));
+    // Node checks for late headers only after "listening", and this server never listens.
+    this.#server.emit("listening");
+  }
+
+  /** Serves a connection, and owns it from now on. */
+  take(socket: Socket): void {
+    this.#server.emit("connection", socket);
+    socket.once("end", () => closeWhenSilent(socket));
+    socket.once("close", () => {
+      const limit = LIMIT_OF_ERROR.get((socket.errored as NodeJS.ErrnoException | null)?.code);
+      if (limit !== undefined) this.limitReached(limit);
+    });
+    socket.resume();
+  }
+
+  /** Waits up to `graceMs` for running requests, then closes all connections. Idempotent. */
+  async stop(graceMs: number): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const timer = startTimer(graceMs, resolve);
+      this.#stopping = () => {
+        if (this.#running > 0) return;
+        timer.cancel();
+        resolve();
+      };
+      this.#server.closeIdleConnections();
+      this.#stopping();
+    });
+    this.#server.closeAllConnections();
+    this.#server.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop(0);
+  }
+
+  #respond(request: IncomingMessage, response: ServerResponse): void {
+    this.#running += 1;
+    response.on("close", () => {
+      this.#running -= 1;
+      this.#stopping?.();
+    });
+    // While the server stops, it closes each connection after the answer. Otherwise new requests could keep it running.
+    if (this.#stopping !== undefined) response.shouldKeepAlive = false;
+    this.handler(request, response, (request.socket as Partial<TLSSocket>).encrypted === true);
+  }
+}
+
+function closeWhenSilent(socket: Socket): void {
+  let sentBytes = socket.bytesWritten;
+  const timer = setInterval(() => {
+    if (socket.writableLength === 0 && socket.bytesWritten === sentBytes) socket.destroy();
+    sentBytes = socket.bytesWritten;
+  }, HALF_CLOSED_MS);
+  socket.once("close", () => clearInterval(timer));
+}

@@ -1,0 +1,69 @@
+import { declaredRpcs, type DeclaredRpc } from "@quorate/wire";
+import type { HttpHandler } from "@quorate/service";
+import { statusOf } from "../../call/status";
+import type { ApiMethods } from "../../operations/methods";
+import { definite } from "../../call/request-failure";
+import { answerError } from "./answer";
+import type { RouteDependencies } from "./route";
+import { answerStreamError, streamRoute, type OpenStreams } from "./stream-route";
+import { unaryRoute, unimplementedFailure } from "./unary-route";
+
+/** The handlers by path, and the streams that run in them. */
+export interface RpcRoutes {
+  readonly handlers: ReadonlyMap<string, HttpHandler>;
+  /** Ends all streams with the error of a server that stops. */
+  stop(): void;
+}
+
+/**
+ * These calls wait for other clients, maybe for ever. A client that closes its side of the connection is taken for gone at once, or it could
+ * still get a lock after its end.
+ */
+const WAITING = new Set([
+  "etcdserverpb.Watch/Watch",
+  "v3electionpb.Election/Campaign",
+  "v3electionpb.Election/Observe",
+  "v3lockpb.Lock/Lock",
+]);
+
+/** Makes a handler for every path in the proto files. An operation without a method is answered UNIMPLEMENTED. */
+export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
+  const openStreams: OpenStreams = new Set();
+  const handlerOf = (rpc: DeclaredRpc): HttpHandler => {
+    const { name } = rpc;
+    const [call, stream] = [unary[name], streams[name]];
+    if (call !== undefined) return unaryRoute(name, call, dependencies);
+    if (stream !== undefined) return streamRoute(name, stream, openStreams, dependencies);
+    return unimplementedRoute(rpc);
+  };
+  const served = declaredRpcs().filter(({ httpPaths }) => httpPaths.length > 0);
+  return {
+    handlers: new Map(
+      served.flatMap((rpc) => {
+        const handler = WAITING.has(rpc.name) ? whileClientSends(handlerOf(rpc)) : handlerOf(rpc);
+        return rpc.httpPaths.map((path) => [path, handler] as const);
+      }),
+    ),
+    stop: () => {
+      for (const stream of [...openStreams]) stream.abort(definite("stopped"));
+    },
+  };
+}
+
+function whileClientSends(handler: HttpHandler): HttpHandler {
+  return (request, response) => {
+    const { socket } = request;
+    const breakOff = (): void => void response.destroy();
+    socket?.once("end", breakOff);
+    response.on("close", () => void socket?.off("end", breakOff));
+    handler(request, response);
+  };
+}
+
+function unimplementedRoute({ name, responseStream }: DeclaredRpc): HttpHandler {
+  const failure = unimplementedFailure(name);
+  return (_request, response) => {
+    if (responseStream) answerStreamError(response, failure);
+    else answerError(response, statusOf(failure));
+  };
+}

@@ -1,0 +1,213 @@
+import { type Instant, utf8 } from "@quorate/base";
+import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/service";
+import { messageFromJson, messageToJson, parseJson, rpcSchemaOf, type RpcSchema } from "@quorate/wire";
+import type { CallContext } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { SharedResponses } from "../../call/shared-responses";
+import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
+import { GrpcCode, statusOf, type ClientStatus } from "../../call/status";
+import type { CallMeter } from "../../middleware/metrics/call-meter";
+import { beginStream, httpStatusOf } from "./answer";
+import { contextOf } from "./call-context";
+import { JsonSplitter, JsonStreamError } from "./json-splitter";
+import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
+import type { RouteDependencies } from "./route";
+
+/** How long a client may still send after the stream ended, in milliseconds. */
+const LINGER_MS = 5000;
+
+/** The running streams. A server that stops ends them. */
+export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
+
+/**
+ * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The answer has a line `{"result":…}` for
+ * each response, and a last line `{"error":…}` after a failure.
+ *
+ * @param name `etcdserverpb.Watch/Watch`
+ */
+export function streamRoute(
+  name: string,
+  method: StreamMethod,
+  openStreams: OpenStreams,
+  { failed, meters, limits, incomplete }: RouteDependencies,
+): HttpHandler {
+  const schema = rpcSchemaOf(name);
+  const meter = meters.ofRpc(name);
+  return (request, response) => {
+    const ended = (status: ClientStatus): void => {
+      openStreams.delete(stream);
+      if (status.code !== GrpcCode.OK) failed(name, status, false);
+    };
+    const stream = new HttpStream(request, response, {
+      schema,
+      meter,
+      bytesMax: limits.bytesMax,
+      ended,
+      incomplete,
+    });
+    openStreams.add(stream);
+    stream.open(method);
+  };
+}
+
+/** Answers a failure as a stream with one line. */
+export function answerStreamError(response: HttpResponse, failure: RequestFailure): void {
+  const status = statusOf(failure);
+  beginStream(response, httpStatusOf(status));
+  response.end(errorLine(status));
+}
+
+interface HttpStreamDependencies {
+  readonly schema: RpcSchema;
+  readonly meter: CallMeter;
+  /** The largest JSON object in the request, in bytes. */
+  readonly bytesMax: number;
+  readonly ended: (status: ClientStatus) => void;
+  readonly incomplete: IncompleteRequests;
+}
+
+/** One stream. Invariant: after its end, nothing of its call is called. */
+class HttpStream implements StreamSink, IncompleteRequest {
+  readonly #splitter: JsonSplitter;
+  readonly #startedAt: Instant;
+  #call: StreamCall | undefined;
+  #open = true;
+  #json: CallContext["json"];
+
+  constructor(
+    private readonly request: HttpRequest,
+    private readonly response: HttpResponse,
+    private readonly dependencies: HttpStreamDependencies,
+  ) {
+    this.#splitter = new JsonSplitter(dependencies);
+    this.#startedAt = dependencies.meter.start();
+  }
+
+  open(method: StreamMethod): void {
+    const { request, response } = this;
+    response.on("close", () => this.#onDisconnect());
+    const context = contextOf(request);
+    if (typeof context === "string") return this.end(definite("malformed", context));
+    this.#json = context.json;
+    const call = method(context, this);
+    if (!this.#open) return;
+    this.#call = call;
+    response.on("drain", () => {
+      if (this.#open) call.drained();
+    });
+    request.on("data", (chunk: Buffer) => this.#receive(() => this.#splitter.push(chunk), call));
+    request.on("end", () => {
+      this.#receive(() => {
+        this.#splitter.end();
+        return [];
+      }, call);
+      if (this.#open) call.endOfRequests();
+    });
+  }
+
+  send(message: Uint8Array): boolean {
+    if (!this.#open) return true;
+    const line = { result: messageToJson(this.dependencies.schema.response, message) };
+    if (!this.response.headersSent) beginStream(this.response, 200);
+    return this.response.write(`${JSON.stringify(line)}\n`);
+  }
+
+  sendShared(responses: SharedResponses): boolean {
+    return responses.sendWhole((response) => this.send(response));
+  }
+
+  pause(): void {
+    if (this.#open) this.request.pause();
+  }
+
+  resume(): void {
+    if (this.#open) this.request.resume();
+  }
+
+  end(failure?: RequestFailure): void {
+    if (!this.#open) return;
+    const status = failure === undefined ? { code: GrpcCode.OK, message: "" } : statusOf(failure);
+    this.#close(status);
+    const { response } = this;
+    if (!response.headersSent) beginStream(response, httpStatusOf(status));
+    response.end(failure === undefined ? undefined : errorLine(status));
+    this.#discardRest();
+  }
+
+  /** Ends the stream and cancels its call. */
+  abort(failure: RequestFailure): void {
+    const call = this.#call;
+    this.end(failure);
+    call?.cancel();
+  }
+
+  #onDisconnect(): void {
+    if (!this.#open) return;
+    const call = this.#call;
+    this.#close({ code: GrpcCode.CANCELLED, message: "context canceled" });
+    call?.cancel();
+  }
+
+  #receive(split: () => readonly string[], call: StreamCall): void {
+    if (!this.#open) return;
+    const { request } = this.dependencies.schema;
+    try {
+      const messages = split().map((text) => messageFromJson(request, parseJson(text), this.#json));
+      this.#noteIncomplete();
+      for (const message of messages) if (this.#open) call.receive(message);
+    } catch (error) {
+      const failure = unreadable(request, error);
+      if (failure === undefined) throw error;
+      this.abort(failure);
+    }
+  }
+
+  giveUp(why: "too-late" | "too-many"): void {
+    this.abort(
+      why === "too-many"
+        ? definite("too-many-requests")
+        : definite("late-message", "http: the rest of a message did not arrive in time"),
+    );
+  }
+
+  #noteIncomplete(): void {
+    const { incomplete } = this.dependencies;
+    const { partialBytes } = this.#splitter;
+    if (partialBytes > 0) incomplete.hold(this, partialBytes);
+    else incomplete.release(this);
+  }
+
+  #close(status: ClientStatus): void {
+    this.#open = false;
+    this.dependencies.incomplete.release(this);
+    this.#call = undefined;
+    this.dependencies.meter.end(this.#startedAt, status.code);
+    this.dependencies.ended(status);
+  }
+
+  /** Discards what the client still sends after the end of the stream, but not for ever. */
+  #discardRest(): void {
+    const { request } = this;
+    if (request.complete) return;
+    const tooLong = setTimeout(() => request.destroy(), LINGER_MS);
+    request.on("close", () => clearTimeout(tooLong)).resume();
+  }
+}
+
+/** Returns the failure for a malformed request; `undefined` if `error` has another cause. */
+function unreadable(type: string, error: unknown): RequestFailure | undefined {
+  if (error instanceof JsonStreamError && error.code === "message-too-large") {
+    return definite(error.code, error.message);
+  }
+  const isJson = error instanceof SyntaxError || error instanceof JsonStreamError;
+  const isMapping = error instanceof Error && "code" in error && error.code === "invalid-json";
+  if (!isJson && !isMapping) return undefined;
+  return definite("malformed", `Cannot read JSON of ${type}: ${error.message}`);
+}
+
+/** Has the fields of all etcd versions: 3.5 and earlier send the first three, later versions the last ones. */
+function errorLine(status: ClientStatus): Uint8Array {
+  const { code, message } = status;
+  const error = { grpc_code: code, http_code: httpStatusOf(status), message, code, details: [] };
+  return utf8(`${JSON.stringify({ error })}\n`);
+}

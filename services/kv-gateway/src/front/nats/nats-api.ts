@@ -1,0 +1,185 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import {
+  headerOf,
+  type Headers,
+  type InboundMessage,
+  type ServiceEndpoint,
+  type ServiceHandle,
+  type Transport,
+} from "@quorate/transport";
+import { SERVICE_NAME, SERVICE_QUEUE, type ApiService, type Subjects } from "@quorate/wire";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+import { inboxOf } from "../../call/client-origin";
+import { invalidTimeoutText, timeoutMsOf } from "../../call/grpc-timeout";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import { unquotedText } from "../../call/unquoted-text";
+import type { CallOutcome } from "../../call/routed-call";
+import { statusOf, type ClientStatus } from "../../call/status";
+import { retryAfter } from "../http/answer";
+import { QUORATE_VERSION } from "@quorate/service";
+import { tokenOf } from "@quorate/tokens";
+import type { NatsMethod } from "./api-methods";
+import { CONTENT_TYPE_NAMES, contentTypeOf } from "./content-type";
+import { jsonMethod } from "../../call/json-method";
+import { callerOf, type NatsCaller } from "./nats-caller";
+import { requestFieldsOf } from "./request-fields";
+import { endlessAnswer, unsendableAnswer } from "./unsendable-answer";
+
+export interface NatsApiDependencies {
+  readonly transport: Transport;
+  /** What discovery shows with the service, such as the cluster's name. */
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly subjects: Subjects;
+  readonly methods: readonly NatsMethod[];
+  /** Called for each call that failed. */
+  readonly failed: (method: string, status: ClientStatus, unknownOutcome: boolean) => void;
+}
+
+/** All gateways of a cluster share the calls in this queue group. */
+const QUEUE = SERVICE_QUEUE.gateway;
+
+/** The services that gateways answer. `watch` belongs to the watch-fanout. */
+const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease", "auth", "lock", "election"];
+
+/** What is different for the encodings in JSON. Mistakes that etcd ignores are refused. */
+const JSON_CALLS = {
+  json: { options: { strict: true }, headers: { "Content-Type": "application/json" } },
+  "text-json": { options: { strict: true, text: true }, headers: { "Content-Type": "text/json" } },
+} as const;
+
+type JsonCall = (typeof JSON_CALLS)[keyof typeof JSON_CALLS];
+
+type Handler = (message: InboundMessage, caller: NatsCaller) => void;
+
+/**
+ * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that the broker's service discovery shows.
+ *
+ * Each service has one subscription to `<service>.*`. One subscription for each method and one for unknown methods would not work: the
+ * broker picks any matching subscription of the queue group, so unknown methods would get half of all calls.
+ */
+export class NatsApi {
+  #handle: ServiceHandle | undefined;
+
+  constructor(private readonly dependencies: NatsApiDependencies) {}
+
+  /** Resolves when the broker has the subscriptions. */
+  async start(): Promise<void> {
+    const { transport, subjects, methods, metadata } = this.dependencies;
+    this.#handle = await transport.serve({
+      name: SERVICE_NAME.gateway,
+      version: QUORATE_VERSION,
+      description: "The key-value API of a Quorate cluster: etcd's requests over NATS, in protobuf or JSON.",
+      queue: QUEUE,
+      metadata,
+      endpoints: SERVICES.map((service) => ({
+        name: service,
+        subject: subjects.api(service, "*"),
+        metadata: requestFieldsOf(methods.filter((method) => method.service === service)),
+        handler: this.#dispatcherOf(service),
+      })),
+    });
+    await transport.flush();
+  }
+
+  /** Takes no more calls. Running calls are still answered. Idempotent. */
+  async stop(): Promise<void> {
+    const handle = this.#handle;
+    this.#handle = undefined;
+    await handle?.stop();
+  }
+
+  #dispatcherOf(service: ApiService): ServiceEndpoint["handler"] {
+    const handlers = new Map<string, Handler>();
+    for (const method of this.dependencies.methods) {
+      if (method.service === service) handlers.set(method.method, this.#handlerOf(method));
+    }
+    return (message, countError) => {
+      const caller = callerOf(message, countError);
+      // Without a reply subject the caller could not tell a failed call from a lost one, so it is not carried out.
+      if (caller === undefined) return;
+      const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
+      const handler = handlers.get(method);
+      if (handler !== undefined) return handler(message, caller);
+      const name = `${service}.${method}`;
+      this.#fail(name, caller, definite("unimplemented", `unknown method ${name}`));
+    };
+  }
+
+  #handlerOf({ service, method, call, json }: NatsMethod): Handler {
+    const name = `${service}.${method}`;
+    const asJson = json === undefined ? undefined : jsonMethod(call, json);
+    return (message, caller) => {
+      const contentType = contentTypeOf(message.headers);
+      if (contentType === "protobuf") return this.#run(name, call, message, caller, undefined);
+      if (contentType !== undefined && asJson !== undefined)
+        return this.#run(name, asJson, message, caller, JSON_CALLS[contentType]);
+      const supported = asJson === undefined ? "application/protobuf" : CONTENT_TYPE_NAMES;
+      const text = `${name} takes ${supported}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
+      this.#fail(name, caller, definite("unsupported-content-type", text));
+    };
+  }
+
+  #run(
+    name: string,
+    call: ApiMethod,
+    message: InboundMessage,
+    caller: NatsCaller,
+    json: JsonCall | undefined,
+  ): void {
+    const traceparent = headerOf(message.headers, "traceparent");
+    const requireLeader = headerOf(message.headers, "hasleader") === "true";
+    const timeout = headerOf(message.headers, "grpc-timeout");
+    const timeoutMs = timeoutMsOf(timeout);
+    if (timeoutMs === undefined) {
+      return this.#fail(name, caller, definite("malformed", invalidTimeoutText(timeout)));
+    }
+    const token = tokenOf(headerOf(message.headers, "authorization"));
+    const { wholeBytesMax } = this.dependencies.transport;
+    const base: CallContext = {
+      timeoutMs,
+      requireLeader,
+      client: { protocol: "nats", address: inboxOf(caller.reply) },
+      ...(json === undefined ? {} : { json: json.options }),
+      ...(token === undefined ? {} : { token }),
+      ...(caller.takesParts || wholeBytesMax === undefined ? {} : { answerBytesMax: wholeBytesMax }),
+    };
+    const context = traceparent === undefined ? base : { ...base, traceparent };
+    // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The payload may be a Buffer, and
+    // `slice` would not copy that.
+    call(new Uint8Array(message.payload), context, (outcome) =>
+      this.#answer(name, caller, json?.headers, outcome),
+    );
+  }
+
+  #answer(name: string, caller: NatsCaller, headers: Headers | undefined, outcome: CallOutcome): void {
+    const { transport } = this.dependencies;
+    const bytesMax = transport.wholeBytesMax;
+    if (outcome.kind === "failed") {
+      const isEndless = outcome.failure.code === "answer-too-large" && name === "kv.range";
+      const isPlain = !caller.takesParts && bytesMax !== undefined;
+      return this.#fail(name, caller, isEndless && isPlain ? endlessAnswer(bytesMax) : outcome.failure);
+    }
+    const options = { whole: !caller.takesParts, ...(headers === undefined ? {} : { headers }) };
+    const isSent = transport.publish(caller.reply, outcome.bytes, options);
+    if (isSent || transport.status !== "connected") return;
+    this.#fail(name, caller, unsendableAnswer(name, outcome.bytes.length, bytesMax));
+  }
+
+  #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
+    const status = statusOf(failure);
+    this.dependencies.failed(name, status, failure.unknownOutcome);
+    caller.countError(`${name}: ${unquotedText(status.message)}`);
+    const error = {
+      "Nats-Service-Error-Code": String(status.code),
+      "Nats-Service-Error": headerText(status.message),
+      ...(status.retryMs !== undefined && { "Retry-After": retryAfter(status.retryMs) }),
+    };
+    const headers = failure.unknownOutcome ? { ...error, "Quorate-Outcome": "unknown" } : error;
+    this.dependencies.transport.publish(caller.reply, EMPTY_BYTES, { headers });
+  }
+}
+
+/** Makes one line of a text, which may quote a client's request. */
+function headerText(text: string): string {
+  return text.replace(/[\r\n]+/g, " ").toWellFormed();
+}

@@ -1,0 +1,53 @@
+import { definite, type RequestFailure } from "../../call/request-failure";
+
+/** Methods that change nothing, so that a failure is always definite. */
+const READS: ReadonlySet<string> = new Set([
+  "kv.range",
+  "lease.timetolive",
+  "lease.leases",
+  "cluster.memberlist",
+  "election.leader",
+  "maintenance.status",
+]);
+
+/** How to get a smaller answer, for the methods that have a way. */
+const ADVICE: Readonly<Record<string, string>> = {
+  "kv.range": "use limit, and go on with the next key",
+  "kv.txn": "use limit in its ranges, and leave out prev_kv",
+  "kv.batch": "use limit in its ranges, and leave out prev_kv",
+  "kv.put": "leave out prev_kv",
+  "kv.deleterange": "leave out prev_kv, and use limit to read the keys before",
+};
+const ELSEWHERE = "ask over HTTP or with the client library, which take larger answers";
+
+/**
+ * Returns the failure of a call whose answer doesn't fit into one message.
+ *
+ * @param name The method: `kv.range`.
+ * @param bytesMax The largest message of the broker; `undefined`: unknown.
+ */
+export function unsendableAnswer(name: string, bytes: number, bytesMax: number | undefined): RequestFailure {
+  const size = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
+  if (READS.has(name)) return refusal(name, size);
+  // Plain clients know "unknown" as the sign that a write may have happened. The text says more.
+  return {
+    code: "message-too-large",
+    unknownOutcome: true,
+    detail: `quorate: ${name} was carried out, but ${size}: ${adviceOf(name)}`,
+  };
+}
+
+/** Returns the failure of a range that was given up because its answer grew beyond `bytesMax`. */
+export function endlessAnswer(bytesMax: number): RequestFailure {
+  const size = `its answer has more than the ${bytesMax} bytes that the broker carries in one message (max_payload)`;
+  return refusal("kv.range", size);
+}
+
+function refusal(name: string, size: string): RequestFailure {
+  return definite("message-too-large", `quorate: cannot answer ${name}: ${size}: ${adviceOf(name)}`);
+}
+
+function adviceOf(name: string): string {
+  const advice = ADVICE[name];
+  return advice === undefined ? ELSEWHERE : `${advice}, or ${ELSEWHERE}`;
+}

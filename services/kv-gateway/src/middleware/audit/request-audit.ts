@@ -1,0 +1,247 @@
+import { DecodeError, headerRevisionOf } from "@quorate/wire";
+import { traceIdsOf } from "@quorate/service";
+import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
+import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
+import type { CallOutcome } from "../../call/routed-call";
+import type { KeyRange } from "@quorate/mvcc";
+import type { AuditedRequest, AuditOutcome } from "./audit-entry";
+import type { AuditFilter } from "./audit-filter";
+import type { AuditLog } from "./audit-log";
+import {
+  auditedKey,
+  DESCRIBED_OPERATIONS,
+  type AuditKind,
+  type DescribedOperation,
+} from "./described-operations";
+
+/** The failures with which a check of users and permissions ends. */
+const DENIALS: ReadonlySet<FailureCode> = new Set([
+  "permission-denied",
+  "invalid-auth-token",
+  "user-name-empty",
+  "authentication-failed",
+  "no-password-user",
+]);
+
+export interface RequestAuditDependencies {
+  readonly log: Pick<AuditLog, "record" | "isBehind">;
+  readonly filter: AuditFilter;
+}
+
+export interface RequestAuditOptions {
+  /** Whether requests are refused while their entries can't be written. */
+  readonly refusesWhenBehind: boolean;
+}
+
+/** Puts an entry into the audit log for each request that the filter wants, whatever way it came. */
+export class RequestAudit {
+  constructor(
+    private readonly options: RequestAuditOptions,
+    private readonly dependencies: RequestAuditDependencies,
+  ) {}
+
+  /** @param name `etcdserverpb.KV/Put`: a key of {@link DESCRIBED_OPERATIONS}. */
+  method(name: string, method: ApiMethod): ApiMethod {
+    const operation = operationOf(name);
+    if (operation === undefined) return method;
+    return (request, context, reply) => {
+      if (this.#mustRefuse(operation, request))
+        return void reply({ kind: "failed", failure: definite("audit-log-behind") });
+      const call = new AuditedCall(operation, context, this.dependencies);
+      const pending = method(request, { ...context, observer: call }, (outcome) => {
+        call.answered(request, outcome);
+        reply(outcome);
+      });
+      return pending && abandonable(pending, () => call.left(request));
+    };
+  }
+
+  stream(name: string, method: StreamMethod): StreamMethod {
+    const operation = operationOf(name);
+    if (operation === undefined) return method;
+    const streamed = operation.streams === "requests" ? { ...operation, inParts: true as const } : operation;
+    return (context, sink) => {
+      const call = new AuditedCall(streamed, context, this.dependencies);
+      let first: Uint8Array | undefined;
+      const audited: StreamSink = {
+        send: (response) => sink.send(response),
+        sendShared: (responses) => sink.sendShared(responses),
+        pause: () => sink.pause(),
+        resume: () => sink.resume(),
+        end: (failure) => {
+          call.ended(first ?? NO_REQUEST, failure);
+          sink.end(failure);
+        },
+      };
+      const stream = method({ ...context, observer: call }, audited);
+      return {
+        receive: (request) => {
+          first ??= request;
+          stream.receive(request);
+        },
+        endOfRequests: () => stream.endOfRequests(),
+        drained: () => stream.drained(),
+        cancel: () => {
+          call.left(first ?? NO_REQUEST);
+          stream.cancel();
+        },
+      } satisfies StreamCall;
+    };
+  }
+
+  #mustRefuse(operation: NamedOperation, request: Uint8Array): boolean {
+    if (!this.options.refusesWhenBehind || !this.dependencies.log.isBehind) return false;
+    const kind = kindOf(operation, request);
+    return kind !== undefined && this.dependencies.filter.wantsOperation(operation.name, kind);
+  }
+}
+
+const NO_REQUEST = new Uint8Array(0);
+
+interface NamedOperation extends DescribedOperation {
+  /** `DeleteRange` */
+  readonly name: string;
+}
+
+/** Returns `undefined` for health checks, which are never recorded. */
+function operationOf(name: string): NamedOperation | undefined {
+  const described = DESCRIBED_OPERATIONS[name];
+  return described && { ...described, name: name.slice(name.indexOf("/") + 1) };
+}
+
+function abandonable(pending: Abandonable, left: () => void): Abandonable {
+  return {
+    abandon: () => {
+      left();
+      pending.abandon();
+    },
+  };
+}
+
+/** One request on its way. It gets one entry, when its outcome is known or its caller has left. */
+class AuditedCall implements CallObserver {
+  #user: string | undefined;
+  #trace: string | undefined;
+  #hasParts = false;
+  #isOver = false;
+
+  constructor(
+    private readonly operation: NamedOperation,
+    private readonly context: CallContext,
+    private readonly dependencies: RequestAuditDependencies,
+  ) {}
+
+  get user(): string | undefined {
+    return this.#user ?? this.#whole?.user;
+  }
+
+  /** The request that this one is a part of. */
+  get #whole(): AuditedCall | undefined {
+    const { observer } = this.context;
+    return observer instanceof AuditedCall ? observer : undefined;
+  }
+
+  identified(user: string): void {
+    if (user !== "") this.#user = user;
+  }
+
+  traced(context: string): void {
+    this.#trace = traceIdsOf(context)?.traceId;
+  }
+
+  watchChecked(range: KeyRange, refusal: FailureCode | undefined): void {
+    this.#hasParts = true;
+    const result: Result = refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
+    this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
+  }
+
+  answered(request: Uint8Array, outcome: CallOutcome): void {
+    if (outcome.kind === "failed") return this.ended(request, outcome.failure);
+    if (this.#isOver || this.operation.inParts === true) return;
+    this.#isOver = true;
+    const { bytes, parts } = outcome;
+    this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
+  }
+
+  ended(request: Uint8Array, failure: RequestFailure | undefined): void {
+    if (this.#isOver || (this.operation.inParts === true && (failure === undefined || this.#hasParts)))
+      return;
+    this.#isOver = true;
+    this.#finish(request, failure === undefined ? { outcome: "ok" } : resultOf(failure));
+  }
+
+  /** The caller waits no longer. Its request may have been carried out. */
+  left(request: Uint8Array): void {
+    if (this.#isOver || this.operation.inParts === true) return;
+    this.#isOver = true;
+    this.#finish(request, { outcome: "unknown", error: "caller-left" });
+  }
+
+  /** @param isComplete False: only the header of the answer has come. */
+  #finish(request: Uint8Array, result: Result, answer?: Uint8Array, isComplete = true): void {
+    const { operation } = this;
+    const kind = kindOf(operation, request);
+    // Nobody can say what a request is about that can't be decoded. It had no effect.
+    if (kind === undefined) return;
+    this.#record(
+      () => operation.describe?.(request, isComplete ? answer : undefined) ?? {},
+      kind,
+      result,
+      answer,
+    );
+  }
+
+  #record(
+    describe: () => AuditedRequest | undefined,
+    kind: AuditKind,
+    { outcome, error }: Result,
+    answer?: Uint8Array,
+  ): void {
+    const { operation, user } = this;
+    const { filter, log } = this.dependencies;
+    const { client, traceparent } = this.context;
+    const whole = this.#whole;
+    if (whole !== undefined) whole.#hasParts = true;
+    if (!filter.wants(operation.name, kind, outcome, user)) return;
+    const request = decoded(describe);
+    if (request === undefined || !filter.wantsKeys(request.keys)) return;
+    const trace = this.#trace ?? (traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId);
+    const revision = answer === undefined ? 0 : headerRevisionOf(answer);
+    log.record({
+      ...(user !== undefined && { user }),
+      ...client,
+      operation: operation.name,
+      ...(whole !== undefined && whole.operation.inParts !== true && { within: whole.operation.name }),
+      ...request,
+      ...(revision > 0 && { revision }),
+      outcome,
+      ...(error !== undefined && { error }),
+      ...(trace !== undefined && { trace }),
+    });
+  }
+}
+
+interface Result {
+  readonly outcome: AuditOutcome;
+  readonly error?: string;
+}
+
+function resultOf({ code, unknownOutcome }: RequestFailure): Result {
+  if (unknownOutcome) return { outcome: "unknown", error: code };
+  return { outcome: DENIALS.has(code) ? "denied" : "failed", error: code };
+}
+
+function kindOf({ kind }: DescribedOperation, request: Uint8Array): AuditKind | undefined {
+  return typeof kind === "string" ? kind : decoded(() => kind(request));
+}
+
+/** Returns `undefined` for a request that can't be decoded. */
+function decoded<T>(decode: () => T): T | undefined {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,223 @@
+import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer } from "@quorate/base";
+import { AccessControl, authVersionOf, decodeAuth, encodeAuth, NO_AUTH } from "@quorate/auth";
+import { decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import { RoutedCall, type ReadCall } from "../../call/routed-call";
+
+export interface AuthViewOptions {
+  /** How often the users and roles are read. A gateway learns of a change by another gateway within this time. */
+  readonly refreshMs: number;
+  readonly requestTimeoutMs: number;
+}
+
+export interface AuthViewDependencies {
+  readonly clock: Clock;
+  readonly linearizable: ActorRef<ReadCall>;
+  readonly serializable: ActorRef<ReadCall>;
+  readonly tracker: Pick<LeaderTracker, "leader">;
+}
+
+/** The users and roles at one moment. */
+export interface AuthSnapshot {
+  readonly access: AccessControl;
+  readonly header: etcdserverpb.ResponseHeader.$Properties;
+}
+
+export type AuthReply = (result: AuthSnapshot | RequestFailure) => void;
+
+export type AccessReply = (result: Pick<AuthSnapshot, "access"> | RequestFailure) => void;
+
+/** Somebody who waits for newer users and roles. */
+interface Waiter {
+  /** The version that is enough. `undefined`: only a linearizable read is. */
+  readonly version: number | undefined;
+  readonly done: () => void;
+}
+
+/** How long a request that must work without a majority waits for one. The page shows a lost member within two seconds. */
+const RECENT_MS = 250;
+/** How long a watch in a cluster without users waits for a majority. */
+const WITHOUT_USERS_MS = 1000;
+const RETRY_MS = 100;
+
+/** The users and roles as this gateway knows them. Callers choose how fresh they must be. None of the ways takes "unknown" for "off". */
+export class AuthView {
+  #row: Uint8Array = EMPTY_BYTES;
+  #access: AccessControl | undefined;
+  readonly #listeners = new Set<() => void>();
+  readonly #waiters = new Set<Waiter>();
+  #isAsking = false;
+  #timer: Timer | undefined;
+  #retry: Timer | undefined;
+  #isClosed = false;
+  /** 0 until a member has answered. */
+  clusterId = 0n;
+
+  constructor(
+    private readonly options: AuthViewOptions,
+    private readonly dependencies: AuthViewDependencies,
+  ) {}
+
+  /** Begins to follow changes. */
+  start(): void {
+    this.#refreshLater(0);
+  }
+
+  /** `undefined` until a member has answered. */
+  get access(): AccessControl | undefined {
+    return this.#access;
+  }
+
+  /** Calls `listener` after each change of users, roles, or of whether they count. @returns A function that ends this. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Answers with the last known users and roles, or those of any member. Enough for requests that members check again. */
+  known(reply: AccessReply): void {
+    if (this.#access !== undefined) return reply({ access: this.#access });
+    this.#read("serializable", this.options.requestTimeoutMs, reply);
+  }
+
+  /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
+  recent(reply: AccessReply): void {
+    if (this.dependencies.tracker.leader === undefined) return this.known(reply);
+    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(reply) : reply(result)));
+  }
+
+  /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
+  current(reply: AuthReply): void {
+    this.#read("linearizable", this.options.requestTimeoutMs, reply);
+  }
+
+  /** True if {@link access} has this version or a later one. */
+  knows(version: number | undefined): boolean {
+    return (
+      version !== undefined && this.#access !== undefined && authVersionOf(this.#access.state) >= version
+    );
+  }
+
+  /**
+   * Calls `done` when {@link access} is as fresh as after {@link current}, however long that takes. All who wait share one read. As in
+   * etcd, a cluster without users needs no majority for it.
+   *
+   * @param version A version that is fresh enough, too.
+   * @returns A function that ends the wait.
+   */
+  whenCurrent(version: number | undefined, done: () => void): () => void {
+    const waiter = { version, done };
+    const isLeaderless = this.dependencies.tracker.leader === undefined;
+    if (this.knows(version) || (isLeaderless && this.#needsNoMajority(waiter))) done();
+    else {
+      this.#waiters.add(waiter);
+      this.#ask();
+    }
+    return () => this.#waiters.delete(waiter);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#retry?.cancel();
+  }
+
+  get #hasNoUsers(): boolean {
+    return this.#access?.state.users.size === 0 && !this.#access.state.isEnabled;
+  }
+
+  #needsNoMajority({ version }: Waiter): boolean {
+    return version === undefined && this.#hasNoUsers;
+  }
+
+  #ask(): void {
+    if (this.#isAsking || this.#isClosed || this.#waiters.size === 0) return;
+    this.#isAsking = true;
+    const asked = [...this.#waiters];
+    const askAgain = (): void => {
+      this.#isAsking = false;
+      this.#ask();
+    };
+    this.#read(
+      "linearizable",
+      this.#hasNoUsers ? WITHOUT_USERS_MS : this.options.requestTimeoutMs,
+      (result) => {
+        if (this.#isClosed) return;
+        const hasFailed = "code" in result;
+        this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
+        if (hasFailed) this.#retry = this.dependencies.clock.setTimer(RETRY_MS, askAgain);
+        else askAgain();
+      },
+    );
+  }
+
+  #release(waiters: readonly Waiter[]): void {
+    for (const waiter of waiters) if (this.#waiters.delete(waiter)) waiter.done();
+  }
+
+  #refreshLater(delayMs: number): void {
+    if (this.#isClosed) return;
+    const { refreshMs, requestTimeoutMs } = this.options;
+    this.#timer = this.dependencies.clock.setTimer(delayMs, () =>
+      this.#read("serializable", requestTimeoutMs, () => this.#refreshLater(refreshMs)),
+    );
+  }
+
+  #read(reader: "linearizable" | "serializable", timeoutMs: number, reply: AuthReply): void {
+    const startedAt = this.dependencies.clock.now();
+    const before = this.#access;
+    const call: ReadCall = new RoutedCall({
+      kind: "auth",
+      bytes: EMPTY_BYTES,
+      startedAt,
+      deadline: startedAt + timeoutMs,
+      reply: (outcome) => {
+        if (outcome.kind === "failed") return reply(this.#failed(outcome.failure));
+        let told: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
+        try {
+          const { header, state: row } = decodeMessage(
+            "AuthState",
+            quorate.internal.v1.AuthState,
+            outcome.bytes,
+          );
+          this.clusterId = unsignedId(header?.clusterId ?? 0);
+          const known = equalBytes(row, this.#row) ? this.#access : undefined;
+          told = { access: known ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
+        } catch (error) {
+          return reply(
+            definite("internal", `cannot read the users of the cluster: ${(error as Error).message}`),
+          );
+        }
+        // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
+        const isOlder = this.knows(authVersionOf(told.access.state) + 1);
+        if (!isOlder || (reader === "linearizable" && before === this.#access))
+          this.#note(told.access, told.row);
+        else if (reader === "serializable") this.recent(() => undefined);
+        reply({ access: this.#access!, header: told.header });
+      },
+    });
+    this.dependencies[reader].tell(call);
+  }
+
+  /** A member of a build without users can't read the question. No user can be added while there is such a member. */
+  #failed(failure: RequestFailure): AuthSnapshot | RequestFailure {
+    if (failure.isUnknownToMember !== true) return failure;
+    if (this.#access === undefined) this.#note(new AccessControl(NO_AUTH), encodeAuth(NO_AUTH));
+    return this.#hasNoUsers ? { access: this.#access!, header: {} } : failure;
+  }
+
+  #note(access: AccessControl, row: Uint8Array): void {
+    if (access === this.#access) return;
+    this.#row = new Uint8Array(row);
+    this.#access = access;
+    // Forbidden watches end before their events are released.
+    for (const listener of [...this.#listeners]) listener();
+    const isLeaderless = this.dependencies.tracker.leader === undefined;
+    this.#release(
+      [...this.#waiters].filter(
+        (waiter) => this.knows(waiter.version) || (isLeaderless && this.#needsNoMajority(waiter)),
+      ),
+    );
+  }
+}

@@ -1,0 +1,47 @@
+import type { Clock } from "@quorate/base";
+import type { CallContext } from "../../call/api-method";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { NodeQueries } from "../../routing/node-queries";
+
+export interface ClusterVersionWaitDependencies {
+  readonly queries: NodeQueries;
+  readonly tracker: LeaderTracker;
+  readonly clock: Clock;
+}
+
+const ANSWER_MS = 500;
+const PAUSE_MS = 50;
+/** A new cluster needs about a second to raise its version. */
+const WAIT_MS_MAX = 4000;
+
+/** Knows whether all members can apply a change of users. A leader would refuse a batch with a change that is too new, with the writes of others in it. */
+export class ClusterVersionWait {
+  /** The highest version that a leader has told. It never falls. */
+  #known = 0;
+
+  constructor(private readonly dependencies: ClusterVersionWaitDependencies) {}
+
+  /** @param reply Gets false if some members still run an earlier build after a while. */
+  wait(
+    version: number,
+    { timeoutMs }: Pick<CallContext, "timeoutMs">,
+    reply: (areReady: boolean) => void,
+  ): void {
+    this.#ask(version, this.dependencies.clock.now() + Math.min(timeoutMs / 2, WAIT_MS_MAX), reply);
+  }
+
+  #ask(version: number, deadline: number, reply: (areReady: boolean) => void): void {
+    if (this.#known >= version) return reply(true);
+    const { queries, tracker, clock } = this.dependencies;
+    const again = (): void => {
+      if (clock.now() >= deadline) reply(false);
+      else clock.setTimer(PAUSE_MS, () => this.#ask(version, deadline, reply));
+    };
+    if (tracker.leader === undefined) return again();
+    queries.status(tracker.leader.member, ANSWER_MS, (status) => {
+      this.#known = Math.max(this.#known, status?.clusterVersion ?? 0);
+      if (this.#known >= version) reply(true);
+      else again();
+    });
+  }
+}

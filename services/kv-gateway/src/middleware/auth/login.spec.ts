@@ -1,0 +1,231 @@
+import {
+  authVersionOf,
+  changeAuth,
+  encodeAuth,
+  NO_AUTH,
+  type AuthCommand,
+  type AuthState,
+} from "@quorate/auth";
+import { EMPTY_BYTES, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, quorate, type NodeAnswer } from "@quorate/wire";
+import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
+import type { CallContext } from "../../call/api-method";
+import { apiMethods } from "../../operations/methods";
+import { OPERATIONS } from "../../operations/operations";
+import type { StreamSink } from "../../call/stream-method";
+import { refuse } from "../../../testing/scripted-node";
+import { testGateway } from "../../../testing/test-gateway";
+import { guardedMethod } from "./guarded-method";
+import type { Permission } from "./permissions";
+
+const key = utf8("a");
+const ROOT: readonly AuthCommand[] = [
+  { action: "user-add", name: "root", passwordHash: "", noPassword: true },
+  { action: "user-grant-role", name: "root", role: "root" },
+];
+const ON = changed(
+  NO_AUTH,
+  ...ROOT,
+  { action: "role-add", name: "reader" },
+  {
+    action: "role-grant-permission",
+    name: "reader",
+    permission: { access: "read", key, rangeEnd: undefined },
+  },
+  { action: "user-add", name: "ann", passwordHash: "", noPassword: true },
+  { action: "user-grant-role", name: "ann", role: "reader" },
+  { action: "enable", tokenKey: "00" },
+);
+const REVOKED = changed(ON, { action: "user-revoke-role", name: "ann", role: "reader" });
+const NOBODY: CallContext = { timeoutMs: Infinity, requireLeader: false };
+const ANN: CallContext = { ...NOBODY, certifiedName: "ann" };
+
+function changed(state: AuthState, ...commands: readonly AuthCommand[]): AuthState {
+  return commands.reduce((before, command) => changeAuth(before, command) as AuthState, state);
+}
+
+/** A gateway whose members know `applied`, while a majority knows `acknowledged`. `undefined`: they don't answer. */
+class Bench {
+  readonly time = new VirtualTime();
+  readonly parts = testGateway({ clock: this.time, scheduler: this.time }, { watchStreamWatchersMax: 5000 });
+  readonly fanout = new ScriptedFanout(
+    { source: 7, revision: 10 },
+    { transport: this.parts.network.connect("fanout"), subjects: this.parts.subjects },
+  );
+  acknowledged: AuthState | undefined;
+  isPaused = false;
+
+  constructor(public applied: AuthState | undefined) {
+    this.acknowledged = applied;
+    this.fanout.authVersion = authVersionOf(applied ?? ON);
+    for (const node of this.parts.nodes)
+      node.read = ({ reads, serializable }): NodeAnswer | undefined => {
+        const state = serializable ? this.applied : this.acknowledged;
+        const bytes =
+          state && quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(state) }).finish();
+        return bytes && { kind: "results", results: reads.map(() => ({ ok: true, bytes })) };
+      };
+    this.parts.nodes[0].leads(5);
+    this.parts.gateway.start();
+    this.time.advance(10);
+  }
+
+  get linearizableReads(): number {
+    return this.parts.nodes.flatMap(({ reads }) =>
+      reads.flatMap((read) => (read.serializable ? [] : read.reads)),
+    ).length;
+  }
+
+  /** Opens a stream with one watch of the key. */
+  watch(context: CallContext) {
+    const { gateway } = this.parts;
+    const responses: string[] = [];
+    const send = (bytes: Uint8Array): boolean => {
+      const { created, cancelReason, events } = etcdserverpb.WatchResponse.decode(bytes);
+      const reason = cancelReason.split("etcdserver: ")[1];
+      responses.push(reason ?? (created ? "created" : `${events.length} event`));
+      return true;
+    };
+    const sink: StreamSink = {
+      send,
+      sendShared: (shared) => shared.sendWhole(send),
+      pause: () => void (this.isPaused = true),
+      resume: () => void (this.isPaused = false),
+      end: (failure) => void responses.push(`ended: ${failure?.code}`),
+    };
+    const stream = apiMethods(gateway, gateway.login).streams["etcdserverpb.Watch/Watch"]!(context, sink);
+    const create = (): void =>
+      stream.receive(etcdserverpb.WatchRequest.encode({ createRequest: { key } }).finish());
+    create();
+    const got = (ms = 20): string[] => {
+      this.time.advance(ms);
+      return responses.splice(0);
+    };
+    return { create, got };
+  }
+
+  /** @returns "served", or the failure. */
+  call(permission: Permission, context: CallContext): string | undefined {
+    let result: string | undefined;
+    const serve = guardedMethod(
+      permission,
+      (_request, _context, reply) => void reply({ kind: "ok", bytes: EMPTY_BYTES }),
+      this.parts.gateway.login,
+    );
+    serve(
+      EMPTY_BYTES,
+      context,
+      (outcome) => (result = outcome.kind === "ok" ? "served" : outcome.failure.code),
+    );
+    this.time.advance(8000);
+    return result;
+  }
+}
+
+describe("a new watch", () => {
+  it("waits while no member has told whether users are on", () => {
+    const bench = new Bench(undefined);
+    const { got } = bench.watch(NOBODY);
+    bench.fanout.put("a", 11);
+    expect(got(20_000)).toEqual([]);
+    bench.applied = bench.acknowledged = ON;
+    expect(got(8000)).toEqual(["user name is empty"]);
+  });
+
+  it.each([
+    ["authentication was turned on", NO_AUTH, ON, NOBODY, "user name is empty"],
+    ["authentication was turned off", ON, changed(ON, { action: "disable" }), NOBODY, "created"],
+    ["the role was revoked", ON, REVOKED, ANN, "permission denied"],
+    ["an older state was restored", REVOKED, ON, ANN, "created"],
+  ])(
+    "is checked by what a majority knows, also on an open stream: %s",
+    (_what, before, after, context, answer) => {
+      const bench = new Bench(before);
+      const { create, got } = bench.watch(context);
+      got();
+      bench.acknowledged = after;
+      bench.fanout.authVersion = authVersionOf(after);
+      create();
+      expect(got().at(-1)).toBe(answer);
+    },
+  );
+
+  it("needs a majority only if the cluster has users", () => {
+    const answers = [NO_AUTH, changed(NO_AUTH, ...ROOT), ON].map((state) => {
+      const bench = new Bench(state);
+      bench.acknowledged = undefined;
+      return bench.watch(ANN).got(1100);
+    });
+    expect(answers).toEqual([["created"], [], []]);
+  });
+
+  it("is served by members of a build without users", () => {
+    const bench = new Bench(undefined);
+    for (const node of bench.parts.nodes) node.read = () => refuse("malformed", 0, undefined);
+    expect(bench.watch(NOBODY).got()).toEqual(["created"]);
+  });
+
+  it("shares its read with all others that wait, and no more requests are read meanwhile", () => {
+    const bench = new Bench(NO_AUTH);
+    const { create, got } = bench.watch(NOBODY);
+    for (let at = 1; at < 2000; at += 1) create();
+    expect(bench.isPaused).toBe(true);
+    expect(got()).toHaveLength(2000);
+    bench.fanout.put("a", 11);
+    expect(got()).toHaveLength(2000);
+    expect([bench.linearizableReads, bench.isPaused]).toEqual([2, false]);
+  });
+});
+
+describe("an open watch", () => {
+  it.each([
+    ["tells the version of the users", authVersionOf(REVOKED)],
+    ["runs an earlier build", 0],
+  ])(
+    "gets no event from after a revocation at a gateway that lags, if the fan-out %s",
+    (_what, authVersion) => {
+      const bench = new Bench(ON);
+      const [ann, root] = [bench.watch(ANN), bench.watch({ ...NOBODY, certifiedName: "root" })];
+      expect([ann.got(), root.got()]).toEqual([["created"], ["created"]]);
+      bench.acknowledged = undefined;
+      bench.fanout.authVersion = authVersion;
+      bench.fanout.put("a", 11);
+      expect([ann.got(20_000), root.got()]).toEqual([[], []]);
+      bench.acknowledged = REVOKED;
+      expect([ann.got(8000), root.got()]).toEqual([["permission denied"], ["1 event"]]);
+    },
+  );
+});
+
+describe("a gateway", () => {
+  const checkedByMembers: readonly Permission[] = ["anyone", "keys", "recipe", "user-at-member"];
+  const others = [...new Set(Object.values(OPERATIONS).map(({ permission }) => permission))].filter(
+    (permission) => permission !== "watch" && !checkedByMembers.includes(permission),
+  );
+
+  it.each(others)("serves nothing that needs the permission %s before it knows the users", (permission) => {
+    expect(new Bench(undefined).call(permission, NOBODY)).toBe("timeout");
+  });
+
+  it.each(others.filter((permission) => permission !== "lease-keys"))(
+    "asks for the permission %s as soon as a majority has turned authentication on",
+    (permission) => {
+      const bench = new Bench(NO_AUTH);
+      bench.acknowledged = ON;
+      expect(bench.call(permission, NOBODY)).toBe("user-name-empty");
+    },
+  );
+
+  it("tells users the status without a majority", () => {
+    const bench = new Bench(ON);
+    bench.acknowledged = undefined;
+    expect([bench.call("user", ANN), bench.call("root", ANN)]).toEqual(["served", "timeout"]);
+  });
+
+  it("doesn't go back to the users of a member that lags", () => {
+    const bench = new Bench(REVOKED);
+    bench.applied = NO_AUTH;
+    bench.time.advance(5000);
+    expect(bench.parts.gateway.users.access?.state.revision).toBe(REVOKED.revision);
+  });
+});

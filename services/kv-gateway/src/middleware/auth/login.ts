@@ -1,0 +1,73 @@
+import { WatchRights, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
+import { callerOfToken, type TokenProvider } from "@quorate/tokens";
+import type { CallContext, WatchableRanges } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { AuthView } from "./auth-view";
+import { freshnessOf, type Freshness, type LoggedIn, type Permission } from "./permissions";
+
+export interface LoginDependencies {
+  readonly view: AuthView;
+  readonly tokens: TokenProvider;
+  readonly tracker: Pick<LeaderTracker, "leader">;
+}
+
+/** Finds out who sent a request. */
+export class Login {
+  constructor(private readonly dependencies: LoginDependencies) {}
+
+  /** False if the caller claims to be nobody, and members will refuse the request if authentication is on. */
+  isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
+    if (token !== undefined || certifiedName !== undefined || freshnessOf(permission) !== "known")
+      return true;
+    const { access } = this.dependencies.view;
+    // A leader of an earlier build checks no query about a lease.
+    return access === undefined ? permission === "lease-keys" : access.state.isEnabled;
+  }
+
+  /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */
+  of(context: CallContext, freshness: Freshness, reply: (result: LoggedIn | RequestFailure) => void): void {
+    const { view, tracker } = this.dependencies;
+    const waits = freshness === "current" || view.access === undefined;
+    if (waits && context.requireLeader && tracker.leader === undefined) return reply(definite("no-leader"));
+    view[freshness]((result) => {
+      if ("code" in result) return reply(result);
+      const { access } = result;
+      const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
+      if (typeof caller !== "string") reply({ access, caller });
+      // Only the newest users and roles can prove that a token is false.
+      else if (freshness !== "current") this.of(context, "current", reply);
+      else reply(definite(caller));
+    });
+  }
+
+  /** The ranges that the caller may watch, now and after each change of users and roles. */
+  watchable(context: CallContext): WatchableRanges {
+    const { view } = this.dependencies;
+    const { observer } = context;
+    const rights = new WatchRights((access) => {
+      const caller = this.#callerOf(access, context);
+      if (typeof caller !== "string") observer?.identified(caller.user);
+      return caller;
+    });
+    return {
+      knows: (version) => view.knows(version),
+      whenCurrent: (version, done) => view.whenCurrent(version, done),
+      refusalOfNew: (range) => {
+        const code = view.access === undefined ? "no-leader" : rights.refusalOfNew(view.access, [range]);
+        observer?.watchChecked(range, code);
+        return code;
+      },
+      refusalOfOpen: (range) => {
+        const code = view.access === undefined ? "no-leader" : rights.refusalOfOpen(view.access, [range]);
+        if (code !== undefined) observer?.watchChecked(range, code);
+        return code;
+      },
+      onChange: (listener) => view.onChange(listener),
+    };
+  }
+
+  #callerOf(access: AccessControl, { token, certifiedName }: CallContext): Caller | AccessErrorCode {
+    return callerOfToken({ access, tokens: this.dependencies.tokens }, token, certifiedName);
+  }
+}

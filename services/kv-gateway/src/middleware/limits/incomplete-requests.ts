@@ -1,0 +1,93 @@
+import type { Clock, Instant, Timer } from "@quorate/base";
+import type { LimitListener } from "./limit-counters";
+
+/** How long the headers of a request may take. */
+export const HEADERS_MS = 10_000;
+
+export interface IncompleteRequestsOptions {
+  /** The most bytes of all incomplete requests together. */
+  readonly bytesMax: number;
+  /** How long a request may take for each {@link PROGRESS_BYTES}, in milliseconds. */
+  readonly timeoutMs: number;
+}
+
+/** A request whose client has sent only a part. */
+export interface IncompleteRequest {
+  /** Refuses the request. It must not be held again afterwards. */
+  giveUp(why: "too-late" | "too-many"): void;
+}
+
+/** A large request over a slow network may take longer than the timeout, as long as so many bytes arrive within it. */
+export const PROGRESS_BYTES = 64 * 1024;
+
+interface Held {
+  readonly bytes: number;
+  /** The last time that it had {@link PROGRESS_BYTES} more than before. */
+  readonly since: Instant;
+  readonly bytesThen: number;
+}
+
+export const INCOMPLETE_REQUESTS: IncompleteRequestsOptions = {
+  bytesMax: 256 * 1024 * 1024,
+  timeoutMs: 30_000,
+};
+
+/**
+ * Limits the memory for requests that have arrived only in part. When there are too many, the oldest one is refused: real clients send the
+ * rest at once, and whoever holds back the rest of many requests loses them first.
+ */
+export class IncompleteRequests {
+  /** Those that have waited longest for more bytes come first. */
+  readonly #held = new Map<IncompleteRequest, Held>();
+  #bytes = 0;
+  #timer: Timer | undefined;
+
+  constructor(
+    private readonly options: IncompleteRequestsOptions,
+    private readonly dependencies: { readonly clock: Clock; readonly limitReached?: LimitListener },
+  ) {}
+
+  /** @param bytes The size of the part that has arrived. */
+  hold(request: IncompleteRequest, bytes: number): void {
+    const before = this.#held.get(request);
+    this.#bytes += bytes - (before?.bytes ?? 0);
+    if (before !== undefined && bytes - before.bytesThen < PROGRESS_BYTES)
+      this.#held.set(request, { ...before, bytes });
+    else {
+      this.#held.delete(request);
+      this.#held.set(request, { bytes, since: this.dependencies.clock.now(), bytesThen: bytes });
+    }
+    while (this.#bytes > this.options.bytesMax) this.#giveUpOldest("too-many");
+    this.#timer ??= this.#startTimer();
+  }
+
+  /** The rest has arrived, or the client is gone. Idempotent. */
+  release(request: IncompleteRequest): void {
+    const held = this.#held.get(request);
+    if (held === undefined) return;
+    this.#held.delete(request);
+    this.#bytes -= held.bytes;
+    if (this.#held.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #giveUpOldest(why: "too-late" | "too-many"): void {
+    const [oldest] = this.#held.keys();
+    this.release(oldest!);
+    this.dependencies.limitReached?.(why === "too-late" ? "body-time" : "incomplete-requests");
+    oldest!.giveUp(why);
+  }
+
+  #startTimer(): Timer | undefined {
+    const [oldest] = this.#held.values();
+    if (oldest === undefined) return undefined;
+    const { clock } = this.dependencies;
+    return clock.setTimer(Math.max(0, oldest.since + this.options.timeoutMs - clock.now()), () => {
+      const [next] = this.#held.values();
+      if (next !== undefined && clock.now() - next.since >= this.options.timeoutMs)
+        this.#giveUpOldest("too-late");
+      this.#timer = this.#startTimer();
+    });
+  }
+}

@@ -1,0 +1,56 @@
+import { VirtualTime } from "@quorate/base";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+import type { CallOutcome } from "../../call/routed-call";
+import { RequestRates } from "./request-rates";
+
+const PUT = "etcdserverpb.KV/Put";
+const contextOf = (user: string, port: number): CallContext => ({
+  timeoutMs: 1000,
+  requireLeader: false,
+  caller: { user, revision: undefined, since: undefined },
+  client: { protocol: "grpc", address: `10.0.0.1:${port}` },
+});
+const answer: ApiMethod = (bytes, _context, reply) => void reply({ kind: "ok", bytes });
+
+describe("RequestRates", () => {
+  const reached: string[] = [];
+
+  function rates(
+    userRequestRate: number,
+    connectionRequestRate: number,
+    time = new VirtualTime(),
+  ): RequestRates {
+    reached.length = 0;
+    const limitReached = (limit: string): void => void reached.push(limit);
+    return new RequestRates({ userRequestRate, connectionRequestRate }, { clock: time, limitReached });
+  }
+
+  /** @returns 0, or the milliseconds after which the client may come back. */
+  function ask(method: ApiMethod, context: CallContext): number | undefined {
+    let outcome: CallOutcome | undefined;
+    method(new Uint8Array(0), context, (given) => (outcome = given));
+    return outcome?.kind === "failed" ? outcome.failure.retryMs : 0;
+  }
+
+  it("refuse the requests of one user above the rate, over all its connections", () => {
+    const time = new VirtualTime();
+    const put = rates(2, 0, time).method(PUT, answer);
+    expect([1, 2, 3].map((port) => ask(put, contextOf("ann", port)))).toEqual([0, 0, 500]);
+    expect(ask(put, contextOf("bob", 1))).toBe(0);
+    time.advance(500);
+    expect([ask(put, contextOf("ann", 1)), reached]).toEqual([0, ["user-requests"]]);
+  });
+
+  it("refuse the requests over one connection above the rate, whoever sends them", () => {
+    const put = rates(0, 1).method(PUT, answer);
+    expect([ask(put, contextOf("ann", 1)), ask(put, contextOf("bob", 1))]).toEqual([0, 1000]);
+    expect([ask(put, contextOf("ann", 2)), reached]).toEqual([0, ["connection-requests"]]);
+  });
+
+  it("leave alone what isn't limited", () => {
+    expect(rates(0, 0).method(PUT, answer)).toBe(answer);
+    expect(rates(1, 1).method("etcdserverpb.Lease/LeaseKeepAlive", answer)).toBe(answer);
+    const watch = jest.fn();
+    expect(rates(1, 1).stream("etcdserverpb.Watch/Watch", watch)).toBe(watch);
+  });
+});

@@ -1,0 +1,86 @@
+import type { Clock } from "@quorate/base";
+import type { ApiMethod, CallContext } from "../../call/api-method";
+import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
+import type { StreamCall, StreamMethod } from "../../call/stream-method";
+import { KeyedRateLimit } from "./keyed-rate-limit";
+import type { LimitListener } from "./limit-counters";
+
+export interface RequestRatesOptions {
+  /** Requests per second of each user. 0: no limit. */
+  readonly userRequestRate: number;
+  /** Requests per second over each connection. 0: no limit. */
+  readonly connectionRequestRate: number;
+}
+
+export interface RequestRatesDependencies {
+  readonly clock: Clock;
+  readonly limitReached: LimitListener;
+}
+
+/** Without an answer to these, clients would lose their leases or take the gateway for dead. */
+const UNLIMITED = new Set(["etcdserverpb.Lease/LeaseKeepAlive", "grpc.health.v1.Health/Check"]);
+/** The only stream that is one large request. Others go on for long, and clients give up a watch that is refused. */
+const LIMITED_STREAM = "etcdserverpb.KV/RangeStream";
+
+const REFUSED: StreamCall = {
+  receive: () => undefined,
+  endOfRequests: () => undefined,
+  drained: () => undefined,
+  cancel: () => undefined,
+};
+
+/** Refuses the requests of users and connections that send too many. As many as in one second may come at once. */
+export class RequestRates {
+  readonly #ofUsers: KeyedRateLimit | undefined;
+  readonly #ofConnections: KeyedRateLimit | undefined;
+
+  constructor(
+    { userRequestRate, connectionRequestRate }: RequestRatesOptions,
+    private readonly dependencies: RequestRatesDependencies,
+  ) {
+    this.#ofUsers = limitOf(userRequestRate);
+    this.#ofConnections = limitOf(connectionRequestRate);
+  }
+
+  /** @param name `etcdserverpb.KV/Range` */
+  method(name: string, method: ApiMethod): ApiMethod {
+    if (!this.#isOn || UNLIMITED.has(name)) return method;
+    return (request, context, reply) => {
+      const failure = this.#refusalOf(context);
+      if (failure === undefined) return method(request, context, reply);
+      return void reply({ kind: "failed", failure });
+    };
+  }
+
+  stream(name: string, method: StreamMethod): StreamMethod {
+    if (!this.#isOn || name !== LIMITED_STREAM) return method;
+    return (context, sink) => {
+      const failure = this.#refusalOf(context);
+      if (failure === undefined) return method(context, sink);
+      sink.end(failure);
+      return REFUSED;
+    };
+  }
+
+  get #isOn(): boolean {
+    return this.#ofUsers !== undefined || this.#ofConnections !== undefined;
+  }
+
+  #refusalOf({ caller, client }: CallContext): RequestFailure | undefined {
+    const { clock, limitReached } = this.dependencies;
+    const now = clock.now();
+    const connectionMs = client === undefined ? 0 : (this.#ofConnections?.take(client.address, now) ?? 0);
+    if (connectionMs > 0) {
+      limitReached("connection-requests");
+      return tooManyRequests(connectionMs);
+    }
+    const userMs = caller === undefined ? 0 : (this.#ofUsers?.take(caller.user, now) ?? 0);
+    if (userMs === 0) return undefined;
+    limitReached("user-requests");
+    return tooManyRequests(userMs);
+  }
+}
+
+function limitOf(perSecond: number): KeyedRateLimit | undefined {
+  return perSecond === 0 ? undefined : new KeyedRateLimit({ burst: perSecond, perSecond });
+}

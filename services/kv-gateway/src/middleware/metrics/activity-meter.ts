@@ -1,0 +1,175 @@
+import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
+import {
+  busiest,
+  byRanking,
+  KEPT_SECONDS,
+  keyText,
+  RANKED_SECONDS,
+  ROWS_MAX,
+  totalOf,
+  type Activity,
+  type Load,
+  type NamedLoad,
+  type Ranking,
+  type Second,
+  type SlowRequest,
+} from "@quorate/inspection";
+import { memberWaitsOf } from "@quorate/wire";
+import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";
+import { NamedTotals, NAMES_MAX } from "./named-totals";
+import { NO_NAME, PREFIX_BYTES_MAX, PrefixNames } from "./prefix-names";
+import { Tally } from "./tally";
+
+/** etcd's default for `--warning-apply-duration`. */
+const SLOW_MS = 100;
+
+/** `at` is a whole second of the clock. */
+type Dated<T> = Omit<T, "secondsAgo"> & { readonly at: number };
+
+/** The second that is being counted. */
+class OpenSecond {
+  readonly tallies = byRanking(() => new Tally());
+  requests = 0;
+  writes = 0;
+  bytes = 0;
+  failed = 0;
+  totalMs = 0;
+  longestMs = 0;
+  slowest: Dated<SlowRequest> | undefined;
+
+  constructor(readonly at: number) {}
+}
+
+/** Counts the requests of clients second by second. It needs no timer: the next request or report ends a second. */
+export class ActivityMeter implements CallListener {
+  /** Seconds from the arrival of a request until it was sent to a member, and from then until its end. */
+  readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };
+  readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals() };
+  readonly #prefixes: PrefixNames;
+  #open = new OpenSecond(-Infinity);
+  /** These lists have the newest first. */
+  #seconds: Dated<Second>[] = [];
+  #ranked: Dated<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
+  #slow: Dated<SlowRequest>[] = [];
+  /** The last client's address and host. Its next request often follows at once. */
+  #address = "";
+  #host = "";
+
+  constructor(
+    { prefixDepth }: { readonly prefixDepth: number },
+    private readonly dependencies: { readonly clock: Clock },
+  ) {
+    this.#prefixes = new PrefixNames(prefixDepth);
+  }
+
+  ended(call: RoutedCall, outcome: CallOutcome | undefined): void {
+    const { address, startedAt } = call;
+    if (address === undefined) return; // the gateway's own call, such as a health check
+    const now = this.dependencies.clock.now();
+    const second = this.#secondAt(now);
+    const ms = now - startedAt;
+    const writes = call.isWrite ? 1 : 0;
+    const bytes = call.bytes.length + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
+    second.requests += 1;
+    second.writes += writes;
+    second.bytes += bytes;
+    second.totalMs += ms;
+    if (outcome?.kind !== "ok") second.failed += 1;
+    if (ms > second.longestMs) {
+      second.longestMs = ms;
+      if (ms >= SLOW_MS) second.slowest = { ...describe(call, now), at: second.at };
+    }
+    const { tallies } = second;
+    tallies.connections.add(address, writes, bytes).key ??= keyOf(call);
+    tallies.hosts.add(this.#hostOf(address), writes, bytes);
+    tallies.users.add(userOf(call), writes, bytes);
+    tallies.prefixes.add(this.#prefixes.of(call.key), writes, bytes);
+    tallies.operations.add(operationOf(call), writes, bytes);
+    const sentAt = call.attempt?.sentAt ?? now;
+    this.waits.queue.observe((sentAt - startedAt) / 1000);
+    this.waits.member.observe((now - sentAt) / 1000);
+  }
+
+  /** Returns the seconds that have ended. */
+  report(): Activity {
+    const now = this.#secondAt(this.dependencies.clock.now()).at;
+    const aged = <T>(
+      list: readonly (T & { at: number })[],
+      seconds: number,
+    ): (Omit<T, "at"> & { secondsAgo: number })[] =>
+      list
+        .filter(({ at }) => now - at <= seconds)
+        .map(({ at, ...rest }) => ({ ...rest, secondsAgo: now - at }));
+    const ranked = this.#ranked.filter(({ at }) => now - at <= RANKED_SECONDS);
+    return {
+      total: totalOf(ranked.map(({ total }) => total)),
+      rankings: byRanking((ranking) => busiest(ranked.flatMap(({ rankings }) => rankings[ranking]))),
+      seconds: aged(this.#seconds, KEPT_SECONDS),
+      slow: aged(this.#slow, KEPT_SECONDS),
+    };
+  }
+
+  /** Returns the totals since the start, for metrics. */
+  totals(ranking: "prefixes" | "users"): NamedLoad[] {
+    this.#secondAt(this.dependencies.clock.now());
+    return this.#totals[ranking].all();
+  }
+
+  #secondAt(nowMs: number): OpenSecond {
+    const at = Math.floor(nowMs / 1000);
+    if (at === this.#open.at) return this.#open;
+    if (this.#open.requests > 0) this.#close(this.#open);
+    return (this.#open = new OpenSecond(at));
+  }
+
+  #close({ at, tallies, requests, writes, bytes, failed, totalMs, longestMs, slowest }: OpenSecond): void {
+    const total = { requests, writes, bytes };
+    const sorted = byRanking((ranking) => tallies[ranking].sorted());
+    this.#totals.prefixes.add(at, sorted.prefixes, total);
+    this.#totals.users.add(at, sorted.users, total);
+    const rankings = byRanking((ranking) => sorted[ranking].slice(0, NAMES_MAX));
+    const second = { at, requests, writes, failed, totalMs: tenths(totalMs), longestMs: tenths(longestMs) };
+    this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKED_SECONDS);
+    this.#seconds = [second, ...this.#seconds].slice(0, KEPT_SECONDS);
+    if (slowest !== undefined) this.#slow = [slowest, ...this.#slow].slice(0, ROWS_MAX);
+  }
+
+  #hostOf(address: string): string {
+    if (address !== this.#address) {
+      this.#address = address;
+      this.#host = address.replace(/:\d+$/, "");
+    }
+    return this.#host;
+  }
+}
+
+function describe(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"> {
+  const { startedAt, attempt } = call;
+  const sentAt = attempt?.sentAt ?? now;
+  const inMember = memberWaitsOf(attempt?.answerHeaders);
+  const rest = Object.values(inMember).reduce((left, ms) => left - ms, now - sentAt);
+  return {
+    operation: operationOf(call),
+    key: keyOf(call),
+    client: call.address ?? "",
+    user: userOf(call),
+    ms: tenths(now - startedAt),
+    waits: { queue: tenths(sentAt - startedAt), network: tenths(Math.max(0, rest)), ...inMember },
+  };
+}
+
+function keyOf({ key }: RoutedCall): string {
+  return keyText(key.subarray(0, PREFIX_BYTES_MAX));
+}
+
+function operationOf({ kind }: RoutedCall): string {
+  return kind === "slice" ? "range" : kind;
+}
+
+function userOf({ caller }: RoutedCall): string {
+  return caller?.user || NO_NAME;
+}
+
+function tenths(ms: number): number {
+  return Math.round(ms * 10) / 10;
+}

@@ -1,0 +1,70 @@
+import type { Counter } from "@quorate/service";
+import type { ApiMethod } from "../../call/api-method";
+import type { StreamMethod } from "../../call/stream-method";
+
+export interface MessageCounters {
+  readonly received: Counter;
+  readonly sent: Counter;
+  /** Shared by all methods. */
+  readonly receivedBytes: Counter;
+  readonly sentBytes: Counter;
+}
+
+/** Counts the protobuf messages of one method, and their bytes. */
+export class MessageMeter {
+  constructor(private readonly counters: MessageCounters) {}
+
+  received(bytes: number): void {
+    this.counters.received.value += 1;
+    this.counters.receivedBytes.value += bytes;
+  }
+
+  sent(bytes: number, messages = 1): void {
+    this.counters.sent.value += messages;
+    this.counters.sentBytes.value += bytes;
+  }
+}
+
+/** Counts the request and the answer of each call. */
+export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod {
+  return (request, context, reply) => {
+    meter.received(request.length);
+    return method(request, context, (outcome) => {
+      if (outcome.kind === "ok") {
+        meter.sent(outcome.bytes.length);
+        if (outcome.parts !== undefined) outcome.parts.read = (bytes) => meter.sent(bytes, 0);
+      }
+      reply(outcome);
+    });
+  };
+}
+
+/** Counts all messages of a stream. */
+export function countedStream(method: StreamMethod, meter: MessageMeter): StreamMethod {
+  return (context, sink) => {
+    const call = method(context, {
+      send: (response) => {
+        meter.sent(response.length);
+        return sink.send(response);
+      },
+      sendShared: (responses) => {
+        const { left, takenBytes } = responses;
+        const goesOn = sink.sendShared(responses);
+        meter.sent(responses.takenBytes - takenBytes, left - responses.left);
+        return goesOn;
+      },
+      pause: () => sink.pause(),
+      resume: () => sink.resume(),
+      end: (failure) => sink.end(failure),
+    });
+    return {
+      receive: (request) => {
+        meter.received(request.length);
+        call.receive(request);
+      },
+      endOfRequests: () => call.endOfRequests(),
+      drained: () => call.drained(),
+      cancel: () => call.cancel(),
+    };
+  };
+}

@@ -1,0 +1,134 @@
+import { randomBytes } from "node:crypto";
+import type { Server } from "node:net";
+import { resolve } from "node:path";
+import { hexId, utf8, type Clock } from "@quorate/base";
+import type { Logger, MetricRegistry } from "@quorate/service";
+import type { Transport } from "@quorate/transport";
+import type { Subjects } from "@quorate/wire";
+import type { Gateway } from "../gateway";
+import { registerAuditMetrics } from "./audit-metrics";
+import type { MemberId } from "../routing/leader-view";
+import { AuditFilter } from "../middleware/audit/audit-filter";
+import { lockAuditLog } from "../middleware/audit/audit-lock";
+import { AuditLog } from "../middleware/audit/audit-log";
+import { AuditLogError } from "../middleware/audit/audit-log-error";
+import { AuditSearches } from "../middleware/audit/audit-searches";
+import { AuditServer } from "../middleware/audit/audit-server";
+import { LeaseExpiries } from "../middleware/audit/lease-expiries";
+import { RequestAudit } from "../middleware/audit/request-audit";
+
+export interface GatewayAuditOptions {
+  /** The name of the gateway. */
+  readonly name: string;
+  readonly auditLog: string;
+  readonly auditLogFileBytes: number;
+  readonly auditLogFiles: number;
+  readonly auditLogRequests: readonly string[];
+  readonly auditLogExceptUsers?: readonly string[] | undefined;
+  readonly auditLogPrefixes?: readonly string[] | undefined;
+  readonly auditLogWhenBehind: "lose" | "refuse";
+  readonly auditLogSubject: "on" | "off";
+}
+
+export interface GatewayAuditDependencies {
+  readonly clock: Clock;
+  readonly wallClock: () => number;
+  readonly logger: Pick<Logger, "info" | "error">;
+}
+
+/** The parts of a running gateway that the audit log works with. */
+export interface AuditedGateway {
+  readonly gateway: Pick<Gateway, "tracker" | "directory" | "queries">;
+  readonly homeMember: MemberId | undefined;
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly registry: MetricRegistry;
+  /** The file of the thread that searches. */
+  readonly thread: string;
+}
+
+/** The audit log of a gateway: its file, what is written there, and the answers to those who search it. */
+export class GatewayAudit {
+  readonly requests: RequestAudit;
+  readonly #path: string;
+  readonly #log: AuditLog;
+  #publish: ((line: string) => void) | undefined;
+  #server: AuditServer | undefined;
+  #expiries: LeaseExpiries | undefined;
+
+  private constructor(
+    private readonly options: GatewayAuditOptions,
+    private readonly dependencies: GatewayAuditDependencies,
+    private readonly lock: Server,
+  ) {
+    this.#path = resolve(options.auditLog);
+    this.#log = new AuditLog(
+      {
+        path: this.#path,
+        fileBytesMax: options.auditLogFileBytes,
+        filesMax: options.auditLogFiles,
+        gateway: options.name,
+      },
+      { ...dependencies, publish: (line) => this.#publish?.(line) },
+    );
+    const filter = new AuditFilter({
+      requests: options.auditLogRequests,
+      exceptUsers: options.auditLogExceptUsers ?? [],
+      prefixes: options.auditLogPrefixes ?? [],
+    });
+    this.requests = new RequestAudit(
+      { refusesWhenBehind: options.auditLogWhenBehind === "refuse" },
+      { log: this.#log, filter },
+    );
+  }
+
+  /** @throws {AuditLogError} The file can't be written, or another process writes it. */
+  static async open(
+    options: GatewayAuditOptions,
+    dependencies: GatewayAuditDependencies,
+  ): Promise<GatewayAudit> {
+    const path = resolve(options.auditLog);
+    const lock = await lockAuditLog(path);
+    try {
+      return new GatewayAudit(options, dependencies, lock);
+    } catch (cause) {
+      lock.close();
+      throw new AuditLogError(path, (cause as Error).message, { cause });
+    }
+  }
+
+  /** Begins to answer searches, and to record what happens without a request. */
+  serve({ gateway, homeMember, transport, subjects, registry, thread }: AuditedGateway): void {
+    const { name, auditLogSubject } = this.options;
+    if (auditLogSubject === "on")
+      this.#publish = (line) => void transport.publish(subjects.auditEntry, utf8(line));
+    this.#server = new AuditServer(
+      {
+        id: randomBytes(8).toString("hex"),
+        gateway: name,
+        homeMember: homeMember === undefined ? undefined : hexId(homeMember),
+      },
+      {
+        transport,
+        subjects,
+        searches: new AuditSearches(thread, this.#path),
+        members: () => gateway.directory.all.map(hexId),
+      },
+    );
+    this.#expiries = new LeaseExpiries({
+      log: this.#log,
+      queries: gateway.queries,
+      member: () => homeMember ?? gateway.tracker.leader?.member,
+      clock: this.dependencies.clock,
+    });
+    registerAuditMetrics(registry, this.#log);
+  }
+
+  /** Writes the last entries. Call it when no request runs any more. */
+  async close(): Promise<void> {
+    this.#expiries?.close();
+    this.#server?.close();
+    await this.#log.close();
+    this.lock.close();
+  }
+}

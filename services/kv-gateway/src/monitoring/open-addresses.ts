@@ -1,0 +1,48 @@
+import { isEncryptedUrl, isLocalUrl, type Logger, type TlsSettings } from "@quorate/service";
+import type { AuthView } from "../middleware/auth/auth-view";
+
+export interface OpenAddressesDependencies {
+  readonly users: Pick<AuthView, "access" | "onChange">;
+  readonly logger: Pick<Logger, "warn">;
+}
+
+/** Returns the addresses that other machines can reach, and where clients need no certificate. */
+export function openAddresses(
+  urls: readonly string[],
+  settings: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
+): readonly string[] {
+  return withoutCertificates(urls, settings).filter((url) => !isLocalUrl(url));
+}
+
+/** Returns the addresses where clients need no certificate, local ones too. */
+export function withoutCertificates(
+  urls: readonly string[],
+  { trustedCaFile, clientCertAuth }: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
+): readonly string[] {
+  const needsCertificates = clientCertAuth || trustedCaFile !== undefined;
+  return urls.filter((url) => !(needsCertificates && isEncryptedUrl(url)));
+}
+
+/**
+ * Warns of open addresses while there are no users. The cluster tells that only after the start, and authentication may be turned off
+ * later.
+ */
+export function warnOfOpenAddresses(
+  urls: readonly string[],
+  { users, logger }: OpenAddressesDependencies,
+): void {
+  if (urls.length === 0) return;
+  let wasOpen = false;
+  const check = (): void => {
+    if (users.access === undefined) return;
+    const isOpen = !users.access.state.isEnabled;
+    if (isOpen && !wasOpen)
+      logger.warn("INSECURE: whoever reaches these addresses can read and write all keys", {
+        urls,
+        remedy: "demand client certificates (--trusted-ca-file), or turn on users (etcdctl auth enable)",
+      });
+    wasOpen = isOpen;
+  };
+  users.onChange(check);
+  check();
+}

@@ -1,0 +1,92 @@
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { systemClock as clock } from "@quorate/base";
+import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
+import { MetricRegistry } from "@quorate/service";
+import type { Transport } from "@quorate/transport";
+import { withoutCertificates } from "./open-addresses";
+import type { Gateway } from "../gateway";
+import { registerCertificateMetrics, registerNamedMetrics } from "./inspection-metrics";
+import type { GatewayProcessOptions } from "../options";
+import type { MemberId } from "../routing/leader-view";
+import { Certificates, type CertificateFiles } from "./certificates";
+import { GatewayReporter } from "./gateway-reporter";
+import { UsageSampler } from "../api/inspection/usage-sampler";
+
+export interface RunningInspection extends Disposable {
+  /** The metrics whose labels name prefixes and users. */
+  readonly namedMetrics: MetricRegistry;
+}
+
+export interface InspectionDependencies {
+  readonly gateway: Gateway;
+  readonly homeMember: MemberId | undefined;
+  readonly registry: MetricRegistry;
+  readonly transport: Pick<Transport, "brokerVersion">;
+  readonly otherCertificates?: CertificateFiles;
+  readonly otherAddresses?: readonly string[];
+  readonly openPeerAddresses?: readonly string[];
+  readonly weaknesses?: GatewaySecurity["weaknesses"];
+}
+
+/** Starts what a gateway does by itself for the page and the metrics. */
+export function startInspection(
+  options: GatewayProcessOptions,
+  dependencies: InspectionDependencies,
+): RunningInspection {
+  const { gateway, homeMember, registry, transport, otherCertificates } = dependencies;
+  const openAddresses = openAddressesOf(options, dependencies);
+  const security = (): GatewaySecurity => ({
+    openAddresses,
+    weaknesses: dependencies.weaknesses ?? [],
+    hasAuditLog: options.auditLog !== undefined,
+    nodeVersion: process.versions.node,
+    brokerVersion: transport.brokerVersion?.(),
+  });
+  const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
+  // A restarted gateway of a member replaces its own note.
+  const id =
+    homeMember === undefined
+      ? randomBytes(8).toString("hex")
+      : [homeMember, options.name, options.advertiseClientUrl].join();
+  const reporter = new GatewayReporter(
+    { name: options.name, id, homeMember },
+    { gateway, certificates, security, clock },
+  );
+  const sampler = new UsageSampler(options, { api: gateway.inspection, clock });
+  const namedMetrics = new MetricRegistry();
+  registerNamedMetrics(namedMetrics, gateway.activity, sampler);
+  registerCertificateMetrics(registry, certificates);
+  return {
+    namedMetrics,
+    [Symbol.dispose]: () => {
+      reporter.close();
+      sampler.close();
+    },
+  };
+}
+
+function openAddressesOf(
+  options: GatewayProcessOptions,
+  { otherAddresses = [], openPeerAddresses = [] }: InspectionDependencies,
+): OpenAddressFacts[] {
+  const { listenClientUrl, listenClientHttpUrl = [], listenPageUrls = [], listenMetricsUrl = [] } = options;
+  const forClients = [...listenClientUrl, ...listenClientHttpUrl, ...listenPageUrls, ...otherAddresses];
+  return [
+    ...withoutCertificates(forClients, options).map((url) => ({ url, isFor: "clients" as const })),
+    ...openPeerAddresses.map((url) => ({ url, isFor: "members" as const })),
+    ...withoutCertificates(listenMetricsUrl, options).map((url) => ({ url, isFor: "metrics" as const })),
+  ];
+}
+
+function certificateFilesOf(options: GatewayProcessOptions): CertificateFiles {
+  const { certFile, autoTls, autoTlsDirectory } = options;
+  const isGenerated = autoTls && certFile === undefined && autoTlsDirectory !== undefined;
+  return {
+    "--cert-file": certFile,
+    "--auto-tls": isGenerated ? join(autoTlsDirectory, "cert.pem") : undefined,
+    "--trusted-ca-file": options.trustedCaFile,
+    "--broker-cert-file": options.brokerCertFile,
+    "--broker-trusted-ca-file": options.brokerTrustedCaFile,
+  };
+}

@@ -1,0 +1,74 @@
+import { integer, listOf, oneOf, text } from "@quorate/service";
+import { DESCRIBED_OPERATIONS } from "../middleware/audit/described-operations";
+
+/** Smaller files would be replaced all the time. */
+const FILE_BYTES_MIN = 1024 * 1024;
+
+/** The settings of the audit log that gateways and members share. */
+export const AUDIT_SETTINGS = {
+  auditLog: {
+    schema: text().optional(),
+    description: "File for the audit log: who did what to which keys. Unless given, nothing is recorded",
+  },
+  auditLogFileBytes: {
+    schema: integer(FILE_BYTES_MIN, Number.MAX_SAFE_INTEGER),
+    description:
+      "Size at which a new file of the audit log begins. The earlier ones are FILE.1, FILE.2 and so on",
+    unit: "bytes",
+    default: 100 * 1024 * 1024,
+  },
+  auditLogFiles: {
+    schema: integer(1, 10_000),
+    description: "Files of the audit log that are kept, with the current one",
+    default: 10,
+  },
+  auditLogRequests: {
+    schema: listOf(text()),
+    description:
+      "Requests in the audit log: write, read, renew (leases), login, admin, denied (all refused ones), or operations such as DeleteRange",
+    default: ["write", "admin", "denied"],
+  },
+  auditLogExceptUsers: {
+    schema: listOf(text()).optional(),
+    description: "Users whose requests are not in the audit log",
+  },
+  auditLogPrefixes: {
+    schema: listOf(text()).optional(),
+    description: "Only requests for keys with these prefixes are in the audit log, and those without keys",
+  },
+  auditLogWhenBehind: {
+    schema: oneOf("lose", "refuse"),
+    description:
+      "While the disk doesn't take the audit log: go on, and lose and count the entries that don't fit into memory (lose), or refuse the requests that would need an entry (refuse)",
+    default: "lose",
+  },
+  auditLogSubject: {
+    schema: oneOf("on", "off"),
+    description: "Publish each entry of the audit log on quorate.<cluster>.audit.entry, too",
+    default: "off",
+  },
+} as const;
+
+const KINDS = ["write", "read", "renew", "login", "admin", "denied"];
+
+/** @returns One sentence for each setting that has no effect. */
+export function checkAuditSettings({
+  auditLog,
+  auditLogRequests,
+  auditLogSubject,
+  auditLogWhenBehind,
+}: {
+  readonly auditLog?: string | undefined;
+  readonly auditLogRequests: readonly string[];
+  readonly auditLogSubject: "on" | "off";
+  readonly auditLogWhenBehind: "lose" | "refuse";
+}): string[] {
+  const known = new Set([...KINDS, ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1])]);
+  const problems = auditLogRequests
+    .filter((word) => !known.has(word))
+    .map((word) => `--audit-log-requests: ${word} is neither a kind of requests nor an operation`);
+  if (auditLog !== undefined) return problems;
+  if (auditLogSubject === "on") problems.push("--audit-log-subject on needs --audit-log");
+  if (auditLogWhenBehind === "refuse") problems.push("--audit-log-when-behind refuse needs --audit-log");
+  return problems;
+}

@@ -1,0 +1,95 @@
+import type { ActorRef, Clock, Timer } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { RequestResult, Transport } from "@quorate/transport";
+import type { SourceId } from "@quorate/watch";
+import {
+  decodePublisherElectionAnswer,
+  DecodeError,
+  encodePublisherElectionRequest,
+  type PublisherElectionAnswer,
+  type Subjects,
+} from "@quorate/wire";
+import type { PublisherElectionMessage } from "./event-publisher";
+import type { MemberId } from "../feed/node-directory";
+
+export interface PublisherCandidateOptions {
+  readonly source: SourceId;
+  /** How often the leader is asked, in milliseconds. */
+  readonly renewMs: number;
+  readonly answerMs: number;
+  /**
+   * How long this fan-out goes on publishing without an answer. The leader must wait at least as long before it elects another
+   * one, so that there is only one publisher.
+   */
+  readonly holdMs: number;
+}
+
+export interface PublisherCandidateDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+  readonly leader: () => MemberId | undefined;
+  /** Asks the nodes for the current leader. */
+  readonly findLeader: () => void;
+  readonly published: () => Revision;
+  readonly fanout: ActorRef<PublisherElectionMessage>;
+}
+
+/**
+ * Asks the leader regularly to elect this fan-out as the publisher of event subjects. Each request names the revision
+ * up to which events are published, so that a new leader learns it.
+ */
+export class PublisherCandidate {
+  #timer: Timer | undefined;
+  #heldUntil = -Infinity;
+  #closed = false;
+
+  constructor(
+    private readonly options: PublisherCandidateOptions,
+    private readonly dependencies: PublisherCandidateDependencies,
+  ) {
+    this.#ask();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+  }
+
+  #ask(): void {
+    const { source, renewMs, answerMs: timeoutMs } = this.options;
+    const { transport, subjects, clock, leader: knownLeader, published } = this.dependencies;
+    this.#timer = clock.setTimer(renewMs, () => this.#ask());
+    const leader = knownLeader();
+    if (leader === undefined) return this.#unanswered();
+    const askedAt = clock.now();
+    const holds = askedAt < this.#heldUntil;
+    const request = encodePublisherElectionRequest({ source, published: published(), holds });
+    transport.request(subjects.node(leader, "seat"), request, { timeoutMs }, (result) => {
+      if (this.#closed) return;
+      const answer = answerOf(result);
+      if (answer?.holder === undefined) return this.#unanswered();
+      const held = answer.holder === source;
+      // Counts from the request. The leader counts from its arrival, which is later.
+      this.#heldUntil = held ? askedAt + this.options.holdMs : -Infinity;
+      this.dependencies.fanout.tell({ kind: "publisher-election", held, published: answer.published });
+    });
+  }
+
+  #unanswered(): void {
+    const { clock, fanout, findLeader } = this.dependencies;
+    findLeader(); // the known leader may be out of date
+    if (clock.now() >= this.#heldUntil)
+      fanout.tell({ kind: "publisher-election", held: false, published: 0 as Revision });
+  }
+}
+
+function answerOf(result: RequestResult): PublisherElectionAnswer | undefined {
+  if (result.kind !== "answer") return undefined;
+  try {
+    return decodePublisherElectionAnswer(result.payload);
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}

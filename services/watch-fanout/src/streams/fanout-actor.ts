@@ -1,0 +1,299 @@
+import { type Actor, assertNever } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { TokenProvider } from "@quorate/tokens";
+import type { TraceContext, Tracer } from "@quorate/service";
+import {
+  WatchHub,
+  type HistoryQuery,
+  type StreamId,
+  type WatchDelivery,
+  type WatchHubOptions,
+} from "@quorate/watch";
+import type { FeedPosition, Subjects, WatchOrigin } from "@quorate/wire";
+import { WatchPermissions } from "../watch-permissions";
+import type { JsonOpenMessage } from "../json/json-requests";
+import type { JsonWatchesMessage } from "../json/json-watches";
+import {
+  EVENT_STREAM,
+  EventPublisher,
+  type EventPublisherMessage,
+  type PublisherElectionMessage,
+} from "../publishing/event-publisher";
+import { FanoutSpans } from "./fanout-spans";
+import type { FeedMessage } from "../feed/feed-follower";
+import type { HistoryMessage } from "../feed/history-reader";
+import type { RevisionMessage, RevisionQuestion } from "../feed/revision-reader";
+import {
+  SubscriberStreams,
+  type ControlMessage,
+  type OpenMessage,
+  type SubscriberStreamsDependencies,
+  type SubscriberStreamsOptions,
+} from "./subscriber-streams";
+
+export type FanoutMessage =
+  | FeedMessage
+  | HistoryMessage
+  | RevisionMessage
+  | EventPublisherMessage
+  | JsonWatchesMessage
+  | JsonOpenMessage
+  | OpenMessage
+  | ControlMessage
+  /** Time to drop subscribers that were silent for too long. */
+  | { readonly kind: "tick" };
+
+export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
+  /** Limit for events on event subjects that the broker has not confirmed. */
+  readonly eventWindowBytes: number;
+}
+
+export interface FanoutActorDependencies extends Omit<
+  SubscriberStreamsDependencies,
+  "tell" | "hub" | "origin" | "guard" | "permissions"
+> {
+  readonly tokens: TokenProvider;
+  readonly tracer: Tracer;
+  readonly subjects: Subjects;
+  /** Asks the broker to confirm all published messages. The answer comes as "flushed". */
+  readonly flush: () => void;
+  /** Passes a message to this actor in a later turn. */
+  readonly tell: (message: FanoutMessage) => void;
+  /** Called after each turn, because a watcher may need history now. */
+  readonly turnDone: () => void;
+}
+
+/**
+ * The hub that matches events to the streams of all subscribers, and the feed that it gets. Each turn sends at most one message per
+ * stream. While no node is followed there is no hub. Then new streams are refused, and existing ones are ended when
+ * their subscriber asks, because another fan-out may have a node.
+ *
+ * The hub gets no event that was written under newer users and roles than the known ones. It reads such events as history, after the
+ * forbidden watches have ended.
+ */
+export class FanoutActor implements Actor<FanoutMessage> {
+  readonly #streams: SubscriberStreams;
+  readonly #permissions: WatchPermissions;
+  readonly #eventPublisher: EventPublisher;
+  readonly #spans: FanoutSpans;
+  #hub: WatchHub | undefined;
+  #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0 };
+  /** The revision in the last position from the followed node. */
+  #toldRevision = 0 as Revision;
+  /** This fan-out would publish event subjects if authentication was off. */
+  #isSilenced = false;
+
+  constructor(
+    private readonly options: FanoutActorOptions,
+    private readonly dependencies: FanoutActorDependencies,
+  ) {
+    this.#spans = new FanoutSpans(dependencies);
+    this.#permissions = new WatchPermissions(dependencies);
+    this.#streams = new SubscriberStreams(options, {
+      ...dependencies,
+      permissions: this.#permissions,
+      hub: () => this.#hub,
+      origin: () => this.#origin,
+      guard: (id, work) => this.#guard(id, work),
+    });
+    this.#eventPublisher = new EventPublisher({ windowBytes: options.eventWindowBytes }, dependencies);
+  }
+
+  /** The history that watchers need, if any. */
+  nextHistoryQuery(): HistoryQuery | undefined {
+    return this.#permissions.areOutdated ? undefined : this.#hub?.nextHistoryQuery();
+  }
+
+  /** What the cluster must be asked now, if anything. */
+  get question(): RevisionQuestion | undefined {
+    if (this.#hub === undefined) return undefined;
+    const { areOutdated, areDoubted } = this.#permissions;
+    if (areOutdated) return { requested: 0, linearizable: false };
+    const requested = this.#streams.waitingForLeader;
+    return requested === undefined && !areDoubted
+      ? undefined
+      : { requested: requested ?? 0, linearizable: true };
+  }
+
+  /** Whether authentication is on. */
+  get arePermissionsNeeded(): boolean {
+    return this.#permissions.areNeeded;
+  }
+
+  get clusterId(): bigint {
+    return this.#origin.clusterId;
+  }
+
+  get hasWatchers(): boolean {
+    return this.#hub !== undefined && this.#hub.watcherCount > 0;
+  }
+
+  /** The revision up to which events are published on event subjects, by any fan-out. 0: unknown. */
+  get eventsPublished(): Revision {
+    return this.#eventPublisher.published;
+  }
+
+  /** The trace of a watcher that waits for history, if one is traced. */
+  get historyTrace(): TraceContext | undefined {
+    return this.#spans.catchingUp;
+  }
+
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
+  /** Called before the process ends. Plain clients then ask another fan-out at once. */
+  stop(): void {
+    this.#streams.endJson("the fan-out stops: ask again, from next_revision on");
+  }
+
+  /** An error ends the stream that caused it, or all streams. Subscribers then open theirs again, and miss no event. */
+  receive(message: FanoutMessage): void {
+    const stream =
+      message.kind === "open"
+        ? message.open.stream
+        : message.kind === "control"
+          ? message.control.stream
+          : "stream" in message
+            ? message.stream
+            : undefined;
+    this.#guard(stream, () => this.#handle(message));
+  }
+
+  #handle(message: FanoutMessage): void {
+    switch (message.kind) {
+      case "feed": {
+        const { batch, trace } = message;
+        if (trace !== undefined) this.#spans.fed(trace);
+        this.#origin = { ...this.#origin, term: Math.max(this.#origin.term, batch.term) };
+        this.#permissions.note(batch);
+        if (!batch.bare && !this.#permissions.areOutdated) return this.#hub?.feed(batch);
+        if (batch.changedPrefixes !== undefined) return this.#hub?.skipLarge(batch, batch.changedPrefixes);
+        this.#hub?.skipTo(batch.revision); // watchers read these events from history
+        return this.#hub?.compacted(batch.compactRevision);
+      }
+      case "position":
+        return this.#moveTo(message.position);
+      case "feed-lost":
+        return this.#forgetAll();
+      case "history":
+        return this.#history(message);
+      case "revision":
+        return this.#answered(message);
+      case "open":
+        this.#streams.open(message);
+        return this.#spans.created(message.open.stream, message.trace);
+      case "control":
+        this.#streams.control(message);
+        return this.#spans.created(message.control.stream, message.trace);
+      case "publisher-election":
+        return this.#elected(message);
+      case "flushed":
+        return this.#eventPublisher.flushed(this.#hub, message.arrived);
+      case "json-open":
+        return this.#streams.openJson(message);
+      case "json-sent":
+      case "json-heartbeat":
+        return this.#streams.receiveJson(message);
+      case "tick":
+        return this.#streams.tick();
+      default:
+        return assertNever(message);
+    }
+  }
+
+  turnEnded(): void {
+    let deliveries: readonly WatchDelivery[] = [];
+    this.#guard(undefined, () => (deliveries = this.#hub?.takeDeliveries() ?? []));
+    for (const delivery of deliveries) this.#guard(delivery.stream, () => this.#deliver(delivery));
+    this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
+    this.#streams.answerPositions();
+    this.dependencies.turnDone();
+  }
+
+  #moveTo(position: FeedPosition): void {
+    const { clusterId, memberId, term, revision, compactRevision } = position;
+    const isSameNode = this.#origin.memberId === memberId;
+    this.#origin = { clusterId, memberId, term };
+    this.#permissions.follow(position);
+    if (this.arePermissionsNeeded) this.#eventPublisher.silence(this.#hub, revision);
+    if (this.#hub === undefined) {
+      this.dependencies.logger.info("serving watches", { revision });
+      this.#hub = new WatchHub(this.options, position);
+      this.#eventPublisher.hubOpened(revision);
+      return;
+    }
+    // A raft-node in the same process sends positions directly, but its events travel through the broker. So a position may arrive
+    // before its events. Events that are still missing at the next position are lost.
+    const missing = isSameNode ? this.#toldRevision : revision;
+    this.#toldRevision = revision;
+    if (missing > this.#hub.revision) {
+      this.dependencies.logger.info("the feed has a gap; going on with history", {
+        from: this.#hub.revision,
+        to: missing,
+      });
+      this.#hub.skipTo(missing);
+    }
+    this.#hub.compacted(Math.min(compactRevision, this.#hub.revision) as Revision);
+  }
+
+  #answered(message: RevisionMessage): void {
+    const { requested, revision, isCurrent } = message;
+    if (this.#permissions.learn(message)) {
+      this.#streams.usersChanged();
+      if (this.arePermissionsNeeded) this.#eventPublisher.silence(this.#hub, revision);
+    }
+    // As in etcd, a cluster without users serves watches without a majority.
+    if (isCurrent || !this.#permissions.hasUsers) this.#streams.leaderAnswered(requested, revision);
+  }
+
+  /** While authentication is on, nothing is published, because every subscriber on the broker would get it. */
+  #elected(message: PublisherElectionMessage): void {
+    const isSilenced = message.held && this.arePermissionsNeeded;
+    if (isSilenced && !this.#isSilenced)
+      this.dependencies.logger.warn("authentication is on, so event subjects are silent: use watches");
+    this.#isSilenced = isSilenced;
+    this.#eventPublisher.elected(this.#hub, { ...message, held: message.held && !isSilenced });
+  }
+
+  #forgetAll(): void {
+    if (this.#hub === undefined) return;
+    this.dependencies.logger.warn("no node answers: streams are given up", { streams: this.#streams.size });
+    this.#forgetHub();
+  }
+
+  #forgetHub(): void {
+    this.#hub = undefined;
+    this.#eventPublisher.hubLost();
+    this.#streams.hubLost();
+  }
+
+  #history(message: HistoryMessage): void {
+    const { read } = message;
+    if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
+    this.#permissions.note(message);
+    if (!this.#permissions.areOutdated) this.#hub?.history(read);
+  }
+
+  #deliver(delivery: WatchDelivery): void {
+    const hub = this.#hub!;
+    if (delivery.stream === EVENT_STREAM) this.#eventPublisher.deliver(hub, delivery);
+    else this.#streams.deliver(hub, delivery);
+  }
+
+  /** @param id The stream to end after an error. `undefined`: all streams. */
+  #guard(id: StreamId | undefined, work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      const { logger } = this.dependencies;
+      if (id === undefined) {
+        logger.error("all watch streams are ended after an error", { error });
+        return this.#forgetHub();
+      }
+      logger.error("a watch stream is ended after an error", { error });
+      this.#guard(undefined, () => this.#streams.close(id));
+      if (id === EVENT_STREAM) this.#eventPublisher.hubLost();
+    }
+  }
+}

@@ -1,0 +1,331 @@
+import type { Clock } from "@quorate/base";
+import type { KeyRange, Revision } from "@quorate/mvcc";
+import type { Logger, TraceContext } from "@quorate/service";
+import type { Headers } from "@quorate/transport";
+import type { SourceId, StreamId, WatchCommand, WatchDelivery, WatchHub } from "@quorate/watch";
+import {
+  encodeWatchDelivery,
+  encodeWatchOpened,
+  type WatchControl,
+  type WatchOpen,
+  type WatchOrigin,
+} from "@quorate/wire";
+import { UNAVAILABLE, type Application, type Refusal, type WatchPermissions } from "../watch-permissions";
+import type { JsonOpenMessage } from "../json/json-requests";
+import { JsonWatches, type JsonWatchesDependencies, type JsonWatchesMessage } from "../json/json-watches";
+import { EVENT_STREAM } from "../publishing/event-publisher";
+import { startingAfter, WaitingRequests } from "./waiting-requests";
+
+export interface OpenMessage {
+  readonly kind: "open";
+  readonly open: WatchOpen;
+  /** The application that sent it. `undefined`: a gateway, which knows what its clients have seen and may read. */
+  readonly application: Application | undefined;
+  /** The subscriber can't join a message that comes in parts. */
+  readonly whole: boolean;
+  readonly reply: string;
+  readonly trace: TraceContext | undefined;
+}
+
+export interface ControlMessage {
+  readonly kind: "control";
+  readonly control: WatchControl;
+  /** As above. Without a token, the last one still counts. */
+  readonly application: Application | undefined;
+  readonly reply: string | undefined;
+  readonly trace: TraceContext | undefined;
+}
+
+export interface SubscriberStreamsOptions {
+  /** Random 64 bits per start. */
+  readonly source: SourceId;
+  /** How long a subscriber may be silent, in milliseconds. */
+  readonly streamIdleMs: number;
+  /** Streams served at once. Further ones are refused, and subscribers ask another fan-out. */
+  readonly streamsMax: number;
+}
+
+export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly permissions: WatchPermissions;
+  readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void;
+  /** Sends a message in one piece. @returns False if it is larger than the broker allows. */
+  readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
+  readonly refuse: (reply: string, refusal: Refusal) => void;
+  /** `undefined` while no node is followed. */
+  readonly hub: () => WatchHub | undefined;
+  readonly origin: () => WatchOrigin;
+  /** Does some work. An error ends this stream; without one, all streams. */
+  readonly guard: (stream: StreamId | undefined, work: () => void) => void;
+}
+
+interface Stream {
+  readonly deliver: string;
+  /** The subscriber can't join a message that comes in parts. */
+  readonly whole: boolean;
+  /** `undefined`: the subscriber is a gateway, which checks its clients itself. */
+  application: Application | undefined;
+  heardAt: number;
+}
+
+interface CommandRequest {
+  readonly id: StreamId;
+  /** The number of the first command. */
+  readonly first: number;
+  readonly commands: readonly WatchCommand[];
+}
+
+/** A request for the position of a stream. `stream` is `undefined` if the sender has no such stream. */
+interface PositionRequest {
+  readonly id: StreamId;
+  readonly stream: Stream | undefined;
+  readonly reply: string;
+}
+
+const NO_NODE: Refusal = { code: UNAVAILABLE, text: "no node is followed yet: ask again in a moment" };
+const TAKEN_STREAM: Refusal = { code: UNAVAILABLE, text: "the id of the stream is taken: use another one" };
+const TOO_MANY_STREAMS: Refusal = { code: UNAVAILABLE, text: "too many watches: ask again in a moment" };
+
+/** Limits for the window that a subscriber may ask for. */
+const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
+
+/**
+ * The streams of gateways and applications, and what applications may watch.
+ *
+ * Each kind of sender has subjects of its own, and the broker lets only gateways use theirs. Gateways have checked their clients.
+ * Applications are checked here, by the users that a linearizable read finds after the request.
+ */
+export class SubscriberStreams {
+  readonly #streams = new Map<StreamId, Stream>();
+  readonly #json: JsonWatches;
+  readonly #waiting = new WaitingRequests();
+  /** Requests of this turn. They are answered after the deliveries of their streams. */
+  #positionRequests: PositionRequest[] = [];
+
+  constructor(
+    private readonly options: SubscriberStreamsOptions,
+    private readonly dependencies: SubscriberStreamsDependencies,
+  ) {
+    this.#json = new JsonWatches(options, dependencies);
+  }
+
+  get size(): number {
+    return this.#streams.size + this.#json.size;
+  }
+
+  /** The newest request that waits for the leader to tell the revision of the store, and the users. */
+  get waitingForLeader(): number | undefined {
+    return this.#waiting.newest;
+  }
+
+  leaderAnswered(requested: number, revision: Revision): void {
+    this.#waiting.answered(requested, revision);
+  }
+
+  /** Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs. */
+  usersChanged(): void {
+    const { permissions } = this.dependencies;
+    const hub = this.dependencies.hub();
+    if (hub === undefined) return;
+    for (const [id, { application }] of this.#streams) {
+      const position = application === undefined ? hub.position(id) : undefined;
+      if (position !== undefined) this.dependencies.guard(id, () => this.deliver(hub, position));
+      if (application !== undefined && permissions.refusalOfOpen(application, hub.rangesOf(id)) !== undefined)
+        this.close(id);
+    }
+    for (const [id, application] of this.#json.applications()) {
+      const refusal = permissions.refusalOfOpen(application, hub.rangesOf(id));
+      if (refusal !== undefined) this.#json.cancel(hub, id, refusal);
+    }
+  }
+
+  open(message: OpenMessage): void {
+    const { open, application, reply } = message;
+    const refusal = this.#refusalOfStream(open.stream);
+    if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
+    if (application === undefined) return this.#serve(message);
+    this.#afterLeader(open.stream, (revision) => {
+      const forbidden = this.dependencies.permissions.refusalOfNew(application, rangesOf(open.commands));
+      if (forbidden === undefined) this.#serve(message, revision);
+      else this.dependencies.refuse(reply, forbidden);
+    });
+  }
+
+  openJson(message: JsonOpenMessage): void {
+    const { request, application } = message;
+    if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
+    if (this.#isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
+    this.#afterLeader(undefined, (revision) => {
+      const forbidden = this.dependencies.permissions.refusalOfNew(application, [request.spec.range]);
+      if (forbidden === undefined) this.#serveJson(message, revision);
+      else this.#json.refuse(message, forbidden);
+    });
+  }
+
+  receiveJson(message: JsonWatchesMessage): void {
+    const hub = this.dependencies.hub();
+    if (hub !== undefined) this.#json.receive(hub, message);
+  }
+
+  control({ control, application, reply }: ControlMessage): void {
+    const { stream: id, ack, firstCommand: first, commands, close } = control;
+    const stream = this.#streamOf(id, application);
+    if (stream !== undefined) {
+      stream.heardAt = this.dependencies.clock.now();
+      if (close) this.close(id);
+      else {
+        this.dependencies.hub()?.acknowledge(id, ack);
+        if (application?.token !== undefined && application.token !== stream.application?.token)
+          this.#changeToken(id, stream, application);
+        this.#command({ id, first, commands }, stream);
+      }
+    }
+    if (reply !== undefined && !close) this.#positionRequests.push({ id, stream, reply });
+  }
+
+  deliver(hub: WatchHub, delivery: WatchDelivery): void {
+    const origin = this.#origin;
+    if (this.#json.has(delivery.stream)) return this.#json.deliver(hub, delivery, origin);
+    const stream = this.#streams.get(delivery.stream);
+    if (stream === undefined) return;
+    const { source } = this.options;
+    const message = encodeWatchDelivery({ kind: "delivery", source, origin, delivery });
+    const { publish, publishWhole, logger } = this.dependencies;
+    if (!stream.whole) return publish(stream.deliver, message);
+    if (publishWhole(stream.deliver, message)) return;
+    logger.warn("a watch stream is ended: max_payload of the broker is too small", { bytes: message.length });
+    this.close(delivery.stream);
+  }
+
+  /** Called after the deliveries of a turn. */
+  answerPositions(): void {
+    const requests = this.#positionRequests;
+    this.#positionRequests = [];
+    for (const request of requests) this.#answer(request);
+  }
+
+  /** Drops subscribers that were silent for too long. */
+  tick(): void {
+    const { clock, hub, origin } = this.dependencies;
+    const now = clock.now();
+    const current = hub();
+    if (current !== undefined) this.#json.tick(current, now, origin());
+    const before = now - this.options.streamIdleMs;
+    for (const [id, { heardAt }] of this.#streams) if (heardAt < before) this.close(id);
+  }
+
+  close(id: StreamId): void {
+    const hub = this.dependencies.hub();
+    this.#json.end(hub, "the watch has failed: ask again, from next_revision on", [id]);
+    hub?.close(id);
+    this.#streams.delete(id);
+  }
+
+  /** Ends all watches in JSON. Other subscribers notice the end by themselves. */
+  endJson(why: string): void {
+    this.#json.end(this.dependencies.hub(), why);
+  }
+
+  /** Called when the hub is gone, and all streams with it. */
+  hubLost(): void {
+    this.endJson("the fan-out has lost the store: ask again, from next_revision on");
+    this.#waiting.clear();
+    this.#streams.clear();
+  }
+
+  /** @param revision The revision of the store, if the leader has told it after the request. */
+  #serve({ open, application, whole, reply }: OpenMessage, revision?: Revision): void {
+    const { publish, refuse, clock, hub } = this.dependencies;
+    const { stream: id, deliver, windowBytes, parts, commands } = open;
+    const refusal = this.#refusalOfStream(id); // the request may have waited
+    if (refusal !== undefined) return refuse(reply, refusal);
+    const { min, max } = STREAM_WINDOW_BYTES;
+    hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts);
+    this.#streams.set(id, { deliver, whole, application, heardAt: clock.now() });
+    this.#carryOut({ id, first: 1, commands }, revision);
+    publish(reply, encodeWatchOpened(this.options.source));
+  }
+
+  #serveJson(message: JsonOpenMessage, revision: Revision): void {
+    const { hub, clock } = this.dependencies;
+    const current = hub();
+    if (current === undefined) return this.#json.refuse(message, NO_NODE);
+    const { stream: id, create } = this.#json.open(current, message, clock.now());
+    this.#carryOut({ id, first: 1, commands: [create] }, revision);
+  }
+
+  /** Returns why there can't be a new stream with this id. */
+  #refusalOfStream(id: StreamId): Refusal | undefined {
+    const hub = this.dependencies.hub();
+    if (hub === undefined) return NO_NODE;
+    if (id === EVENT_STREAM || this.#json.reserves(id) || hub.has(id)) return TAKEN_STREAM;
+    return this.#isFull ? TOO_MANY_STREAMS : undefined;
+  }
+
+  get #origin(): WatchOrigin {
+    return { ...this.dependencies.origin(), ...this.dependencies.permissions.stamp };
+  }
+
+  get #isFull(): boolean {
+    return Math.max(this.size, this.#waiting.size) >= this.options.streamsMax;
+  }
+
+  /** Carries out a request of an application when the leader has told the revision of the store, and the users. */
+  #afterLeader(id: StreamId | undefined, carryOut: (revision: Revision) => void): void {
+    this.#waiting.add((revision) => this.dependencies.guard(id, () => carryOut(revision)));
+  }
+
+  /** A new watch of an application waits for the leader: the application may have written anywhere, and its user may have changed. */
+  #command(request: CommandRequest, stream: Stream): void {
+    const { id, commands } = request;
+    const ranges = stream.application === undefined ? [] : rangesOf(commands);
+    if (ranges.length === 0) return this.#carryOut(request);
+    this.#afterLeader(id, (revision) => {
+      if (this.#streams.get(id) !== stream) return;
+      // The subscriber opens the stream again, and is told why it may not.
+      if (this.dependencies.permissions.refusalOfNew(stream.application!, ranges) !== undefined)
+        this.close(id);
+      else this.#carryOut(request, revision);
+    });
+  }
+
+  /** @param revision Watches of new events start after it. */
+  #carryOut({ id, first, commands }: CommandRequest, revision?: Revision): void {
+    const started =
+      revision === undefined ? commands : commands.map((command) => startingAfter(command, revision));
+    this.dependencies.hub()?.command(id, first, started);
+  }
+
+  /** An application can't use the stream of a gateway, even if it knows the id. */
+  #streamOf(id: StreamId, sender: Application | undefined): Stream | undefined {
+    const stream = this.#streams.get(id);
+    const isOwn = (stream?.application === undefined) === (sender === undefined);
+    return isOwn ? stream : undefined;
+  }
+
+  /** The old token counts until the new one is checked. */
+  #changeToken(id: StreamId, stream: Stream, application: Application): void {
+    this.#afterLeader(id, () => {
+      const hub = this.dependencies.hub();
+      if (hub === undefined || this.#streams.get(id) !== stream) return;
+      if (this.dependencies.permissions.refusalOfNew(application, hub.rangesOf(id)) !== undefined)
+        this.close(id);
+      else stream.application = application;
+    });
+  }
+
+  #answer({ id, stream, reply }: PositionRequest): void {
+    const { publish, hub } = this.dependencies;
+    const { source } = this.options;
+    const isServed = stream !== undefined && this.#streams.get(id) === stream;
+    const delivery = isServed ? hub()?.position(id) : undefined;
+    if (delivery === undefined)
+      return publish(reply, encodeWatchDelivery({ kind: "unknown", source, stream: id }));
+    publish(reply, encodeWatchDelivery({ kind: "delivery", source, origin: this.#origin, delivery }));
+  }
+}
+
+function rangesOf(commands: readonly WatchCommand[]): readonly KeyRange[] {
+  return commands.flatMap((command) => (command.kind === "create" ? [command.spec.range] : []));
+}
