@@ -28,11 +28,11 @@ import {
 import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
 import { parseGatewayOptions } from "../../services/kv-gateway/dist/options.js";
 import { parseMemberOptions } from "../../services/member/dist/options/member-options.js";
-import { PeerTraffic } from "../../services/raft-node/dist/consensus/peer-traffic.js";
-import { waitHistograms } from "../../services/raft-node/dist/inspection/request-waits.js";
-import { registerNodeMetrics } from "../../services/raft-node/dist/metrics/node-metrics.js";
-import { RoundTrips } from "../../services/raft-node/dist/metrics/round-trips.js";
-import { ThreadMeters } from "../../services/raft-node/dist/metrics/thread-meters.js";
+import { PeerTraffic } from "../../services/raft-node/dist/meters/peer-traffic.js";
+import { waitHistograms } from "../../services/raft-node/dist/meters/request-waits.js";
+import { registerNodeMetrics } from "../../services/raft-node/dist/monitoring/node-metrics.js";
+import { RoundTrips } from "../../services/raft-node/dist/monitoring/round-trips.js";
+import { ThreadMeters } from "../../services/raft-node/dist/meters/thread-meters.js";
 import { parseNodeOptions } from "../../services/raft-node/dist/options.js";
 import { parseFanoutOptions } from "../../services/watch-fanout/dist/options.js";
 import { clientLibraryPage } from "./client-library-page.mjs";

@@ -78,7 +78,7 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
   {
     name: "deliveries-repeated",
     breaks: "a proposal that the broker delivers twice is applied once",
-    file: "services/raft-node/src/node-server.ts",
+    file: "services/raft-node/src/server/node-server.ts",
     find: "if (!this.#deliveries.first(request.gateway, request.sequence)) return;",
     replace: "",
     suites: ["simulation", "unit:raft-node/node-server"],

@@ -133,7 +133,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "vote-forgotten-at-restart",
     breaks: "a vote survives a restart",
-    file: "libs/raft/src/roles/member.ts",
+    file: "libs/raft/src/member/member.ts",
     find: "this.#vote = start.hardState.vote;",
     replace: "this.#vote = undefined;",
     suites: CORE,
@@ -258,7 +258,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "votes-ignore-repair",
     breaks: "a member that lost entries votes only for members that have them",
-    file: "libs/raft/src/roles/member.ts",
+    file: "libs/raft/src/member/member.ts",
     find: "return this.log.isUpToDate(last) && this.repair.permits(last);",
     replace: "return this.log.isUpToDate(last);",
     suites: ["simulation", "unit:raft/repair.spec", "transcripts"],
@@ -266,7 +266,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "campaigns-in-repair",
     breaks: "a member that lost entries does not lead",
-    file: "libs/raft/src/roles/member.ts",
+    file: "libs/raft/src/member/member.ts",
     find: "return this.isVoter && this.stateIsWhole && !this.repair.active;",
     replace: "return this.isVoter && this.stateIsWhole;",
     suites: ["simulation", "unit:raft/repair.spec", "transcripts"],
@@ -290,7 +290,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "campaigns-in-outdated-configuration",
     breaks: "no member campaigns before it has applied a committed configuration",
-    file: "libs/raft/src/roles/member.ts",
+    file: "libs/raft/src/member/member.ts",
     find: "return this.mayLead && knowsVoters;",
     replace: "return this.mayLead;",
     suites: CORE,

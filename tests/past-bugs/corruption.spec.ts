@@ -13,7 +13,7 @@ import {
 } from "@quorate/wire";
 import { putRequest } from "../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../libs/state-machine/testing/state-fixture";
-import type { NodeView } from "../../services/raft-node/src/consensus/raft-actor";
+import type { NodeView } from "../../services/raft-node/src/messages/raft-messages";
 import { HashCheck } from "../../services/raft-node/src/integrity/hash-check";
 import { judgeHashes, type HashVerdict } from "../../services/raft-node/src/integrity/hash-verdict";
 import { SmallCluster } from "../simulation/small-cluster";

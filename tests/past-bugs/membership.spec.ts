@@ -7,7 +7,7 @@ import {
   type Membership,
   type MembershipChange,
 } from "../../libs/state-machine/src/membership/membership";
-import { judgeReconfiguration } from "../../services/raft-node/src/membership/reconfiguration-check";
+import { judgeReconfiguration } from "../../services/raft-node/src/consensus/reconfiguration-check";
 import { Retirement } from "../../services/raft-node/src/membership/retirement";
 import { linesWith, RaftScene } from "./raft-scene";
 

@@ -11,16 +11,11 @@ import {
   type LogStorage,
 } from "@quorate/storage";
 import { logOf } from "../../libs/raft/testing/log-fixtures";
-import {
-  LogWriterActor,
-  type LogWriterReport,
-} from "../../services/raft-node/src/consensus/log-writer-actor";
-import { AnchorKeeper } from "../../services/raft-node/src/consensus/anchor/anchor-keeper";
-import {
-  anchorFindings,
-  decideStart,
-  type StartDecision,
-} from "../../services/raft-node/src/startup/start-up";
+import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
+import type { LogWriterReport } from "../../services/raft-node/src/messages/log-writer-messages";
+import { AnchorKeeper } from "../../services/raft-node/src/log/anchor-keeper";
+import { anchorFindings } from "../../services/raft-node/src/log/log-end";
+import { decideStart, type StartDecision } from "../../services/raft-node/src/startup/start-up";
 import { linesWith, RaftScene } from "./raft-scene";
 
 const [SELF, ...OTHERS] = [1n, 2n, 3n] as [MemberId, MemberId, MemberId];

@@ -1,6 +1,6 @@
 import type { EntryId, MemberId, Term } from "@quorate/raft";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
-import type { AppliedState } from "../../services/raft-node/src/snapshots/applied-state";
+import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import type { Clock } from "@quorate/base";
 
 /** The term of a candidate and the end of its log, from its vote request. */

@@ -4,7 +4,7 @@ import type { InboundMessage } from "@quorate/transport";
 import { decodePeerEnvelope } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { ApplierMessage } from "../../services/raft-node/src/apply/applier-actor";
-import type { LogWriterMessage } from "../../services/raft-node/src/consensus/log-writer-actor";
+import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { SimulatedStart } from "./simulated-start";
 

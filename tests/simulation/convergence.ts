@@ -10,7 +10,7 @@ import {
 } from "@quorate/mvcc";
 import { CLUSTER_VERSION_MAX, STATE_COLUMNS } from "@quorate/state-machine";
 import type { NodeStatus } from "@quorate/wire";
-import type { AppliedState } from "../../services/raft-node/src/snapshots/applied-state";
+import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { HistoryViolation } from "../checkers/violation";
 import type { SimulatedMember } from "./simulated-member";
 

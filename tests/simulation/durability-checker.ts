@@ -4,7 +4,7 @@ import type { MemoryLogDisk } from "@quorate/storage";
 import { decodePeerEnvelope } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { ApplierMessage } from "../../services/raft-node/src/apply/applier-actor";
-import type { LogWriterMessage } from "../../services/raft-node/src/consensus/log-writer-actor";
+import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { StartDecision } from "../../services/raft-node/src/startup/start-up";
 import { isAtLeast } from "./log-order";
 import type { Campaign, CheckedMember } from "./checked-member";

@@ -14,7 +14,7 @@ import {
 } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/apply/applier-actor";
-import type { LogWriterMessage } from "../../services/raft-node/src/consensus/log-writer-actor";
+import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 
 /** Tolerates rounding errors of clocks with a wrong rate. */
 const ROUNDING_MS = 0.001;

@@ -3,7 +3,7 @@ import type { Entry } from "@quorate/raft";
 import type { LogFacts, Logger } from "@quorate/service";
 import { decodeRawCommandBatch } from "@quorate/wire";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/apply/applier-actor";
-import type { LogWriterMessage } from "../../services/raft-node/src/consensus/log-writer-actor";
+import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
 import type { Mark, Marks } from "./marks";
 

@@ -3,7 +3,7 @@ import type { Entry, LogIndex, Term } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
 import { decodeProposeRequest, decodeProposeResponse, decodeRawCommandBatch } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
-import type { LogWriterMessage } from "../../services/raft-node/src/consensus/log-writer-actor";
+import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { CheckedMember } from "./checked-member";
 
 interface Proposal {

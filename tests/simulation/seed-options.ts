@@ -1,7 +1,7 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
-import type { QuotaOptions } from "../../services/raft-node/src/apply/quota-actor";
-import type { AutoCompaction } from "../../services/raft-node/src/apply/auto-compaction";
+import type { QuotaOptions } from "../../services/raft-node/src/space/quota-actor";
+import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { SimulatedClientOptions } from "./simulated-client";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
 import { limitsOf, type SmallLimits } from "./small-limits";

@@ -1,7 +1,7 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateMachineOptions } from "@quorate/state-machine";
-import type { QuotaOptions } from "../../services/raft-node/src/apply/quota-actor";
-import type { AutoCompaction } from "../../services/raft-node/src/apply/auto-compaction";
+import type { QuotaOptions } from "../../services/raft-node/src/space/quota-actor";
+import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { LaneSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";
 

@@ -13,8 +13,9 @@ import {
   planNewCluster,
   type NewClusterPlan,
 } from "../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
-import { AppliedState } from "../../services/raft-node/src/snapshots/applied-state";
-import { anchorFindings, decideStart } from "../../services/raft-node/src/startup/start-up";
+import { AppliedState } from "../../services/raft-node/src/disk/applied-state";
+import { anchorFindings } from "../../services/raft-node/src/log/log-end";
+import { decideStart } from "../../services/raft-node/src/startup/start-up";
 import { BuildChoice } from "./build-choice";
 import { isAtLeast } from "./log-order";
 import { Marks } from "./marks";

@@ -8,17 +8,17 @@ import {
   type ApplierMessage,
   type ApplierReport,
 } from "../../services/raft-node/src/apply/applier-actor";
-import {
-  LogWriterActor,
-  type LogWriterBegun,
-  type LogWriterMessage,
-  type LogWriterReport,
-} from "../../services/raft-node/src/consensus/log-writer-actor";
-import { AnchorKeeper } from "../../services/raft-node/src/consensus/anchor/anchor-keeper";
+import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
+import type {
+  LogWriterBegun,
+  LogWriterMessage,
+  LogWriterReport,
+} from "../../services/raft-node/src/messages/log-writer-messages";
+import { AnchorKeeper } from "../../services/raft-node/src/log/anchor-keeper";
 import { NO_DEATHS } from "../../services/raft-node/src/apply/apply-crashes";
-import { waitHistograms } from "../../services/raft-node/src/inspection/request-waits";
+import { waitHistograms } from "../../services/raft-node/src/meters/request-waits";
 import { RaftNode } from "../../services/raft-node/src/raft-node";
-import type { AppliedState } from "../../services/raft-node/src/snapshots/applied-state";
+import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { SnapshotHandler } from "../../services/raft-node/src/snapshots/snapshot-handler";
 import { FailStop } from "./fail-stop";
 import { LeaseChecker } from "./lease-checker";

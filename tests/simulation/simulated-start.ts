@@ -1,5 +1,5 @@
 import type { LogStorage, SlottedAnchor } from "@quorate/storage";
-import type { AppliedState } from "../../services/raft-node/src/snapshots/applied-state";
+import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import type { HoldMarks } from "../../services/raft-node/src/apply/hold-mark";
 import type { StartDecision } from "../../services/raft-node/src/startup/start-up";
 

@@ -8,7 +8,7 @@ import { checkOptions, type RaftOptions } from "./options";
 import { CandidateRole } from "./roles/candidate";
 import { FollowerRole } from "./roles/follower";
 import { LeaderRole } from "./roles/leader";
-import { RaftMember } from "./roles/member";
+import { RaftMember } from "./member/member";
 import type { RoleBehaviour, Transitions } from "./roles/role-behaviour";
 import { answerPreVote, answerVote, isSticky } from "./roles/votes";
 import { IncomingSnapshot } from "./snapshot/incoming-snapshot";

@@ -1,7 +1,8 @@
 import { utf8 } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
 import { StateMachine } from "../src/state-machine";
-import type { CommittedEntry, StateBatch, StateView } from "../src/types";
+import type { CommittedEntry } from "../src/types";
+import type { StateBatch, StateView } from "../src/columns";
 
 /*
  * Measures an update in the state machine alone, with a store that costs nothing. Run the compiled file with node. The target for a

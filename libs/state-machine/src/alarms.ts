@@ -2,16 +2,8 @@ import { afterPrefix, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import { mayPut } from "@quorate/mvcc";
 import { SINCE } from "./cluster-version";
 import type { Membership } from "./membership/membership";
-import type {
-  Alarm,
-  AlarmError,
-  AlarmRequest,
-  AlarmsResponse,
-  AlarmType,
-  Command,
-  StateBatch,
-  StateView,
-} from "./types";
+import type { Alarm, AlarmError, AlarmRequest, AlarmsResponse, AlarmType, Command } from "./types";
+import type { StateBatch, StateView } from "./columns";
 
 /*
  * The rows of alarms in `meta`, one per active alarm, with an empty value:

@@ -1,9 +1,17 @@
 import { EMPTY_BYTES, equalBytes, utf8 } from "@quorate/base";
-import { AccessControl, AUTH_FORMAT, changeAuth, decodeAuth, encodeAuth, NO_AUTH } from "@quorate/auth";
-import type { AuthCommand, AuthError, AuthState } from "@quorate/auth";
+import {
+  AccessControl,
+  AUTH_FORMAT,
+  changeAuth,
+  decodeAuth,
+  encodeAuth,
+  NO_AUTH,
+  type AuthCommand,
+  type AuthError,
+  type AuthState,
+} from "@quorate/auth";
 import { assertKnownFormat } from "./cluster-version";
-import type { StateColumn } from "./columns";
-import type { StateBatch, StateView } from "./types";
+import type { StateColumn, StateBatch, StateView } from "./columns";
 
 /** The row of `meta` with all users and roles. Missing: there have never been any. */
 const AUTH = utf8("auth");

@@ -1,5 +1,5 @@
 import { binaryString } from "@quorate/base";
-import type { MvccColumn } from "@quorate/mvcc";
+import type { MvccColumn, ReadView, WriteBatch } from "@quorate/mvcc";
 
 /** The columns of applied state. `meta` holds the applied position and the store's revisions, in the same batch. */
 export type StateColumn = MvccColumn | "lease" | "meta";
@@ -129,3 +129,8 @@ export function isExportedColumn(column: string): column is ExportedColumn {
 function columnsWith(isWanted: (use: ColumnUse) => boolean): readonly StateColumn[] {
   return STATE_COLUMNS.filter((column) => isWanted(COLUMN_USES[column]));
 }
+
+/** The store as the state machine reads it: see `ReadView`. */
+export type StateView = ReadView<StateColumn>;
+
+export type StateBatch = WriteBatch<StateColumn>;

@@ -16,7 +16,9 @@ export {
   STATE_COLUMNS,
   type ColumnUse,
   type MetaRow,
+  type StateBatch,
   type StateColumn,
+  type StateView,
 } from "./columns";
 export { comparedValue } from "./compared-value";
 export { RESTORED_REVISION_MAX } from "./last-revision";

@@ -10,7 +10,8 @@ import {
   recordOf,
 } from "./lease-rows";
 import { storedLeaseKeys } from "./leases";
-import type { LeaseChange, StateBatch, StateView } from "./types";
+import type { LeaseChange } from "./types";
+import type { StateBatch, StateView } from "./columns";
 
 /**
  * The leases during one apply batch: those in the store with the changes of the batch. A lease is read when a command names it, so

@@ -1,7 +1,7 @@
 import { ByteArena, copyOf } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf, userKeyOfAttachment } from "./lease-rows";
-import type { StateView } from "./types";
+import type { StateView } from "./columns";
 
 /** Every lease in the store, without its keys. O(leases). */
 export function storedLeases(view: StateView): LeaseRecord[] {

@@ -18,7 +18,8 @@ import {
   type ValueLayout,
 } from "@quorate/mvcc";
 import { assertKnownFormat, CLUSTER_VERSION_FIRST, SINCE } from "./cluster-version";
-import type { AppliedPosition, StateBatch, StateView } from "./types";
+import type { AppliedPosition } from "./types";
+import type { StateBatch, StateView } from "./columns";
 
 /*
  * The rows of `meta`. Numbers are big endian; revisions that may be -1 are stored plus one.

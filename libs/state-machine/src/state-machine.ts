@@ -56,7 +56,7 @@ import { encodeLeaseChanges, LeaseSession } from "./lease-session";
 import { storedLeaseKeys, storedLeases } from "./leases";
 import type { Membership } from "./membership/membership";
 import { loadMembership } from "./membership/membership-row";
-import { MembershipSession } from "./membership/membership-session";
+import { MembershipSession } from "./membership-session";
 import {
   loadCompaction,
   loadFormat,
@@ -83,12 +83,11 @@ import type {
   CommittedEntry,
   ReadCommand,
   ReadOutcome,
-  StateBatch,
   KeyValueHashStart,
   StateError,
-  StateView,
   StoreCondition,
 } from "./types";
+import type { StateBatch, StateView } from "./columns";
 
 export interface StateMachineOptions {
   /** Maximum size of an event row. Default 64 KiB. A larger event gets its own row. */

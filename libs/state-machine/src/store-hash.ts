@@ -1,7 +1,6 @@
 import { crc32c, EMPTY_BYTES, utf8 } from "@quorate/base";
 import { workOf, type HashRun, type RowIterator } from "@quorate/mvcc";
-import { HASHED_COLUMNS } from "./columns";
-import type { StateView } from "./types";
+import { HASHED_COLUMNS, type StateView } from "./columns";
 
 /**
  * CRC-32C over every row of the current store, for tests. Like etcd's Hash it covers local data such as compaction progress, so

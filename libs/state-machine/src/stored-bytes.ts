@@ -1,6 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { DATA_COLUMNS } from "./columns";
-import type { StateView } from "./types";
+import { DATA_COLUMNS, type StateView } from "./columns";
 
 /** Bytes of all keys and values that count towards the quota. Reads the whole store. */
 export function countStoredBytes(view: StateView): number {

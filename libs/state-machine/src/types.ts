@@ -13,16 +13,12 @@ import type {
   RangeRequest,
   RangeTooLargeError,
   RangeResponse,
-  ReadView,
   Revision,
   SortedRange,
   TxnRequest,
   TxnResponse,
-  WriteBatch,
 } from "@quorate/mvcc";
-
 import type { ApplyReport } from "./apply-reports";
-import type { StateColumn } from "./columns";
 import type { Membership, MembershipError, MembershipRequest } from "./membership/membership";
 
 /** The commands that the log can hold. Each gets at most one revision. */
@@ -294,8 +290,3 @@ export type KeyValueHashStart =
       readonly at: Pick<AppliedPosition, "revision" | "compactRevision">;
     }
   | { readonly ok: false; readonly error: StateError };
-
-/** The store as the state machine reads it: see `ReadView`. */
-export type StateView = ReadView<StateColumn>;
-
-export type StateBatch = WriteBatch<StateColumn>;

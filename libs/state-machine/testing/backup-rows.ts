@@ -6,8 +6,8 @@ import {
   FULL_BACKUP_COLUMNS,
   INCREMENTAL_BACKUP_COLUMNS,
   type StateColumn,
+  type StateView,
 } from "../src/columns";
-import type { StateView } from "../src/types";
 
 /** The rows of a full backup. */
 export function fullRows(view: StateView): RestoredRows[] {

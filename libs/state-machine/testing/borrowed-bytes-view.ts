@@ -1,7 +1,6 @@
 import { copyOf } from "@quorate/base";
 import type { RowIterator, ScanOptions } from "@quorate/mvcc";
-import type { StateColumn } from "../src/columns";
-import type { StateView } from "../src/types";
+import type { StateColumn, StateView } from "../src/columns";
 
 const POISON = 0xee;
 

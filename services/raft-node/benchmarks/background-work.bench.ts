@@ -7,7 +7,7 @@ import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import { ResponseEncoder } from "@quorate/wire";
-import { ThreadMeters } from "../src/metrics/thread-meters";
+import { ThreadMeters } from "../src/meters/thread-meters";
 import { BACKGROUND_WORK_DEFAULTS, BackgroundWork } from "../src/apply/background-work";
 
 /**

@@ -26,7 +26,7 @@ import {
 } from "@quorate/storage";
 import { decodeSnapshotChunk, decodeSnapshotRows } from "@quorate/wire";
 import { FORMATS } from "./formats";
-import { AppliedState } from "./snapshots/applied-state";
+import { AppliedState } from "./disk/applied-state";
 import { SnapshotHandler } from "./snapshots/snapshot-handler";
 
 describe("the formats of this build", () => {

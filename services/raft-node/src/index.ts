@@ -1,5 +1,5 @@
-export { logEndOf } from "./consensus/anchor/log-end";
-export { hasBegun, LOG_DIRECTORY } from "./startup/data-directory";
+export { LOG_DIRECTORY, logEndOf } from "./log/log-end";
+export { hasBegun } from "./startup/data-directory";
 export { EXIT } from "./exit-codes";
 export { awaitFounding } from "./startup/founding/await-founding";
 export type { FoundingDecision } from "./startup/founding/decide-founding";

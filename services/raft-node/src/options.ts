@@ -19,8 +19,8 @@ import {
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName, type ClusterName } from "@quorate/wire";
-import type { AlarmClearing } from "./apply/quota-actor";
-import { parseAutoCompaction, type AutoCompaction, type AutoCompactionMode } from "./apply/auto-compaction";
+import type { AlarmClearing } from "./space/quota-actor";
+import { parseAutoCompaction, type AutoCompaction, type AutoCompactionMode } from "./space/auto-compaction";
 import { STORE_SETTINGS } from "./store-settings";
 
 export interface InitialMember {

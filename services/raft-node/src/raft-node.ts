@@ -4,31 +4,30 @@ import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
-import { ApplyFailures } from "./apply/apply-failures";
-import type { AutoCompaction } from "./apply/auto-compaction";
-import { autoCompactionTicker } from "./apply/auto-compactor-actor";
-import { QuotaActor, type QuotaOptions } from "./apply/quota-actor";
+import { ApplyFailures } from "./integrity/apply-failures";
+import type { AutoCompaction } from "./space/auto-compaction";
+import { autoCompactionTicker } from "./space/auto-compactor-actor";
+import { QuotaActor, type QuotaOptions } from "./space/quota-actor";
 import {
   Consensus,
   initialConfiguration,
   type ConsensusDependencies,
   type ConsensusOptions,
 } from "./consensus/consensus";
-import type { LogWriterReport } from "./consensus/log-writer-actor";
-import type { NodeView } from "./consensus/raft-actor";
-import type { PeerTraffic } from "./consensus/peer-traffic";
+import type { LogWriterReport } from "./messages/log-writer-messages";
+import type { NodeView, RaftMessage } from "./messages/raft-messages";
+import type { PeerTraffic } from "./meters/peer-traffic";
 import type { ReadCounts } from "./consensus/reads";
-import { Ticker } from "./consensus/ticker";
+import { Ticker } from "./messages/ticker";
 import { Integrity, type IntegrityOptions } from "./integrity/integrity";
-import { MaintenanceServer } from "./integrity/maintenance-server";
+import { MaintenanceServer } from "./server/maintenance-server";
 import { ExpiredLeases } from "./leases/expired-leases";
 import { createLessor, type LessorMessage } from "./leases/lessor-actor";
 import { MembershipTasks } from "./membership/membership-tasks";
-import { NodeServer, type NodeServerDependencies } from "./node-server";
+import { NodeServer, type NodeServerDependencies } from "./server/node-server";
 import { createSnapshots, type Snapshots, type SnapshotsOptions } from "./snapshots/snapshots";
 import { FeedServer } from "./watch-feed/feed-server";
-import type { ApplierReport } from "./apply/applier-messages";
-import type { RaftMessage } from "./consensus/raft-messages";
+import type { ApplierReport } from "./messages/applier-messages";
 
 export interface RaftNodeOptions extends ConsensusOptions, Omit<SnapshotsOptions, "clusterId" | "memberId"> {
   readonly quota: QuotaOptions;

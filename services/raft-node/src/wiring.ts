@@ -6,13 +6,13 @@ import { explainFence, fenceOf } from "@quorate/storage";
 import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
-import { machineFacts } from "./inspection/machine-facts";
-import { waitHistograms } from "./inspection/request-waits";
-import type { FoundDamage } from "./integrity/damage";
-import { FencedError } from "./integrity/fenced-error";
-import { registerNodeMetrics } from "./metrics/node-metrics";
-import { RoundTrips } from "./metrics/round-trips";
-import { ThreadMeters } from "./metrics/thread-meters";
+import { machineFacts } from "./monitoring/machine-facts";
+import { waitHistograms } from "./meters/request-waits";
+import { type FoundDamage, FencedError } from "./disk/damage";
+import { registerNodeMetrics } from "./monitoring/node-metrics";
+import type { MeasuredNode } from "./monitoring/page-metrics";
+import { RoundTrips } from "./monitoring/round-trips";
+import { ThreadMeters } from "./meters/thread-meters";
 import type { NodeOptions } from "./options";
 import { electionPrng } from "./consensus/election-prng";
 import { RaftNode, type RaftNodeDependencies, type RaftNodeOptions } from "./raft-node";
@@ -29,14 +29,9 @@ import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { refuseHalfRestored } from "./startup/restore/restoring-mark";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
 
-export interface RunningNode {
+export interface RunningNode extends MeasuredNode {
   readonly incarnation: number;
   readonly readiness: Readiness;
-  status(): NodeStatus;
-  /** The metrics that only the member can measure, as text. */
-  metrics(): string;
-  /** How many leaders the member has seen. */
-  leaders(): number;
   stop(): Promise<void>;
   /** See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;

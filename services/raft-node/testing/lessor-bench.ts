@@ -12,8 +12,8 @@ import {
   type NodeAnswer,
 } from "@quorate/wire";
 import { LessorActor } from "../src/leases/lessor-actor";
-import type { ApplierMessage } from "../src/apply/applier-messages";
-import type { RaftMessage } from "../src/consensus/raft-messages";
+import type { ApplierMessage } from "../src/messages/applier-messages";
+import type { RaftMessage } from "../src/messages/raft-messages";
 
 type Confirm = Extract<RaftMessage, { kind: "confirm" }>;
 type Propose = Extract<RaftMessage, { kind: "propose" }>;

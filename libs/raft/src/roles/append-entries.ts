@@ -1,7 +1,7 @@
 import { invariant } from "@quorate/base";
 import type { AppendMessage, AppendResponse } from "../message";
 import type { Entry, LogIndex } from "../types";
-import type { RaftMember } from "./member";
+import type { RaftMember } from "../member/member";
 
 /** "damaged": an entry in the message does not match its hash. The message is treated as lost. */
 export type AppendResult = AppendResponse["outcome"] | { readonly kind: "damaged" };

@@ -5,7 +5,7 @@ import type { IncomingSnapshot } from "../snapshot/incoming-snapshot";
 import { NO_HOLD } from "../snapshot/log-compaction";
 import type { LogIndex, MemberId } from "../types";
 import { appendEntries } from "./append-entries";
-import type { RaftMember } from "./member";
+import type { RaftMember } from "../member/member";
 import type { RoleBehaviour, Transitions } from "./role-behaviour";
 
 type Heartbeat = Extract<Message, { kind: "heartbeat" }>;

@@ -10,7 +10,7 @@ import type { PeerStatus } from "../status";
 import { Rounds } from "../tracker/rounds";
 import { Tracker } from "../tracker/tracker";
 import type { Configuration, Entry, EntryType, LogIndex, MemberId, StateView, Term } from "../types";
-import type { RaftMember } from "./member";
+import type { RaftMember } from "../member/member";
 import { isVoter } from "../quorum/quorum";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";

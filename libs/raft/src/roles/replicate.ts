@@ -1,7 +1,7 @@
 import { entrySize } from "../log/entry-size";
 import type { Peer } from "../tracker/peer";
 import type { Entry, LogIndex, MemberId } from "../types";
-import type { RaftMember } from "./member";
+import type { RaftMember } from "../member/member";
 
 /** Sends a peer what it may get now: new entries within its window, a new commit index, or a probe. */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {

@@ -1,6 +1,6 @@
 import type { Message } from "../message";
 import type { MemberId } from "../types";
-import type { RaftMember } from "./member";
+import type { RaftMember } from "../member/member";
 import type { RoleBehaviour } from "./role-behaviour";
 
 type PreVote = Extract<Message, { kind: "pre-vote" }>;

@@ -1,7 +1,7 @@
 import { invariant } from "@quorate/base";
 import type { Applier } from "../applier";
 import type { InstallSnapshotMessage } from "../message";
-import type { RaftMember } from "../roles/member";
+import type { RaftMember } from "../member/member";
 import type { Configuration, LogIndex, MemberId, SnapshotHead, Term } from "../types";
 
 /**

@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/base";
-import type { RaftMember } from "../roles/member";
+import type { RaftMember } from "../member/member";
 import type { LogIndex } from "../types";
 
 /** Log entries that other members still need, as the current role knows them. */

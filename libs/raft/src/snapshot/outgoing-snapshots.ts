@@ -1,4 +1,4 @@
-import type { RaftMember } from "../roles/member";
+import type { RaftMember } from "../member/member";
 import type { Peer } from "../tracker/peer";
 import type { LogIndex, MemberId } from "../types";
 

@@ -1,6 +1,6 @@
 import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import type { StateBatch, StateView } from "../types";
+import type { StateBatch, StateView } from "../columns";
 import { assertApplicable, assertKnownFormat, CLUSTER_VERSION_FIRST } from "../cluster-version";
 import { UNFOUNDED, type ClusterMember, type Membership } from "./membership";
 

@@ -1,5 +1,4 @@
-import type { StateColumn } from "../columns";
-import type { StateBatch, StateView } from "../types";
+import type { StateColumn, StateBatch, StateView } from "../columns";
 
 /** A store that nothing else uses during the restore. Writes are visible at once. */
 export interface RestoringStore extends StateView {

@@ -16,15 +16,7 @@ import {
   type TakesParts,
 } from "@quorate/wire";
 import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
-
-/** More parts of a large answer, for `LargeAnswers` on the main thread. The first report of an answer has no parts. */
-export interface AnswerPartsReport {
-  readonly kind: "answer-parts";
-  readonly id: bigint;
-  readonly parts: readonly Uint8Array[];
-  /** No more parts follow. */
-  readonly complete: boolean;
-}
+import type { AnswerPartsReport } from "../messages/applier-messages";
 
 export interface AnswerEncoderOptions {
   /** The id of the first answer. Must differ between starts, or a gateway could mix up two answers. */

@@ -1,13 +1,6 @@
 import type { ActorRef } from "@quorate/base";
-import { isRequestFault } from "../apply/request-fault";
-
-/** An exception ended one answer. Everything else goes on. */
-export interface AnswerFailedReport {
-  readonly kind: "answer-failed";
-  /** The request that has no answer. */
-  readonly what: string;
-  readonly why: string;
-}
+import { isRequestFault } from "../disk/damage";
+import type { AnswerFailedReport } from "../messages/applier-messages";
 
 /**
  * Reports an exception that was thrown while an answer was made.

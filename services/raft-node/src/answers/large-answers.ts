@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
 import { encodeAnswerPart, type AnswerPartRequest } from "@quorate/wire";
-import type { AnswerPartsReport } from "./answer-encoder";
+import type { AnswerPartsReport } from "../messages/applier-messages";
 
 /** A gateway repeats its request as long as its client waits. After this long without a request the answer is dropped. */
 const FORGET_AFTER_MS = 60_000;

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { ReaderMessage } from "./reader-actor";
 import { LateReads, APPLIER_SILENCE_MS, READING_SILENCE_MS } from "./late-reads";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 const TERM = 3 as Term;
 

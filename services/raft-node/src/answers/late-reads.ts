@@ -1,6 +1,6 @@
 import type { ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { ReaderMessage } from "./reader-actor";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 export interface LateReadsDependencies {
   readonly applier: ActorRef<ApplierMessage>;

@@ -14,7 +14,7 @@ import {
 import type { AnswerEncoder, ResultEncoder } from "./answer-encoder";
 import { answerFailed } from "./answer-failure";
 import type { AnswerMemory } from "./answer-memory";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 export interface ReadAnswersOptions {
   /**

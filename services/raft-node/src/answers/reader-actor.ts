@@ -3,9 +3,8 @@ import type { MemberId } from "@quorate/raft";
 import { loadPosition, StateMachine, type StateView } from "@quorate/state-machine";
 import { decodeReadRequest, ResponseEncoder } from "@quorate/wire";
 import { AnswerEncoder } from "./answer-encoder";
-import type { AnswerFailedReport } from "./answer-failure";
+import type { AnswerFailedReport, ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { ReadAnswers, type ReadAnswersOptions } from "./read-answers";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
 
 export type ReaderMessage = Extract<ApplierMessage, { kind: "read" }>;
 export type ReaderReport = Extract<ApplierReport, { kind: "read-result" }>;

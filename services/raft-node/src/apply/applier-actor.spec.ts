@@ -26,10 +26,10 @@ import { NO_DEATHS } from "./apply-crashes";
 import { BATCH_COST_MAX } from "./entry-applier";
 import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
 import { MemoryHoldMarks } from "./hold-mark";
-import { AppliedState } from "../snapshots/applied-state";
+import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import { ApplierActor } from "./applier-actor";
-import type { ApplierMessage, ApplierReport } from "./applier-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 const TERM = 3 as Term;
 

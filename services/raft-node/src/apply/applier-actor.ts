@@ -11,16 +11,16 @@ import { AnswerEncoder, type AnswerEncoderOptions, type ResultEncoder } from "..
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
 import { FeedSource } from "../watch-feed/feed-source";
 import { KeptHistory } from "../watch-feed/kept-history";
-import { Scrub } from "../integrity/scrub";
-import { StatePass } from "../integrity/state-pass";
-import { ThreadMeters } from "../metrics/thread-meters";
+import { Scrub } from "../disk/scrub";
+import { StatePass } from "./state-pass";
+import { ThreadMeters } from "../meters/thread-meters";
 import { AnswerMemory } from "../answers/answer-memory";
 import { ReadAnswers, type ReadAnswersOptions } from "../answers/read-answers";
-import type { AppliedState } from "../snapshots/applied-state";
+import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
-import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "./applier-messages";
+import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
 
-export type { ApplierMessage, ApplierReport } from "./applier-messages";
+export type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 export interface ApplierOptions extends ReadAnswersOptions, AnswerEncoderOptions {
   readonly clusterId: bigint;

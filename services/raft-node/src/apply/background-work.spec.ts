@@ -10,7 +10,7 @@ import {
   saturatingNumber,
   type MaintenanceQuery,
 } from "@quorate/wire";
-import { ThreadMeters } from "../metrics/thread-meters";
+import { ThreadMeters } from "../meters/thread-meters";
 import { BackgroundWork, type BackgroundWorkDependencies } from "./background-work";
 
 const TERM = 3 as Term;

@@ -2,13 +2,18 @@ import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer } from 
 import type { HashRun, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { encodeReadResponse, failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
-import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
-import { UsageQueries } from "../inspection/usage-queries";
-import type { ThreadMeters } from "../metrics/thread-meters";
-import type { AppliedState } from "../snapshots/applied-state";
+import { answerFailed } from "../answers/answer-failure";
+import type {
+  AnswerFailedReport,
+  ApplierMessage,
+  CompactionReport,
+  MaintenanceReport,
+} from "../messages/applier-messages";
+import { UsageQueries } from "./usage-queries";
+import type { ThreadMeters } from "../meters/thread-meters";
+import type { AppliedState } from "../disk/applied-state";
 import type { KeptHistory } from "../watch-feed/kept-history";
 import { KeyCounting } from "./key-counting";
-import type { ApplierMessage, CompactionReport, MaintenanceReport } from "./applier-messages";
 
 export interface BackgroundWorkOptions {
   /** Limit of one step in rows of ordinary size, and the pause between steps in milliseconds. */

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BOOT_FILE, replaceFile } from "@quorate/storage";
-import { bootId } from "../startup/boot-id";
+import { bootId } from "../disk/boot-id";
 
 interface BootMark {
   readonly boot: string;

@@ -8,16 +8,15 @@ import {
   type StateColumn,
 } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
-import type { ThreadMeters } from "../metrics/thread-meters";
-import type { AppliedState } from "../snapshots/applied-state";
+import type { ThreadMeters } from "../meters/thread-meters";
+import type { AppliedState } from "../disk/applied-state";
 import type { ApplyCrashes } from "./apply-crashes";
-import { describeRequests, type ApplyFailureReport } from "./apply-failure";
+import { describeRequests, failingRequests } from "./failing-requests";
+import type { ApplyFailureReport, ApplyMessage } from "../messages/applier-messages";
 import { committedEntry, withVoided } from "./committed-entries";
-import { failingRequests } from "./failing-requests";
 import { HeldEntry } from "./held-entry";
 import type { HoldMark, HoldMarks } from "./hold-mark";
-import { isRequestFault } from "./request-fault";
-import type { ApplyMessage } from "./applier-messages";
+import { isRequestFault } from "../disk/damage";
 
 /** Entries that were applied together, and are in the store now. */
 export interface Applied {

@@ -1,7 +1,9 @@
 import type { CommittedEntry } from "@quorate/state-machine";
-import type { AppliedState } from "../snapshots/applied-state";
+import { textOf } from "@quorate/base";
+import type { AppliedState } from "../disk/applied-state";
 import { withVoided } from "./committed-entries";
-import { isRequestFault } from "./request-fault";
+import { isRequestFault } from "../disk/damage";
+import type { FailingRequest } from "../messages/applier-messages";
 
 /** An entry with more failing requests than this is voided as a whole, because each one costs several trials. */
 const FAILING_MAX = 16;
@@ -50,4 +52,35 @@ function firstFailing(state: AppliedState, entry: CommittedEntry): number | unde
 
 function tryOut(state: AppliedState, entry: CommittedEntry): void {
   state.stateMachineOn(state.store).apply([entry], state.store.batch());
+}
+
+const KEY_PREFIX_BYTES = 32;
+
+export function describeRequests(
+  { commands }: CommittedEntry,
+  positions: readonly number[],
+): FailingRequest[] {
+  return positions.map((position) => {
+    const command = commands[position]!;
+    const found = { keys: 0, values: 0, first: undefined as Uint8Array | undefined };
+    measure(command.request, found);
+    const keyPrefix = found.first === undefined ? "" : textOf(found.first.subarray(0, KEY_PREFIX_BYTES));
+    return { position, kind: command.kind, keyBytes: found.keys, valueBytes: found.values, keyPrefix };
+  });
+}
+
+/** Requests of all kinds name their fields `key` and `value`, at any depth. */
+function measure(
+  part: unknown,
+  found: { keys: number; values: number; first: Uint8Array | undefined },
+): void {
+  if (typeof part !== "object" || part === null || part instanceof Uint8Array) return;
+  for (const [name, value] of Object.entries(part)) {
+    if (!(value instanceof Uint8Array)) measure(value, found);
+    else if (name === "value") found.values += value.length;
+    else {
+      found.keys += value.length;
+      found.first ??= value;
+    }
+  }
 }

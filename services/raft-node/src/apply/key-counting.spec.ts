@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { ThreadMeters } from "../metrics/thread-meters";
+import { ThreadMeters } from "../meters/thread-meters";
 import { KeyCounting } from "./key-counting";
 
 const PAUSE_MS = 10;

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { StateMachine } from "@quorate/state-machine";
-import type { ThreadMeters } from "../metrics/thread-meters";
+import type { ThreadMeters } from "../meters/thread-meters";
 
 export interface KeyCountingDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */

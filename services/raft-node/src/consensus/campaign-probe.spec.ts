@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/service";
 import { CampaignProbe } from "./campaign-probe";
-import type { RaftMessage } from "./raft-messages";
+import type { RaftMessage } from "../messages/raft-messages";
 
 const [A, B, C, LEARNER] = [1n, 2n, 3n, 9n] as MemberId[] as [MemberId, MemberId, MemberId, MemberId];
 const TERM = 4 as Term;

@@ -1,7 +1,7 @@
 import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
 import type { MemberId, Message, Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import type { LeadershipChange, RaftMessage } from "./raft-messages";
+import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 
 export interface CampaignProbeOptions {
   readonly memberId: MemberId;

@@ -21,11 +21,11 @@ import { EntryTraces } from "./entry-traces";
 import { HeartbeatSaver } from "./heartbeat-saver";
 import { describeLeader, LeaderNotices } from "./leader-notices";
 import { PeerLink, type PeerLinkDependencies } from "./peer-link";
-import { RaftActor, type NodeView, type RaftActorDependencies } from "./raft-actor";
+import { RaftActor, type RaftActorDependencies } from "./raft-actor";
+import type { NodeView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
 import type { ReadCounts } from "./reads";
-import { Ticker } from "./ticker";
-import type { Answer } from "../apply/applier-messages";
-import type { LeadershipChange, RaftMessage } from "./raft-messages";
+import { Ticker } from "../messages/ticker";
+import type { Answer } from "../messages/applier-messages";
 
 export interface ConsensusOptions {
   readonly raft: RaftOptions;

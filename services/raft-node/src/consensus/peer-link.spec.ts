@@ -10,7 +10,7 @@ import {
   type PeerEnvelope,
 } from "@quorate/wire";
 import { PeerLink } from "./peer-link";
-import type { RaftMessage } from "./raft-messages";
+import type { RaftMessage } from "../messages/raft-messages";
 
 const [A, B] = [0xan as MemberId, 0xbn as MemberId];
 const SUBJECTS = new Subjects(parseClusterName("c"));

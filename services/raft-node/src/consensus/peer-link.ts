@@ -11,8 +11,8 @@ import {
   type Subjects,
 } from "@quorate/wire";
 import type { EntryTraces } from "./entry-traces";
-import { PeerTraffic } from "./peer-traffic";
-import type { RaftMessage } from "./raft-messages";
+import { PeerTraffic } from "../meters/peer-traffic";
+import type { RaftMessage } from "../messages/raft-messages";
 
 export interface PeerLinkOptions {
   readonly clusterId: bigint;

@@ -1,6 +1,7 @@
 import type { EntryId, LogIndex, Term } from "@quorate/raft";
 import { decodeProposeResponse, type NodeAnswer } from "@quorate/wire";
-import { Proposals, type LeadershipView } from "./proposals";
+import { Proposals } from "./proposals";
+import type { LeadershipView } from "../messages/raft-messages";
 
 const VIEW: LeadershipView = { term: 4 as Term, leader: undefined };
 const RESPONSE = Uint8Array.of(1, 2, 3);

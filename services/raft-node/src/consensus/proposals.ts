@@ -1,30 +1,12 @@
-import type { EntryId, LogIndex, MemberId, RefusalReason, Term } from "@quorate/raft";
+import type { EntryId, LogIndex, RefusalReason, Term } from "@quorate/raft";
 import type { TraceContext } from "@quorate/service";
-import {
-  encodeProposeResponse,
-  type AnswerAs,
-  type RefusalReason as WireReason,
-  type TakesParts,
-} from "@quorate/wire";
-import type { RequestSteps } from "./request-span";
-import type { Answer, PendingAnswer } from "../apply/applier-messages";
-
-/** The sender of a request. `answer` is called once at most, and never if the outcome is not known here. */
-export interface Requester {
-  readonly answer: (response: Uint8Array) => void;
-  readonly span: RequestSteps | undefined;
-  readonly answerAs?: AnswerAs;
-  readonly takesParts?: TakesParts;
-}
+import { encodeProposeResponse, type RefusalReason as WireReason } from "@quorate/wire";
+import type { RequestSteps } from "../meters/request-span";
+import type { Answer, PendingAnswer } from "../messages/applier-messages";
+import type { Requester, LeadershipView } from "../messages/raft-messages";
 
 interface Pending extends Requester {
   readonly term: Term;
-}
-
-/** Part of a refusal, so that the gateway can find the leader. */
-export interface LeadershipView {
-  readonly term: Term;
-  readonly leader: MemberId | undefined;
 }
 
 /**

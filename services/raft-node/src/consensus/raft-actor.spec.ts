@@ -11,11 +11,12 @@ import {
 import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
 import { MemoryAnchor, MemoryAnchorDisk, MemoryLogDisk, MemoryLogStorage } from "@quorate/storage";
 import { decodeCommandBatch, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
-import { AnchorKeeper } from "./anchor/anchor-keeper";
-import { LogWriterActor, type LogWriterReport } from "./log-writer-actor";
-import { QuotaActor } from "../apply/quota-actor";
+import { AnchorKeeper } from "../log/anchor-keeper";
+import { LogWriterActor } from "../log/log-writer-actor";
+import type { LogWriterReport } from "../messages/log-writer-messages";
+import { QuotaActor } from "../space/quota-actor";
 import { RaftActor } from "./raft-actor";
-import type { LeadershipChange, RaftMessage } from "./raft-messages";
+import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 
 const SELF = 1n as MemberId;
 const QUOTA = 10_000;

@@ -1,26 +1,23 @@
 import { type Actor, type ActorRef, assertNever, type Clock } from "@quorate/base";
-import type {
-  Configuration,
-  EntryId,
-  Envelope,
-  LogIndex,
-  Raft,
-  RaftEffect,
-  RaftStatus,
-  Term,
-} from "@quorate/raft";
+import type { Configuration, EntryId, Envelope, LogIndex, Raft, RaftEffect, Term } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
 import type { TraceContext } from "@quorate/service";
 import { DiskStall } from "./disk-stall";
 import type { EntryTraces } from "./entry-traces";
-import { MembershipChanges } from "../membership/membership-changes";
-import { Proposals, refusal, type Requester, type LeadershipView } from "./proposals";
-import type { LeadershipChange, RaftMessage } from "./raft-messages";
+import { MembershipChanges } from "./membership-changes";
+import { Proposals, refusal } from "./proposals";
+import type {
+  Requester,
+  LeadershipView,
+  LeadershipChange,
+  RaftMessage,
+  NodeView,
+} from "../messages/raft-messages";
 import { type ReadCounts, Reads } from "./reads";
 import type { LessorMessage } from "../leases/lessor-actor";
-import type { LogWriterMessage } from "./log-writer-actor";
-import type { QuotaActor } from "../apply/quota-actor";
-import type { Answer, ApplierMessage, ApplierReport } from "../apply/applier-messages";
+import type { LogWriterMessage } from "../messages/log-writer-messages";
+import type { QuotaActor } from "../space/quota-actor";
+import type { Answer, ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 type Installed = Extract<ApplierReport, { kind: "snapshot-installed" }>;
 
@@ -66,14 +63,6 @@ export interface RaftActorDependencies {
   readonly condition: StoreCondition;
   readonly clock: Clock;
   readonly traces?: EntryTraces | undefined;
-}
-
-/** The part of a member's status that the Raft loop knows. */
-export interface NodeView {
-  readonly raft: RaftStatus;
-  readonly position: AppliedPosition;
-  readonly databaseBytes: number;
-  readonly condition: StoreCondition;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { LogIndex, Term } from "@quorate/raft";
-import type { ApplierMessage } from "../apply/applier-messages";
+import type { ApplierMessage } from "../messages/applier-messages";
 import { Reads } from "./reads";
 
 const TERM = 3 as Term;

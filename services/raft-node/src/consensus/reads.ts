@@ -1,8 +1,8 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { LogIndex, Term } from "@quorate/raft";
 import { encodeReadResponse } from "@quorate/wire";
-import type { Requester, LeadershipView } from "./proposals";
-import type { ApplierMessage } from "../apply/applier-messages";
+import type { Requester, LeadershipView } from "../messages/raft-messages";
+import type { ApplierMessage } from "../messages/applier-messages";
 
 interface Waiting extends Requester {
   readonly request: Uint8Array;

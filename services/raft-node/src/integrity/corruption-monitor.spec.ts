@@ -3,10 +3,9 @@ import type { MemberId, Role, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/service";
 import { decodeCommandBatch, type IntegrityNote } from "@quorate/wire";
-import type { AlarmClearing } from "../apply/quota-actor";
-import type { NodeView } from "../consensus/raft-actor";
+import type { AlarmClearing } from "../space/quota-actor";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { CorruptionMonitor } from "./corruption-monitor";
-import type { RaftMessage } from "../consensus/raft-messages";
 
 const [SELF, B, C] = [1n, 2n, 3n] as MemberId[] as [MemberId, MemberId, MemberId];
 const WHY = "a block is damaged";

@@ -9,12 +9,11 @@ import {
   type EffectDigest,
   type IntegrityNote,
 } from "@quorate/wire";
-import type { AlarmClearing } from "../apply/quota-actor";
-import type { NodeView } from "../consensus/raft-actor";
+import type { AlarmClearing } from "../space/quota-actor";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { EffectComparison } from "./effect-comparison";
 import { EffectHistory } from "./effect-history";
 import type { HashVerdict } from "./hash-verdict";
-import type { RaftMessage } from "../consensus/raft-messages";
 
 export interface CorruptionMonitorOptions {
   readonly memberId: MemberId;

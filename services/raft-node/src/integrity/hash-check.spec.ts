@@ -10,7 +10,7 @@ import {
   parseClusterName,
   Subjects,
 } from "@quorate/wire";
-import type { NodeView } from "../consensus/raft-actor";
+import type { NodeView } from "../messages/raft-messages";
 import { HashCheck } from "./hash-check";
 import type { HashVerdict } from "./hash-verdict";
 

@@ -3,7 +3,7 @@ import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import type { NodeView } from "../consensus/raft-actor";
+import type { NodeView } from "../messages/raft-messages";
 import { askHashes, type HashKind, type HashPlace } from "./hash-round";
 import { judgeHashes, type HashVerdict } from "./hash-verdict";
 

@@ -2,10 +2,10 @@ import type { MemberId } from "@quorate/raft";
 import type { AppliedPosition } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { EffectDigest, IntegrityNote, IntegrityStatus, Subjects } from "@quorate/wire";
-import type { AlarmClearing } from "../apply/quota-actor";
+import type { AlarmClearing } from "../space/quota-actor";
 import { CorruptionMonitor, type CorruptionMonitorDependencies } from "./corruption-monitor";
 import { HashCheck } from "./hash-check";
-import type { ScrubReport } from "./scrub";
+import type { ScrubReport } from "../messages/log-writer-messages";
 
 /** Options for the checks of a running member. Times are in milliseconds. */
 export interface IntegrityOptions {

@@ -7,7 +7,7 @@ import {
   type Result,
   type TakesParts,
 } from "@quorate/wire";
-import type { Requester, LeadershipView } from "../consensus/proposals";
+import type { Requester, LeadershipView } from "../messages/raft-messages";
 
 /** A gateway's queries about leases, which get one common answer. */
 export class LeaseQueryBatch {

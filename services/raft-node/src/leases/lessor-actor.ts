@@ -16,10 +16,9 @@ import {
   type Result,
 } from "@quorate/wire";
 import { LeaseQueryBatch, type LeaseWaiter } from "./lease-query-batch";
-import { startOwnSpan, type RequestSpan } from "../consensus/request-span";
-import type { Requester, LeadershipView } from "../consensus/proposals";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
-import type { LeadershipChange, RaftMessage } from "../consensus/raft-messages";
+import { startOwnSpan, type RequestSpan } from "../meters/request-span";
+import type { Requester, LeadershipView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 export type LessorMessage =
   /** Time to look for expired leases. */

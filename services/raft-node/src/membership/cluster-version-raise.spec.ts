@@ -1,7 +1,7 @@
 import type { MemberId, Role } from "@quorate/raft";
 import { UNFOUNDED, type Membership } from "@quorate/state-machine";
 import { ClusterVersionRaise } from "./cluster-version-raise";
-import type { RaftMessage } from "../consensus/raft-messages";
+import type { RaftMessage } from "../messages/raft-messages";
 
 const [SELF, VOTER, LEARNER] = [1n as MemberId, 2n as MemberId, 3n as MemberId];
 const MEMBERSHIP: Membership = {

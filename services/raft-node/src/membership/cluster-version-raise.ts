@@ -1,7 +1,7 @@
 import { type ActorRef, minOf } from "@quorate/base";
 import { membersOf, type MemberId, type PeerStatus, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import type { RaftMessage } from "../consensus/raft-messages";
+import type { RaftMessage } from "../messages/raft-messages";
 
 /** The part of the Raft status that is needed here. */
 interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {

@@ -4,11 +4,10 @@ import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
-import type { NodeView } from "../consensus/raft-actor";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { AttributePublisher } from "./attribute-publisher";
 import { ClusterVersionRaise } from "./cluster-version-raise";
 import { Retirement } from "./retirement";
-import type { RaftMessage } from "../consensus/raft-messages";
 
 export interface MembershipTasksOptions {
   readonly memberId: MemberId;

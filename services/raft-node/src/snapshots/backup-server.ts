@@ -2,7 +2,7 @@ import type { ActorRef } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import { decodeBackupRequest, DecodeError, type BackupRequest, type Subjects } from "@quorate/wire";
-import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
+import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 export interface BackupServerOptions {
   readonly memberId: MemberId;

@@ -2,9 +2,10 @@ import type { ActorRef, Clock, Timer } from "@quorate/base";
 import { firstEventRow, type Revision } from "@quorate/mvcc";
 import { FULL_BACKUP_COLUMNS, INCREMENTAL_BACKUP_COLUMNS, withoutTokenKey } from "@quorate/state-machine";
 import { encodeSnapshotGone } from "@quorate/wire";
-import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
-import type { AppliedState } from "./applied-state";
-import type { SnapshotReport } from "./snapshot-messages";
+import { answerFailed } from "../answers/answer-failure";
+import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { AppliedState } from "../disk/applied-state";
+import type { SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotView } from "./snapshot-view";
 
 export interface BackupViewsOptions {

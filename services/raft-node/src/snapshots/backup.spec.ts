@@ -15,7 +15,7 @@ import {
   Subjects,
   type SnapshotChunk,
 } from "@quorate/wire";
-import { AppliedState } from "./applied-state";
+import { AppliedState } from "../disk/applied-state";
 import { BackupServer } from "./backup-server";
 import { SnapshotHandler } from "./snapshot-handler";
 

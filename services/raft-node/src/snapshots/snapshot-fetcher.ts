@@ -9,7 +9,7 @@ import {
   type SnapshotChunk,
   type Subjects,
 } from "@quorate/wire";
-import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
+import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 export interface SnapshotFetcherOptions {
   readonly clusterId: bigint;

@@ -1,8 +1,8 @@
 import { type ActorRef, assertNever, type Clock } from "@quorate/base";
-import type { AnswerFailedReport } from "../answers/answer-failure";
-import type { AppliedState } from "./applied-state";
+import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { AppliedState } from "../disk/applied-state";
 import { BackupViews } from "./backup-views";
-import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
+import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";
 import { SnapshotViews } from "./snapshot-views";
 

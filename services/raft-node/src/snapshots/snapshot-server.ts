@@ -8,7 +8,7 @@ import {
   type SnapshotChunkRequest,
   type Subjects,
 } from "@quorate/wire";
-import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
+import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 export interface SnapshotServerOptions {
   readonly clusterId: bigint;

@@ -9,9 +9,10 @@ import {
   decodeSnapshotRows,
   type SnapshotSummary,
 } from "@quorate/wire";
-import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
-import type { AppliedState } from "./applied-state";
-import type { SnapshotReport } from "./snapshot-messages";
+import { answerFailed } from "../answers/answer-failure";
+import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { AppliedState } from "../disk/applied-state";
+import type { SnapshotReport } from "../messages/snapshot-messages";
 
 export interface SnapshotStagingDependencies {
   readonly state: AppliedState;

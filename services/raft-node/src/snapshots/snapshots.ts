@@ -5,7 +5,7 @@ import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { BackupServer } from "./backup-server";
 import { SnapshotFetcher, type SnapshotFetcherDependencies } from "./snapshot-fetcher";
-import type { SnapshotMessage } from "./snapshot-messages";
+import type { SnapshotMessage } from "../messages/snapshot-messages";
 import { SnapshotServer } from "./snapshot-server";
 
 export interface SnapshotsOptions {

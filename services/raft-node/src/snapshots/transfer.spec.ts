@@ -13,11 +13,11 @@ import {
   decodeCommandBatch,
   encodeCommandBatch,
 } from "@quorate/wire";
-import { AppliedState } from "./applied-state";
+import { AppliedState } from "../disk/applied-state";
 import { SnapshotServer } from "./snapshot-server";
 import { SnapshotFetcher } from "./snapshot-fetcher";
 import { SnapshotHandler } from "./snapshot-handler";
-import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
+import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 const [SENDER, RECEIVER] = [0xa1n as MemberId, 0xa2n as MemberId];
 const CLUSTER = 0xc1n;

@@ -5,10 +5,7 @@ import type { Configuration } from "@quorate/raft";
 import { StorageIdentityError, type LogFoundation } from "@quorate/storage";
 import { prepareFounding, readFoundingRecord } from "./founding/founding-record";
 import type { NodeOptions } from "../options";
-
-/** Names in the data directory. The applied state is in `state/`. */
-export const ANCHOR_FILE = "anchor";
-export const LOG_DIRECTORY = "raft";
+import { ANCHOR_FILE, LOG_DIRECTORY } from "../log/log-end";
 
 /**
  * Whether this start must create the member. A member with the state "new" or "join" creates its directory once. After

@@ -5,10 +5,10 @@ import type { Logger } from "@quorate/service";
 import type { LogStart } from "@quorate/storage";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { LateReads } from "../answers/late-reads";
-import type { LogWriterMessage, LogWriterReport } from "../consensus/log-writer-actor";
-import { announceDamage } from "../integrity/announce-damage";
-import { DamagedStateError, isDamage } from "../integrity/damage";
-import type { ThreadMeters } from "../metrics/thread-meters";
+import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
+import { announceDamage } from "./announce-damage";
+import { DamagedStateError, isDamage } from "../disk/damage";
+import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 import type { LogFindings } from "../threads/log-writer-port";
 import {
@@ -21,7 +21,7 @@ import {
 } from "../threads/start-threads";
 import { foundation, isNewMember } from "./data-directory";
 import { decideStart, type StartDecision } from "./start-up";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 export interface OpenDataDependencies {
   /** Folder of the compiled thread files. */

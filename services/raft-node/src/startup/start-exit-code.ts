@@ -8,8 +8,7 @@ import {
   TransportConfigurationError,
 } from "@quorate/transport-nats";
 import { EXIT } from "../exit-codes";
-import { DamagedStateError } from "../integrity/damage";
-import { FencedError } from "../integrity/fenced-error";
+import { DamagedStateError, FencedError } from "../disk/damage";
 import { ThreadStartError } from "../threads/thread-ref";
 import { MemberClaimedError } from "./member-claim";
 

@@ -11,22 +11,12 @@ import type { AppliedPosition, Membership } from "@quorate/state-machine";
 import {
   StorageCorruptionError,
   StorageIdentityError,
-  type Anchor,
   type AnchorRecord,
   type LogPosition,
   type LogStart,
-  type LogStorage,
 } from "@quorate/storage";
-import type { AnchorBeginning } from "../consensus/anchor/anchor-keeper";
-
-/** The anchor found beside a log. */
-export interface AnchorFindings {
-  readonly record: AnchorRecord | undefined;
-  /** How many of its two slots are damaged. */
-  readonly damagedSlots: number;
-  /** The entry in the log at the anchor's index. `undefined`: it is missing, or compacted. */
-  readonly inLog: LogPosition | undefined;
-}
+import type { AnchorBeginning } from "../messages/log-writer-messages";
+import { type AnchorFindings, endOf } from "../log/log-end";
 
 export interface StartFindings {
   readonly start: LogStart;
@@ -75,30 +65,6 @@ export function decideStart(place: string, findings: StartFindings): StartDecisi
     hardState,
     promised,
   };
-}
-
-/**
- * Looks up the anchor's entry in the log.
- *
- * @throws {StorageCorruptionError} that entry is damaged.
- */
-export function anchorFindings(anchor: Anchor, log: Pick<LogStorage, "start" | "read">): AnchorFindings {
-  const { found: record, damagedSlots } = anchor;
-  if (record === undefined) return { record, damagedSlots, inLog: undefined };
-  const { compacted, compactedChain } = log.start;
-  const { index } = record.last;
-  if (index === compacted.index)
-    return { record, damagedSlots, inLog: { at: compacted, chain: compactedChain } };
-  const entry = index <= endOf(log.start).at.index ? log.read(index, index, 1)[0] : undefined;
-  const inLog = entry && { at: { term: entry.term, index: entry.index }, chain: entry.chain };
-  return { record, damagedSlots, inLog };
-}
-
-/** Returns the last entry of the log. */
-export function endOf(start: LogStart): LogPosition {
-  const last = start.tail.at(-1);
-  if (last === undefined) return { at: start.compacted, chain: start.compactedChain };
-  return { at: { term: last.term, index: last.index }, chain: last.chain };
 }
 
 /** Returns the newest entry that must have been in the log, if the log ends before it. */

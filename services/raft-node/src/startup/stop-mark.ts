@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { bootId } from "./boot-id";
+import { bootId } from "../disk/boot-id";
 
 /** Written when a member has stopped in order, and removed by its next start. */
 const STOP_FILE = "stopped.json";

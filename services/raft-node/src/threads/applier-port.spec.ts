@@ -1,7 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, Term } from "@quorate/raft";
 import { packApplierReport, unpackApplierReport } from "./applier-port";
-import type { ApplierReport } from "../apply/applier-messages";
+import type { ApplierReport } from "../messages/applier-messages";
 
 const span = {
   prevRevision: 6 as Revision,

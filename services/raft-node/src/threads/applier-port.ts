@@ -4,7 +4,7 @@ import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state
 import { packEntries, unpackEntries, type PackedEntries } from "./packed-entries";
 import { packLeases, unpackLeases, type PackedLeases } from "./packed-leases";
 import type { Posted } from "./posted";
-import type { ApplierMessage, ApplierReport, PendingAnswer } from "../apply/applier-messages";
+import type { ApplierMessage, ApplierReport, PendingAnswer } from "../messages/applier-messages";
 
 /** Messages that are posted to the applier thread. Entries are packed. */
 export type PostedApplierMessage =

@@ -2,8 +2,8 @@ import { assertNever } from "@quorate/base";
 import type { HardState, LogIndex, LogRestart } from "@quorate/raft";
 import type { LogStart } from "@quorate/storage";
 import type { WalDamage } from "@quorate/storage-rocksdb";
-import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../consensus/log-writer-actor";
-import type { AnchorFindings } from "../startup/start-up";
+import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
+import type { AnchorFindings } from "../log/log-end";
 import { packEntries, unpackEntries, type PackedEntries } from "./packed-entries";
 import type { Posted } from "./posted";
 

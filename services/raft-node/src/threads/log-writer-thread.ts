@@ -5,12 +5,11 @@ import { SlottedAnchor, StorageIdentityError, type LogIdentity } from "@quorate/
 import { checkWal, RocksLogStorage } from "@quorate/storage-rocksdb";
 import type { Configuration } from "@quorate/raft";
 import { systemClock } from "@quorate/base";
-import { LogWriterActor, type LogWriterOptions } from "../consensus/log-writer-actor";
-import { AnchorFile } from "../consensus/anchor/anchor-file";
-import { AnchorKeeper, type AnchorKeeperOptions } from "../consensus/anchor/anchor-keeper";
-import { ThreadMeters } from "../metrics/thread-meters";
-import { ANCHOR_FILE, LOG_DIRECTORY } from "../startup/data-directory";
-import { anchorFindings } from "../startup/start-up";
+import { LogWriterActor, type LogWriterOptions } from "../log/log-writer-actor";
+import { AnchorFile } from "../log/anchor-file";
+import { AnchorKeeper, type AnchorKeeperOptions } from "../log/anchor-keeper";
+import { ThreadMeters } from "../meters/thread-meters";
+import { ANCHOR_FILE, LOG_DIRECTORY, anchorFindings } from "../log/log-end";
 import { packLogWriterReport, unpackLogWriterMessage, type LogFindings } from "./log-writer-port";
 import { runThread } from "./thread-main";
 

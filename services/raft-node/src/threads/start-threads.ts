@@ -8,8 +8,8 @@ import type { DatabaseShare } from "@quorate/storage-rocksdb";
 import { REUSED_BYTES_MIN } from "../answers/answer-memory";
 import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
 import { BACKGROUND_WORK_DEFAULTS } from "../apply/background-work";
-import type { LogWriterMessage, LogWriterReport } from "../consensus/log-writer-actor";
-import type { ThreadMeters } from "../metrics/thread-meters";
+import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
+import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 import { packApplierMessage, unpackApplierReport, type PostedReport } from "./applier-port";
 import type { ApplierThreadData } from "./applier-thread";
@@ -22,7 +22,7 @@ import {
 import type { LogWriterThreadData } from "./log-writer-thread";
 import type { ReaderThreadData } from "./reader-thread";
 import { ThreadRef } from "./thread-ref";
-import type { ApplierMessage, ApplierReport } from "../apply/applier-messages";
+import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 /** Chunks of a snapshot in flight. Sender and receiver each need memory for this many chunks. */
 export const SNAPSHOT_WINDOW_CHUNKS = 8;

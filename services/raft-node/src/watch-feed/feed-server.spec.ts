@@ -16,9 +16,8 @@ import {
   Subjects,
   type FeedSpan,
 } from "@quorate/wire";
-import type { ApplierMessage } from "../apply/applier-messages";
-import type { NodeView } from "../consensus/raft-actor";
-import type { RaftMessage } from "../consensus/raft-messages";
+import type { ApplierMessage } from "../messages/applier-messages";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { FeedServer } from "./feed-server";
 
 const memberId = 1n as MemberId;

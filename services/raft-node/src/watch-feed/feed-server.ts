@@ -19,12 +19,11 @@ import {
   type PublisherElectionAnswer,
   type Subjects,
 } from "@quorate/wire";
-import type { NodeView } from "../consensus/raft-actor";
-import type { RaftMessage } from "../consensus/raft-messages";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { PublisherElection } from "./publisher-election";
 import { FeedReaders } from "./feed-readers";
 import { HeldFeed } from "./held-feed";
-import type { ApplierMessage, FeedMode, FeedReport } from "../apply/applier-messages";
+import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 
 /** How long the feed goes on after the last request for it, in milliseconds. Fan-outs ask again every second at the latest. */
 const INTEREST_MS = 4000;

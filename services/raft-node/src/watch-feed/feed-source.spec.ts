@@ -9,11 +9,10 @@ import {
   type FeedBatchMessage,
 } from "@quorate/wire";
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
-import type { AnswerFailedReport } from "../answers/answer-failure";
+import type { AnswerFailedReport, FeedReport } from "../messages/applier-messages";
 import { FEED_BYTES_MAX, FeedSource } from "./feed-source";
 import { KeptHistory } from "./kept-history";
-import type { AppliedState } from "../snapshots/applied-state";
-import type { FeedReport } from "../apply/applier-messages";
+import type { AppliedState } from "../disk/applied-state";
 
 const term = 1 as Term;
 

@@ -3,13 +3,13 @@ import { type ActorRef, Deque } from "@quorate/base";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
-import { answerFailed, type AnswerFailedReport } from "../answers/answer-failure";
+import { answerFailed } from "../answers/answer-failure";
+import type { AnswerFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withPreviousOf } from "./history";
 import { changedPrefixes } from "./changed-prefixes";
 import type { KeptHistory } from "./kept-history";
 import { EncodedUsers } from "./encoded-users";
-import type { AppliedState } from "../snapshots/applied-state";
-import type { ApplierMessage, FeedMode, FeedReport } from "../apply/applier-messages";
+import type { AppliedState } from "../disk/applied-state";
 
 type AppliedEvents = Pick<ApplyResult, "events" | "counts" | "changed">;
 type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;

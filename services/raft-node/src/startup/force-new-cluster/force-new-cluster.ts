@@ -9,9 +9,9 @@ import type { Logger } from "@quorate/service";
 import { SINCE } from "@quorate/state-machine";
 import type { NodeMember } from "@quorate/wire";
 import type { NodeOptions } from "../../options";
-import { AnchorFile } from "../../consensus/anchor/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY } from "../data-directory";
-import { openAppliedState } from "../../snapshots/open-applied-state";
+import { AnchorFile } from "../../log/anchor-file";
+import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
+import { openAppliedState } from "../../disk/open-applied-state";
 import { rewriteAnchor } from "./rewrite-anchor";
 import { planNewCluster } from "./plan-new-cluster";
 

@@ -5,7 +5,7 @@ import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, Subjects } from "@quorate/wire";
 import type { NodeOptions } from "../../options";
-import { endOf } from "../start-up";
+import { endOf } from "../../log/log-end";
 import { awaitFounding } from "./await-founding";
 import type { FoundingDecision } from "./decide-founding";
 import type { CopyStatus, FounderAnswer } from "./founder-answer";

@@ -2,8 +2,8 @@ import { join } from "node:path";
 import type { Configuration, LogIndex, Term } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { AnchorFile } from "../../consensus/anchor/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY } from "../data-directory";
+import { AnchorFile } from "../../log/anchor-file";
+import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
 
 export interface LogBehindState {
   readonly identity: LogIdentity;

@@ -9,10 +9,10 @@ import { encodeSnapshotRows } from "@quorate/wire";
 import { putRequest } from "../../../../../libs/mvcc/testing/requests";
 import { fullRows } from "../../../../../libs/state-machine/testing/backup-rows";
 import { StateFixture } from "../../../../../libs/state-machine/testing/state-fixture";
-import { AnchorFile } from "../../consensus/anchor/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY } from "../data-directory";
-import { openAppliedState } from "../../snapshots/open-applied-state";
-import { anchorFindings, decideStart } from "../start-up";
+import { AnchorFile } from "../../log/anchor-file";
+import { ANCHOR_FILE, LOG_DIRECTORY, anchorFindings } from "../../log/log-end";
+import { openAppliedState } from "../../disk/open-applied-state";
+import { decideStart } from "../start-up";
 import { restoreMembers, type RestoredCluster } from "./restore-members";
 import { RestoreTargetError } from "./target-directory";
 

@@ -1,0 +1,169 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import type { LogIndex, MemberId, Raft, Term, TransferOutcome } from "@quorate/raft";
+import type { ClusterMember, Membership, MembershipRequest } from "@quorate/state-machine";
+import {
+  decodeProposeResponse,
+  encodeMembershipEntry,
+  encodeProposeResponse,
+  type LeaderRefusal,
+  type MembershipChangeRequest,
+} from "@quorate/wire";
+import { transferTarget } from "./transfer-target";
+import { isPublished } from "../membership/attribute-publisher";
+import { refusal, type Proposals } from "./proposals";
+import type { Requester, LeadershipView } from "../messages/raft-messages";
+import { judgeReconfiguration } from "./reconfiguration-check";
+
+export interface MembershipChangesOptions {
+  readonly clusterId: bigint;
+  /** The initial members, as the options give them. */
+  readonly founders: readonly ClusterMember[];
+}
+
+export interface MembershipChangesDependencies {
+  readonly raft: Raft;
+  readonly proposals: Proposals;
+  /** As of the applied state. */
+  readonly membership: Membership;
+}
+
+/** The leader's own proposals need no answer. */
+const NOBODY: Requester = { answer: () => undefined, span: undefined };
+
+const DONE = encodeProposeResponse({ kind: "results", results: [{ ok: true, bytes: EMPTY_BYTES }] });
+
+/**
+ * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other members
+ * refuse, and name the leader.
+ */
+export class MembershipChanges {
+  readonly #transfers = new Map<number, (outcome: TransferOutcome) => void>();
+  #membership: Membership;
+  #nextTransfer = 1;
+  /** The term in which this leader has proposed the initial members. */
+  #foundedIn: Term | undefined;
+
+  constructor(
+    private readonly options: MembershipChangesOptions,
+    private readonly dependencies: MembershipChangesDependencies,
+  ) {
+    this.#membership = dependencies.membership;
+  }
+
+  get membership(): Membership {
+    return this.#membership;
+  }
+
+  applied(membership: Membership): void {
+    this.#membership = membership;
+  }
+
+  /**
+   * Writes the initial members to the log, once. Members that join later read them there, and apply all changes from
+   * there on. A second such entry has no effect. Raft refuses the proposal while earlier entries are not applied yet;
+   * then the next turn repeats it.
+   */
+  foundIfDue(view: { readonly term: Term; readonly established: boolean }): void {
+    if (this.#membership.founded || !view.established || this.#foundedIn === view.term) return;
+    const { clusterId, founders } = this.options;
+    this.#foundedIn = view.term;
+    this.#propose({ changeId: 0n, change: { kind: "found", clusterId, members: founders } }, view.term, {
+      ...NOBODY,
+      answer: (response) => this.#foundingAnswered(response),
+    });
+  }
+
+  #foundingAnswered(response: Uint8Array): void {
+    if (decodeProposeResponse(response).kind === "refused") this.#foundedIn = undefined;
+  }
+
+  /** Called on the leader, once every member can apply `version`. A second call does no harm. */
+  raiseClusterVersion(version: number): void {
+    const { term } = this.dependencies.raft.status();
+    this.#propose({ changeId: 0n, change: { kind: "raise-version", version } }, term, NOBODY);
+  }
+
+  take(
+    { order, skipHealthCheck }: MembershipChangeRequest,
+    requester: Requester,
+    view: LeadershipView,
+  ): void {
+    if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
+    const { change } = order.request;
+    // Only the leader itself proposes these. "refound" is written by --force-new-cluster alone.
+    if (
+      change.kind === "found" ||
+      change.kind === "leave-joint" ||
+      change.kind === "raise-version" ||
+      change.kind === "refound"
+    )
+      return requester.answer(refusal("malformed", view));
+    const status = this.dependencies.raft.status();
+    if (status.role === "leader") {
+      if (!this.#membership.founded) return requester.answer(refusal("configuration-pending", view));
+      // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
+      if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(DONE);
+      const started = this.#membership.members
+        .filter(({ clientUrls }) => clientUrls.length > 0)
+        .map(({ id }) => id);
+      const judgement = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started);
+      if (judgement !== undefined) return requester.answer(failure(judgement));
+    }
+    this.#propose(order.request, status.term, requester);
+  }
+
+  /**
+   * Transfers the leadership to `preferred`, or else to the reachable voter with the longest log. Does nothing if this
+   * member does not lead.
+   *
+   * @param settled Called once, at the latest when Raft gives the transfer up.
+   * @param synced The index that the target must have synced.
+   */
+  handOver(settled: () => void, synced = 0 as LogIndex, preferred?: MemberId): void {
+    const to = preferred ?? transferTarget(this.dependencies.raft.status(), synced);
+    if (to === undefined) settled();
+    else this.#transfer(to, settled);
+  }
+
+  transferEnded(id: number, outcome: TransferOutcome): void {
+    this.#transfers.get(id)?.(outcome);
+    this.#transfers.delete(id);
+  }
+
+  #moveLeader(to: MemberId, requester: Requester, view: LeadershipView): void {
+    this.#transfer(to, (outcome) => {
+      switch (outcome) {
+        case "done":
+          return requester.answer(DONE);
+        case "not-leader":
+          return requester.answer(refusal("not-leader", view));
+        case "not-established":
+          return requester.answer(refusal("configuration-pending", view));
+        case "not-a-voter":
+          return requester.answer(failure("bad-transferee"));
+        case "not-caught-up":
+        case "transferring":
+        case "timed-out":
+        case "another-leader":
+          return requester.answer(failure("transfer-failed"));
+      }
+    });
+  }
+
+  #transfer(to: MemberId, ended: (outcome: TransferOutcome) => void): void {
+    const id = this.#nextTransfer;
+    this.#nextTransfer += 1;
+    this.#transfers.set(id, ended);
+    this.dependencies.raft.step({ kind: "transfer-leadership", id, to });
+  }
+
+  #propose(request: MembershipRequest, expectedTerm: Term, requester: Requester): void {
+    const { raft, proposals } = this.dependencies;
+    const data = encodeMembershipEntry(request);
+    raft.step({ kind: "propose-configuration", id: proposals.open(requester), expectedTerm, data });
+  }
+}
+
+function failure(code: LeaderRefusal): Uint8Array {
+  return encodeProposeResponse({ kind: "results", results: [{ ok: false, failure: { code, detail: "" } }] });
+}

@@ -1,0 +1,52 @@
+import { hasErrorCode } from "@quorate/base";
+import { type DamagedPart, StorageError } from "@quorate/storage";
+
+/** The damaged part of a member's data, and the reason. */
+export interface FoundDamage {
+  readonly part: DamagedPart;
+  readonly why: string;
+}
+
+/** Codes of errors that mean that stored bytes have changed. The second one is the engine's own, in case it was not translated. */
+const DAMAGE_CODES: readonly unknown[] = ["storage-corruption", "LEVEL_CORRUPTION"];
+
+/** Whether an error, or one of its causes, means damaged data. */
+export function isDamage(error: unknown): boolean {
+  return hasErrorCode(error, DAMAGE_CODES);
+}
+
+/** The state is so damaged that it can't be opened. */
+export class DamagedStateError extends Error {
+  override readonly name = "DamagedStateError";
+  readonly code = "storage-corruption";
+
+  constructor(
+    message: string,
+    /** Whether no other member has this state. See FenceMark. */
+    readonly isOnlyCopy: boolean,
+  ) {
+    super(message);
+  }
+}
+
+/** Errors that no request has caused. This member's disk, memory or build is at fault, and the process must end. */
+const FATAL_CODES: readonly unknown[] = [
+  "unsupported-version",
+  "event-format",
+  "ERR_MEMORY_ALLOCATION_FAILED",
+  "ERR_WORKER_OUT_OF_MEMORY",
+];
+
+/** Whether a request may have caused an exception while its entry was applied. If so, this member can go on. */
+export function isRequestFault(error: unknown): boolean {
+  if (error instanceof StorageError || isDamage(error)) return false;
+  const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: unknown };
+  if (FATAL_CODES.includes(code)) return false;
+  return !(error instanceof RangeError && /allocation failed/i.test(String(message)));
+}
+
+/** The member's data are damaged, and an operator must decide what to do with them. */
+export class FencedError extends Error {
+  override readonly name = "FencedError";
+  readonly code = "fenced";
+}

@@ -1,0 +1,161 @@
+import { type ActorRef, type Clock, hexId } from "@quorate/base";
+import { membersOf, votersOf, type MemberId } from "@quorate/raft";
+import { SINCE, type Alarm, type ApplyReport } from "@quorate/state-machine";
+import type { Logger } from "@quorate/service";
+import { encodeApplyReport, encodeCommandBatch, type IntegrityNote } from "@quorate/wire";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier-messages";
+
+export interface ApplyFailuresDependencies {
+  readonly raft: ActorRef<RaftMessage>;
+  readonly peers: { clusterVersionMaxOf(member: MemberId): number | undefined };
+  readonly view: () => NodeView;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** How long the leader waits before it repeats a report or a transfer, in milliseconds. */
+const AGAIN_MS = 1000;
+
+/**
+ * Handles an entry that the applier can't apply. This member gets its report into the log, and looks for a member that
+ * has applied the entry, to get its state. The leader writes the reports of all members to the log.
+ */
+export class ApplyFailures {
+  #held: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
+  #voidedRequests = 0;
+  /** Reports and transfers that this leader has begun, with the time of the last attempt. */
+  readonly #begun = new Map<string, number>();
+
+  constructor(
+    private readonly options: { readonly memberId: MemberId; readonly clusterVersionMax: number },
+    private readonly dependencies: ApplyFailuresDependencies,
+  ) {}
+
+  /** The entry at which this member is held. 0: none. */
+  get heldIndex(): number {
+    return this.#held?.index ?? 0;
+  }
+
+  get voidedRequests(): number {
+    return this.#voidedRequests;
+  }
+
+  /**
+   * A member that is held can't activate an alarm in the log. It shows the alarm only in its own status, until it
+   * applies entries again.
+   */
+  alarms(active: readonly Alarm[]): readonly Alarm[] {
+    const { memberId } = this.options;
+    const isShown = active.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
+    if (this.heldIndex === 0 || isShown) return active;
+    return [...active, { type: "corrupt", memberId }];
+  }
+
+  /**
+   * Sent to the leader with each heartbeat response: the report for the log, and the question whether the leader has
+   * applied the entry.
+   */
+  get note(): IntegrityNote {
+    if (this.#held === undefined) return {};
+    const { index, report } = this.#held;
+    return { effectsWanted: index, ...(report === undefined ? {} : { applyReport: report }) };
+  }
+
+  report(report: ApplyFailureReport | AnswerFailedReport): void {
+    const { logger } = this.dependencies;
+    switch (report.kind) {
+      case "apply-held":
+        this.#held = report;
+        return this.tick();
+      case "apply-resumed":
+        this.#held = undefined;
+        return;
+      case "apply-retried":
+        return logger.error("applying an entry failed, and worked after all cached state was read again", {
+          index: report.index,
+          why: report.why,
+        });
+      case "apply-failed":
+        return logger.error(
+          "this member can't apply an entry, and waits there: it still votes and stores the log. If another member has " +
+            "applied the entry, this one gets its state; if no member can, its failing requests are void",
+          { index: report.index, why: report.why, requests: report.requests },
+        );
+      case "requests-voided":
+        this.#voidedRequests += report.count;
+        return logger.error("requests that no member could apply are void; their clients were told", {
+          index: report.index,
+          requests: report.count,
+        });
+      case "answer-failed":
+        return logger.error("an answer could not be made", { what: report.what, why: report.why });
+    }
+  }
+
+  stateReplaced(): void {
+    this.#held = undefined;
+  }
+
+  heard(from: MemberId, { applyReport, effects }: IntegrityNote): void {
+    if (applyReport !== undefined && this.#leads) this.#write(applyReport);
+    if (effects !== undefined && this.#held !== undefined && effects.index >= this.#held.index)
+      this.#appliedElsewhere(from);
+  }
+
+  tick(): void {
+    if (!this.#leads) this.#begun.clear();
+    else if (this.#held?.report !== undefined) this.#write(this.#held.report);
+  }
+
+  get #leads(): boolean {
+    return this.dependencies.view().raft.role === "leader";
+  }
+
+  /**
+   * Another member has applied the entry, so its requests must not be voided. This member can take over the state of
+   * the other one.
+   */
+  #appliedElsewhere(member: MemberId): void {
+    const { raft, view, logger } = this.dependencies;
+    const { leader, configuration } = view().raft;
+    // Until its report is in the log, this member doesn't know whether the entry is decided already.
+    if (this.#held?.report?.memberId === this.options.memberId) return;
+    if (!this.#leads) {
+      if (member === leader) raft.tell({ kind: "snapshot-wanted" });
+      return;
+    }
+    if (!votersOf(configuration).includes(member) || !this.#isDue(`transfer to ${member}`)) return;
+    logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(member) });
+    raft.tell({ kind: "hand-over", to: member, settled: () => undefined });
+  }
+
+  #write(report: ApplyReport): void {
+    const { memberId, index, attempt } = report;
+    const { raft, view } = this.dependencies;
+    if (!this.#isKnownToAll() || !this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
+    raft.tell({
+      kind: "propose",
+      expectedTerm: view().raft.term,
+      data: encodeCommandBatch([{ kind: "apply-report", bytes: encodeApplyReport(report) }]),
+      requester: { answer: () => undefined, span: undefined },
+    });
+  }
+
+  /** A member of an older build would end at such an entry. */
+  #isKnownToAll(): boolean {
+    const { view, peers } = this.dependencies;
+    const { memberId, clusterVersionMax } = this.options;
+    return membersOf(view().raft.configuration).every((member) => {
+      const version = member === memberId ? clusterVersionMax : peers.clusterVersionMaxOf(member);
+      return (version ?? 0) >= SINCE.applyReports;
+    });
+  }
+
+  #isDue(what: string): boolean {
+    const now = this.dependencies.clock.now();
+    if (now - (this.#begun.get(what) ?? -Infinity) < AGAIN_MS) return false;
+    this.#begun.set(what, now);
+    return true;
+  }
+}

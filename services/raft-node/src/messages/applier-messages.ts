@@ -1,0 +1,187 @@
+import type { LeaseId, LeaseRecord } from "@quorate/lease";
+import type { Entry, LogIndex, Term } from "@quorate/raft";
+import type {
+  AppliedPosition,
+  LeaseChange,
+  Membership,
+  StoreCondition,
+  ApplyReport,
+  Command,
+} from "@quorate/state-machine";
+import type { AnswerAs, FeedSpan, MaintenanceQuery, Result, TakesParts } from "@quorate/wire";
+import type { ScrubReport } from "./log-writer-messages";
+import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
+
+export type ApplierMessage =
+  /** `answered` lists the entries that this member must answer. For the others no answer is encoded. */
+  | {
+      readonly kind: "apply";
+      readonly raftTerm: Term;
+      readonly entries: readonly Entry[];
+      readonly answered: readonly PendingAnswer[];
+    }
+  /** An encoded ReadRequest. All of it is answered from one view, once everything up to `minIndex` is applied. */
+  | {
+      readonly kind: "read";
+      readonly id: number;
+      readonly minIndex: LogIndex;
+      readonly raftTerm: Term;
+      readonly request: Uint8Array;
+    }
+  /** Asks for all leases, for the leader of `term`, once everything up to `minIndex` is applied. */
+  | { readonly kind: "lease-list"; readonly term: Term; readonly minIndex: LogIndex }
+  /** Asks for the keys attached to a lease. */
+  | {
+      readonly kind: "lease-keys";
+      readonly id: number;
+      readonly lease: LeaseId;
+      readonly minIndex: LogIndex;
+      readonly takesParts: TakesParts;
+    }
+  /** Returns the memory of a large answer, which is sent. */
+  | { readonly kind: "memory"; readonly memory: ArrayBuffer }
+  /** Sets how applied events are reported as "feed" from now on. */
+  | { readonly kind: "feed"; readonly mode: FeedMode }
+  /** An encoded HistoryRequest. */
+  | { readonly kind: "history"; readonly id: number; readonly request: Uint8Array }
+  /** Shows the state at the start of the work, and is answered at its end. */
+  | {
+      readonly kind: "maintenance";
+      readonly id: number;
+      readonly raftTerm: Term;
+      readonly query: MaintenanceQuery;
+      /** After this time the requester has given up. */
+      readonly timeoutMs: number;
+    }
+  | SnapshotMessage;
+
+/** An encoded ProposeResponse for the entry at `index`, which was applied with `term`. */
+export interface Answer {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly response: Uint8Array;
+}
+
+export type ApplierReport =
+  /** Several reports in one message, in order, because each message wakes up a thread. */
+  | { readonly kind: "together"; readonly reports: readonly ApplierReport[] }
+  /** `leases`: the changes of leases since the last report. */
+  | {
+      readonly kind: "applied";
+      readonly position: AppliedPosition;
+      readonly databaseBytes: number;
+      readonly condition: StoreCondition;
+      readonly leases: readonly LeaseChange[];
+      /** The effect hash after each entry since the last report, up to `position`. */
+      readonly effectHashes: readonly number[];
+      /** A sync follows, which takes as long as the disk needs. "applied-durably" reports its end. */
+      readonly isSyncing: boolean;
+      /** The membership at `position`. Absent if no entry since the last report changed it. */
+      readonly membership?: Membership;
+    }
+  /** Everything up to `index` survives a power loss. */
+  | { readonly kind: "applied-durably"; readonly index: LogIndex }
+  | { readonly kind: "answers"; readonly answers: readonly Answer[] }
+  /** The memory of `response` belongs to nobody else. It may be larger. */
+  | {
+      readonly kind: "read-result";
+      readonly id: number;
+      readonly response: Uint8Array;
+      /** The last entry that the state of this answer includes. */
+      readonly index: number;
+    }
+  /** Matches the `applied` report before it. */
+  | { readonly kind: "lease-list"; readonly term: Term; readonly leases: readonly LeaseRecord[] }
+  | ApplyFailureReport
+  | AnswerFailedReport
+  /** `keys`: encoded `keys` of a LeaseTimeToLiveResponse. */
+  | { readonly kind: "lease-keys"; readonly id: number; readonly keys: Extract<Result, { ok: true }> }
+  | AnswerPartsReport
+  | FeedReport
+  | CompactionReport
+  | MaintenanceReport
+  | ScrubReport
+  | SnapshotReport;
+
+/** A step of physical compaction has freed space. */
+export interface CompactionReport {
+  readonly kind: "store-compacted";
+  readonly condition: StoreCondition;
+}
+
+/** An encoded ReadResponse with one result. */
+export interface MaintenanceReport {
+  readonly kind: "maintenance-result";
+  readonly id: number;
+  readonly response: Uint8Array;
+}
+
+/** "bare": only the revision of the store, without events. */
+export type FeedMode = "off" | "bare" | "full";
+
+/** Events for watchers. A batch is reported before the "applied" report that includes it. */
+export type FeedReport =
+  /** `batch`: the encoded FeedBatch with the events. `undefined`: no fan-out wants events. */
+  | { readonly kind: "feed"; readonly span: FeedSpan; readonly batch: Uint8Array | undefined }
+  | { readonly kind: "history-result"; readonly id: number; readonly response: Uint8Array };
+
+/** An entry that this member must answer. */
+export interface PendingAnswer {
+  readonly index: LogIndex;
+  readonly answerAs: AnswerAs;
+  readonly takesParts: TakesParts;
+}
+
+export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
+
+/** More parts of a large answer, for `LargeAnswers` on the main thread. The first report of an answer has no parts. */
+export interface AnswerPartsReport {
+  readonly kind: "answer-parts";
+  readonly id: bigint;
+  readonly parts: readonly Uint8Array[];
+  /** No more parts follow. */
+  readonly complete: boolean;
+}
+
+/** An exception ended one answer. Everything else goes on. */
+export interface AnswerFailedReport {
+  readonly kind: "answer-failed";
+  /** The request that has no answer. */
+  readonly what: string;
+  readonly why: string;
+}
+
+/** Reports of the applier on entries that it can't apply. */
+export type ApplyFailureReport =
+  /** The first attempt failed. The second one worked, after all cached state was read again. */
+  | { readonly kind: "apply-retried"; readonly index: number; readonly why: string }
+  | {
+      readonly kind: "apply-failed";
+      readonly index: number;
+      readonly why: string;
+      readonly requests: readonly FailingRequest[];
+    }
+  /** The member is held at the entry. `report`: the report that must still get into the log. */
+  | {
+      readonly kind: "apply-held";
+      readonly index: number;
+      readonly report: ApplyReport | undefined;
+      /** See Raft's `apply-paused`. */
+      readonly readUpTo: number;
+      readonly changes: number;
+    }
+  /** The log holds the decision. Raft must hand over the entry, and those after it, once more. */
+  | { readonly kind: "apply-resumed" }
+  /** The entry was applied without these requests, as on every member. */
+  | { readonly kind: "requests-voided"; readonly index: number; readonly count: number };
+
+/** Helps an operator to find the client behind a request, without showing its content. */
+export interface FailingRequest {
+  readonly position: number;
+  readonly kind: Command["kind"];
+  /** Sums over all keys and values in the request. */
+  readonly keyBytes: number;
+  readonly valueBytes: number;
+  /** The beginning of its first key. */
+  readonly keyPrefix: string;
+}

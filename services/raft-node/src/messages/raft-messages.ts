@@ -1,0 +1,103 @@
+import type { LogIndex, MemberId, Message, Role, Term, RaftStatus } from "@quorate/raft";
+import type { MembershipChangeRequest, AnswerAs, TakesParts } from "@quorate/wire";
+import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
+import type {
+  AnswerPartsReport,
+  ApplierReport,
+  FeedReport,
+  MaintenanceReport,
+  AnswerFailedReport,
+} from "./applier-messages";
+import type { ScrubReport, LogWriterReport } from "./log-writer-messages";
+import type { RequestSteps } from "../meters/request-span";
+
+export type RaftMessage =
+  | { readonly kind: "tick" }
+  | {
+      readonly kind: "peer";
+      readonly from: MemberId;
+      readonly incarnation: number;
+      readonly messages: readonly Message[];
+    }
+  | { readonly kind: "unreachable"; readonly member: MemberId }
+  /** Results of the CampaignProbe: the leader of a term is lost, and this member must campaign. */
+  | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
+  | { readonly kind: "campaign"; readonly term: Term }
+  /** `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */
+  | {
+      readonly kind: "propose";
+      readonly expectedTerm: Term;
+      readonly data: Uint8Array;
+      readonly requester: Requester;
+    }
+  /** `request` is an encoded ReadRequest. It must not share memory with the receive buffer. */
+  | {
+      readonly kind: "read";
+      readonly serializable: boolean;
+      readonly request: Uint8Array;
+      readonly requester: Requester;
+    }
+  /**
+   * Asks a quorum to confirm that this member leads `term`, in a round that begins after this message. `settled` gets
+   * the read index. It gets `undefined` if this member does not lead the term, or the leadership ended first.
+   */
+  | {
+      readonly kind: "confirm";
+      readonly term: Term;
+      readonly settled: (index: LogIndex | undefined) => void;
+    }
+  /** A change of the membership, or a transfer of the leadership. */
+  | { readonly kind: "membership"; readonly order: MembershipChangeRequest; readonly requester: Requester }
+  /** Sent on the leader, once every member can apply that version. */
+  | { readonly kind: "raise-cluster-version"; readonly version: number }
+  /** Transfers the leadership if this member leads and another one can take over. `settled` is called at the end in any case. */
+  | { readonly kind: "hand-over"; readonly to?: MemberId; readonly settled: () => void }
+  /** Another member has applied an entry that this one can't. This member must get its state. */
+  | { readonly kind: "snapshot-wanted" }
+  | Exclude<LogWriterReport, ScrubReport>
+  | Exclude<
+      ApplierReport,
+      | AnswerFailedReport
+      | AnswerPartsReport
+      | FeedReport
+      | FetcherReport
+      | MaintenanceReport
+      | ScrubReport
+      | { kind: "together" | "apply-failed" | "apply-retried" | "requests-voided" }
+    >
+  | { readonly kind: "snapshot-failed"; readonly transfer: number };
+
+/** Reports of the applier that Raft does not need. */
+export type FetcherReport = Extract<
+  ApplierReport,
+  { kind: "snapshot-chunk" | "backup-chunk" | "snapshot-written" | "snapshot-rejected" }
+>;
+
+export interface LeadershipChange {
+  readonly role: Role;
+  readonly term: Term;
+  readonly leader: MemberId | undefined;
+  readonly established: boolean;
+}
+
+/** The sender of a request. `answer` is called once at most, and never if the outcome is not known here. */
+export interface Requester {
+  readonly answer: (response: Uint8Array) => void;
+  readonly span: RequestSteps | undefined;
+  readonly answerAs?: AnswerAs;
+  readonly takesParts?: TakesParts;
+}
+
+/** Part of a refusal, so that the gateway can find the leader. */
+export interface LeadershipView {
+  readonly term: Term;
+  readonly leader: MemberId | undefined;
+}
+
+/** The part of a member's status that the Raft loop knows. */
+export interface NodeView {
+  readonly raft: RaftStatus;
+  readonly position: AppliedPosition;
+  readonly databaseBytes: number;
+  readonly condition: StoreCondition;
+}

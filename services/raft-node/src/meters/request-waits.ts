@@ -1,0 +1,78 @@
+import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
+import type { TraceContext } from "@quorate/service";
+import type { LogIndex } from "@quorate/raft";
+import type { Headers } from "@quorate/transport";
+import { MEMBER_STEPS, waitHeaders, type MemberStep, type MemberWaits } from "@quorate/wire";
+import type { RequestSteps } from "./request-span";
+
+export type WaitHistograms = Readonly<Record<MemberStep, Histogram>>;
+
+export function waitHistograms(): WaitHistograms {
+  const entries = MEMBER_STEPS.map((step) => [step, new Histogram(LATENCY_SECONDS)]);
+  return Object.fromEntries(entries) as WaitHistograms;
+}
+
+/** Faster answers don't tell their waits, because headers cost time on each hop. */
+const TOLD_FROM_MS = 25;
+
+/** Measures where a batch of requests waits in this member. It passes each step on to the trace, if there is one. */
+export class RequestWaits implements RequestSteps {
+  readonly #waits: MemberWaits = {};
+  readonly #startedAt: number;
+  #step: MemberStep | undefined;
+  #stepFrom: number;
+
+  constructor(
+    private readonly kind: "write" | "read",
+    private readonly span: RequestSteps | undefined,
+    private readonly dependencies: { readonly clock: Clock; readonly waits: WaitHistograms },
+  ) {
+    this.#startedAt = this.#stepFrom = dependencies.clock.now();
+    this.#step = kind === "write" ? "disk" : "majority";
+  }
+
+  get context(): TraceContext | undefined {
+    return this.span?.context;
+  }
+
+  /** The headers for the answer. */
+  get headers(): Headers | undefined {
+    return this.#stepFrom - this.#startedAt < TOLD_FROM_MS ? undefined : waitHeaders(this.#waits);
+  }
+
+  appended(index: LogIndex): void {
+    this.span?.appended(index);
+  }
+
+  syncBegins(): void {
+    this.span?.syncBegins();
+  }
+
+  synced(): void {
+    if (this.#step === "disk") this.#begin("majority");
+    this.span?.synced();
+  }
+
+  committed(): void {
+    this.#begin(this.kind === "write" ? "apply" : "read");
+    this.span?.committed();
+  }
+
+  end(error: string | undefined): void {
+    // A serializable read is answered without a majority.
+    if (this.kind === "read") this.#step = "read";
+    if (error !== undefined) this.#step = undefined;
+    this.#begin(undefined);
+    this.span?.end(error);
+  }
+
+  #begin(next: MemberStep | undefined): void {
+    if (this.#step === undefined) return;
+    const { clock, waits } = this.dependencies;
+    const now = clock.now();
+    this.#waits[this.#step] = now - this.#stepFrom;
+    waits[this.#step].observe((now - this.#stepFrom) / 1000);
+    this.#step = next;
+    this.#stepFrom = now;
+  }
+}

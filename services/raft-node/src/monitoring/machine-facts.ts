@@ -1,0 +1,36 @@
+import { statfsSync } from "node:fs";
+import { COMPACTION_SETTING, NO_COMPACTION, sizeText, type MachineFacts } from "@quorate/inspection";
+import type { ThreadMeters } from "../meters/thread-meters";
+import type { NodeOptions } from "../options";
+
+export function machineFacts(options: NodeOptions, meters: ThreadMeters): MachineFacts {
+  const { dataDir, quotaBytes, electionTimeoutMs, autoCompaction, alarmClear } = options;
+  return {
+    memoryBytes: process.memoryUsage.rss(),
+    disk: diskOf(dataDir),
+    syncMs: meters.recentSyncMs,
+    settings: {
+      quota: Number.isFinite(quotaBytes) ? sizeText(quotaBytes) : "no limit",
+      "election timeout": `${electionTimeoutMs} ms`,
+      [COMPACTION_SETTING]: retentionText(autoCompaction),
+      "clearing of alarms": alarmClear,
+    },
+  };
+}
+
+function retentionText(compaction: NodeOptions["autoCompaction"]): string {
+  if (compaction === undefined) return NO_COMPACTION;
+  return compaction.mode === "periodic"
+    ? `${compaction.periodMs / 1000} s`
+    : `${compaction.revisions} revisions`;
+}
+
+/** Returns `undefined` if the file system doesn't tell its size. */
+export function diskOf(directory: string): MachineFacts["disk"] {
+  try {
+    const { bsize, bavail, blocks } = statfsSync(directory);
+    return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+  } catch {
+    return undefined;
+  }
+}

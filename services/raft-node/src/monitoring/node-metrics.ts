@@ -1,0 +1,155 @@
+import type { MetricRegistry, Sample } from "@quorate/service";
+import type { MemberId } from "@quorate/raft";
+import type { PeerCounts } from "../meters/peer-traffic";
+import { diskOf } from "./machine-facts";
+import type { WaitHistograms } from "../meters/request-waits";
+import type { NodeCounts } from "../raft-node";
+import type { RoundTrips } from "./round-trips";
+import type { AppliedCount, ThreadMeters } from "../meters/thread-meters";
+
+export interface NodeMetricsDependencies {
+  readonly meters: ThreadMeters;
+  readonly counts: () => NodeCounts;
+  readonly roundTrips: RoundTrips;
+  readonly waits: WaitHistograms;
+}
+
+/**
+ * Adds the metrics that only a member itself can measure, with etcd's names. Gateways ask for their text and show it beside their own.
+ */
+export function registerNodeMetrics(
+  registry: MetricRegistry,
+  { memberId, dataDir }: { readonly memberId: MemberId; readonly dataDir: string },
+  { meters, counts, roundTrips, waits }: NodeMetricsDependencies,
+): void {
+  for (const [step, histogram] of Object.entries(waits))
+    registry.show(
+      "quorate_member_wait_seconds",
+      "Time that a batch of requests waited in each step.",
+      histogram,
+      { step },
+    );
+  registry.observe(
+    "gauge",
+    "quorate_disk_free_bytes",
+    "Free space on the disk of the data directory.",
+    () => diskOf(dataDir)?.freeBytes,
+  );
+  registry.observe(
+    "gauge",
+    "quorate_disk_size_bytes",
+    "Size of the disk of the data directory.",
+    () => diskOf(dataDir)?.sizeBytes,
+  );
+  registry.show(
+    "etcd_disk_wal_fsync_duration_seconds",
+    "Time to write and sync a batch of log entries.",
+    meters.syncSeconds,
+  );
+  registry.observe(
+    "gauge",
+    "etcd_disk_wal_write_bytes_total",
+    "Bytes of the entries written to the log.",
+    () => {
+      return meters.logBytes;
+    },
+  );
+  registry.show(
+    "etcd_disk_backend_commit_duration_seconds",
+    "Time to write a batch of changes to the database. Some batches are synced.",
+    meters.commitSeconds,
+  );
+  const applied = (name: string, count: AppliedCount, help: string): void =>
+    registry.observe("counter", name, help, () => meters.count(count));
+  applied("etcd_mvcc_put_total", "puts", "Keys that were put.");
+  applied("etcd_mvcc_delete_total", "deletes", "Keys that were deleted.");
+  applied("etcd_mvcc_txn_total", "transactions", "Transactions that were applied.");
+  applied("etcd_debugging_lease_granted_total", "leasesGranted", "Leases that were granted.");
+  applied("etcd_debugging_lease_revoked_total", "leasesEnded", "Leases that were revoked or have expired.");
+  applied(
+    "etcd_server_slow_apply_total",
+    "slowBatches",
+    "Batches of entries that took more than 100 ms to apply.",
+  );
+  registry.observe("gauge", "etcd_debugging_mvcc_keys_total", "Number of keys.", () => {
+    const keys = meters.count("keys");
+    return keys < 0 ? undefined : keys; // they are counted for a while after the start
+  });
+  registry.observe(
+    "counter",
+    "etcd_mvcc_range_total",
+    "Reads that gateways asked for, most of them ranges.",
+    () => {
+      return counts().reads;
+    },
+  );
+  registry.observe(
+    "counter",
+    "etcd_server_slow_read_indexes_total",
+    "Batches of reads that waited more than 500 ms for a majority.",
+    () => counts().slow,
+  );
+  registry.observe(
+    "counter",
+    "etcd_server_read_indexes_failed_total",
+    "Batches of reads that no majority confirmed.",
+    () => counts().failed,
+  );
+  registry.observe(
+    "counter",
+    "etcd_server_heartbeat_send_failures_total",
+    "Heartbeats that the leader could not send.",
+    () => counts().traffic.heartbeatFailures,
+  );
+
+  const peers = (label: "To" | "From", read: (counts: PeerCounts) => number) => (): readonly Sample[] =>
+    [...counts().traffic.peers].map(([peer, counted]) => ({
+      labels: { [label]: peer.toString(16) },
+      value: read(counted),
+    }));
+  registry.observe(
+    "counter",
+    "etcd_network_peer_sent_bytes_total",
+    "Bytes of the messages to another member.",
+    peers("To", ({ sentBytes }) => sentBytes),
+  );
+  registry.observe(
+    "counter",
+    "etcd_network_peer_received_bytes_total",
+    "Bytes of the messages from another member.",
+    peers("From", ({ receivedBytes }) => receivedBytes),
+  );
+  registry.observe(
+    "counter",
+    "etcd_network_peer_sent_failures_total",
+    "Messages that did not reach another member, and probes that it did not answer.",
+    () =>
+      peers("To", ({ failures }) => failures)().map(({ labels, value }) => ({
+        labels: labels!,
+        value: value + roundTrips.failuresTo(labels!["To"]!),
+      })),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_network_direct_peers",
+    "1 for each other member to which messages go without a broker.",
+    () => counts().directPeers.map((peer) => ({ labels: { To: peer.toString(16) }, value: 1 })),
+  );
+  registry.observe("gauge", "etcd_network_active_peers", "1 for each other member that answers.", () =>
+    roundTrips.answering.map((peer) => ({
+      labels: { Local: memberId.toString(16), Remote: peer },
+      value: 1,
+    })),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_peer_up",
+    "1 for each other member that answers, 0 for one that doesn't.",
+    () =>
+      roundTrips.members.map(({ id, name, answers }) => ({
+        labels: { To: id, member: name },
+        value: Number(answers),
+      })),
+  );
+  roundTrips.showIn(registry);
+}

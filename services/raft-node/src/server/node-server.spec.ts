@@ -1,0 +1,104 @@
+import { seededPrng, utf8, VirtualTime } from "@quorate/base";
+import type { MemberId, Term } from "@quorate/raft";
+import { NO_TRACER } from "@quorate/service";
+import { MemoryNetwork } from "@quorate/transport";
+import {
+  decodeProposeResponse,
+  encodeCommandBatch,
+  encodeProposeRequest,
+  etcdserverpb,
+  parseClusterName,
+  Subjects,
+  type NodeAnswer,
+  type NodeStatus,
+} from "@quorate/wire";
+import { waitHistograms } from "../meters/request-waits";
+import { NodeServer } from "./node-server";
+import { ExpiredLeases } from "../leases/expired-leases";
+import type { RaftMessage } from "../messages/raft-messages";
+
+const MEMBER = 1n as MemberId;
+const PUT = encodeCommandBatch([
+  { kind: "put", bytes: etcdserverpb.PutRequest.encode({ key: utf8("a") }).finish() },
+]);
+/** A command of kind 15, which no build knows. */
+const UNKNOWN = Uint8Array.of(0x0a, 4, 0x7a, 2, 1, 2);
+
+function build(startedIn = 2) {
+  const time = new VirtualTime();
+  const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
+  const subjects = new Subjects(parseClusterName("c"));
+  const told: RaftMessage[] = [];
+  const server = new NodeServer(
+    { memberId: MEMBER, startedIn: startedIn as Term },
+    {
+      transport: network.connect("member"),
+      subjects,
+      raft: { tell: (message) => told.push(message) },
+      lessor: { tell: () => undefined },
+      tracer: NO_TRACER,
+      status: () => ({ term: 4, leader: undefined }) as NodeStatus,
+      directPeers: () => [],
+      clock: time,
+      waits: waitHistograms(),
+      machine: () => ({ memoryBytes: 0, settings: {} }),
+      metrics: () => "",
+      expiredLeases: new ExpiredLeases(),
+      clusterVersion: () => 1,
+      answerPart: () => undefined,
+      partsTransport: network.connect("parts"),
+    },
+  );
+  server.open();
+  const gateway = network.connect("gateway");
+  const propose = (batch: Uint8Array): NodeAnswer | undefined => {
+    let answer: NodeAnswer | undefined;
+    const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence: 1, batch });
+    gateway.request(subjects.node(MEMBER, "propose"), payload, { timeoutMs: 100 }, (result) => {
+      if (result.kind === "answer") answer = decodeProposeResponse(result.payload);
+    });
+    time.advance(200);
+    return answer;
+  };
+  return { told, propose };
+}
+
+describe("NodeServer", () => {
+  it("passes a proposal to Raft unchanged", () => {
+    const { told, propose } = build();
+    propose(PUT);
+    expect(told).toMatchObject([{ kind: "propose", expectedTerm: 3, data: PUT }]);
+  });
+
+  it("passes on a proposal once that the broker delivers twice", () => {
+    const { told, propose } = build();
+    propose(PUT);
+    expect(propose(PUT)).toBeUndefined();
+    expect(told).toHaveLength(1);
+  });
+
+  it("does not accept a refused proposal when it is delivered again", () => {
+    const { told, propose } = build();
+    propose(Uint8Array.of(...PUT, ...UNKNOWN));
+    expect(propose(PUT)).toBeUndefined();
+    expect(told).toEqual([]);
+  });
+
+  it('answers "restarted" to a proposal for a term before its start, because the outcome is unknown', () => {
+    const { told, propose } = build(3);
+    expect(propose(Uint8Array.of(...PUT, ...UNKNOWN))).toEqual({
+      kind: "refused",
+      refusal: { reason: "restarted", term: 4, leader: undefined },
+    });
+    expect(told).toEqual([]);
+  });
+
+  it("refuses a proposal that some member could not apply", () => {
+    const { told, propose } = build();
+    expect(propose(Uint8Array.of(...PUT, ...UNKNOWN))).toMatchObject({
+      kind: "refused",
+      refusal: { reason: "malformed" },
+    });
+    expect(told).toEqual([]);
+  });
+});

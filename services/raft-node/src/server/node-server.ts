@@ -1,0 +1,221 @@
+import type { ActorRef, Clock } from "@quorate/base";
+import type { MachineFacts } from "@quorate/inspection";
+import type { MemberId, Term } from "@quorate/raft";
+import type { Tracer } from "@quorate/service";
+import { lastingPayload, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
+import {
+  decodeLeaseRequest,
+  decodeMembershipOrder,
+  decodeNodeStatusRequest,
+  decodeProposeRequest,
+  decodeReadRequest,
+  DecodeError,
+  encodeLeaseResponse,
+  encodeNodeStatus,
+  encodeProposeResponse,
+  encodeReadResponse,
+  isApplicable,
+  wireId,
+  type AgedNote,
+  type AnswerPartRequest,
+  type NodeAnswer,
+  type NodeStatus,
+  type Subjects,
+} from "@quorate/wire";
+import { Notes } from "./notes";
+import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
+import type { ExpiredLeases } from "../leases/expired-leases";
+import type { LessorMessage } from "../leases/lessor-actor";
+import { DeliveryWindow } from "./delivery-window";
+import type { Requester, RaftMessage } from "../messages/raft-messages";
+import { startRequestSpan } from "../meters/request-span";
+
+export interface NodeServerDependencies {
+  readonly subjects: Subjects;
+  readonly transport: Transport;
+  readonly raft: ActorRef<RaftMessage>;
+  readonly lessor: ActorRef<LessorMessage>;
+  readonly tracer: Tracer;
+  readonly clock: Clock;
+  readonly waits: WaitHistograms;
+  readonly machine: () => MachineFacts;
+  readonly status: () => NodeStatus;
+  /** See `PeerLink`. */
+  readonly directPeers: () => readonly MemberId[];
+  /** Returns this member's metrics as text. */
+  readonly metrics: () => string;
+  readonly expiredLeases: Pick<ExpiredLeases, "after">;
+  /** Returns a part of a large answer of this member. */
+  readonly answerPart: (request: AnswerPartRequest, reply: (response: Uint8Array) => void) => void;
+  /** Sends the parts of large answers, so that Raft's messages do not wait behind them. */
+  readonly partsTransport: Transport;
+  /** The applied cluster version. New entries are applied under this version or a later one. */
+  readonly clusterVersion: () => number;
+}
+
+const MALFORMED: NodeAnswer = {
+  kind: "refused",
+  refusal: { reason: "malformed", term: 0 as Term, leader: undefined },
+};
+
+export interface NodeServerOptions {
+  readonly memberId: MemberId;
+  /** The term that this member knew when it was started. */
+  readonly startedIn: Term;
+}
+
+/** Receives the requests of gateways, fan-outs and agents. */
+export class NodeServer {
+  readonly #deliveries = new DeliveryWindow();
+  readonly #notes: Notes;
+  /** Reads that were requested since the start. */
+  reads = 0;
+  #subscriptions: Subscription[] = [];
+
+  constructor(
+    private readonly options: NodeServerOptions,
+    private readonly dependencies: NodeServerDependencies,
+  ) {
+    this.#notes = new Notes(dependencies.clock);
+  }
+
+  /** Answers only status requests from now on. */
+  openStatus(): void {
+    const { transport, subjects } = this.dependencies;
+    this.#subscriptions.push(
+      transport.subscribe(subjects.node(this.options.memberId, "status"), (message) => this.#status(message)),
+    );
+  }
+
+  /** Answers all other requests as well. */
+  open(): void {
+    const { memberId } = this.options;
+    const { transport, subjects } = this.dependencies;
+    this.#subscriptions.push(
+      transport.subscribe(subjects.node(memberId, "propose"), (message) => this.#propose(message)),
+      transport.subscribe(subjects.node(memberId, "read"), (message) => this.#read(message)),
+      transport.subscribe(subjects.node(memberId, "lease"), (message) => this.#lease(message)),
+      transport.subscribe(subjects.node(memberId, "membership"), (message) => this.#membership(message)),
+    );
+  }
+
+  close(): void {
+    for (const subscription of this.#subscriptions) subscription.unsubscribe();
+    this.#subscriptions = [];
+  }
+
+  #propose(message: InboundMessage): void {
+    const requester = this.#requester(message, "propose");
+    const request = decoded(() => decodeProposeRequest(message.payload));
+    if (request === undefined) return requester.answer(encodeProposeResponse(MALFORMED));
+    // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
+    // accepted.
+    if (!this.#deliveries.first(request.gateway, request.sequence)) return;
+    // The broker may have delivered this request before the restart, when this member led that term. So its outcome is
+    // unknown.
+    if (request.expectedTerm <= this.options.startedIn) return this.#refuseRestarted(requester);
+    // Usually the gateway runs a newer build than some member. That member could not apply the entry.
+    if (!isApplicable(request.batch, this.dependencies.clusterVersion()))
+      return requester.answer(encodeProposeResponse(MALFORMED));
+    this.dependencies.raft.tell({
+      kind: "propose",
+      expectedTerm: request.expectedTerm,
+      data: lastingPayload({ payload: request.batch, isLasting: message.isLasting }),
+      requester: { ...requester, answerAs: request.answerAs, takesParts: request.takesParts ?? false },
+    });
+  }
+
+  #refuseRestarted(requester: Requester): void {
+    const { term, leader } = this.dependencies.status();
+    requester.span?.end("restarted");
+    requester.answer(
+      encodeProposeResponse({ kind: "refused", refusal: { reason: "restarted", term, leader } }),
+    );
+  }
+
+  #read(message: InboundMessage): void {
+    const requester = this.#requester(message, "read");
+    const request = decoded(() => decodeReadRequest(message.payload));
+    if (request === undefined) return requester.answer(encodeReadResponse(MALFORMED));
+    const { serializable, part } = request;
+    if (part !== undefined) return this.#answerPart(part, message.reply);
+    this.reads += request.reads.length;
+    this.dependencies.raft.tell({
+      kind: "read",
+      serializable,
+      request: new Uint8Array(message.payload),
+      requester,
+    });
+  }
+
+  #answerPart(part: AnswerPartRequest, reply: string | undefined): void {
+    const { answerPart, partsTransport } = this.dependencies;
+    answerPart(part, (response) => {
+      if (reply !== undefined) partsTransport.publish(reply, response, { lasting: true });
+    });
+  }
+
+  #lease(message: InboundMessage): void {
+    const requester = this.#requester(message, "lease");
+    const request = decoded(() => decodeLeaseRequest(message.payload));
+    if (request === undefined) return requester.answer(encodeLeaseResponse(MALFORMED));
+    const { queries, answerAs, takesParts = false } = request;
+    if (queries.length === 0) return requester.answer(encodeLeaseResponse({ kind: "results", results: [] }));
+    this.dependencies.lessor.tell({
+      kind: "query",
+      queries,
+      requester: { ...requester, answerAs, takesParts },
+    });
+  }
+
+  #membership(message: InboundMessage): void {
+    const requester: Requester = { answer: this.#answerTo(message), span: undefined };
+    const order = decoded(() => decodeMembershipOrder(message.payload));
+    if (order === undefined) return requester.answer(encodeProposeResponse(MALFORMED));
+    this.dependencies.raft.tell({ kind: "membership", order, requester });
+  }
+
+  #status(message: InboundMessage): void {
+    const { transport, status, directPeers, metrics, expiredLeases } = this.dependencies;
+    const wanted = decoded(() => decodeNodeStatusRequest(message.payload));
+    if (wanted?.note !== undefined) this.#notes.put(wanted.note);
+    if (message.reply === undefined) return;
+    const answer: NodeStatus = {
+      ...status(),
+      statusResponse: { directPeers: directPeers().map(wireId) },
+      ...(wanted?.metrics === true && { metrics: metrics() }),
+      ...(wanted?.notes === true && { notes: [this.#ownNote(), ...this.#notes.all()] }),
+      ...(wanted?.expiredAfter !== undefined && { expired: expiredLeases.after(wanted.expiredAfter) }),
+    };
+    transport.publish(message.reply, encodeNodeStatus(answer));
+  }
+
+  #ownNote(): AgedNote {
+    return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
+  }
+
+  #requester(message: InboundMessage, name: "propose" | "read" | "lease"): Requester {
+    const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
+    const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
+    return { answer: this.#answerTo(message, waits), span: waits };
+  }
+
+  #answerTo({ reply }: InboundMessage, waits?: RequestWaits): Requester["answer"] {
+    const { transport } = this.dependencies;
+    return (response) => {
+      const headers = waits?.headers;
+      if (reply !== undefined)
+        transport.publish(reply, response, { lasting: true, ...(headers && { headers }) });
+    };
+  }
+}
+
+/** Returns `undefined` if the payload is malformed. The sender gets an error. */
+function decoded<T>(decode: () => T): T | undefined {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}

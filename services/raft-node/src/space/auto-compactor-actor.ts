@@ -1,0 +1,77 @@
+import type { Actor, ActorRef, Clock, Scheduler } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { Logger } from "@quorate/service";
+import { decodeProposeResponse, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
+import { compactionSchedule, type AutoCompaction, type CompactionSchedule } from "./auto-compaction";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { Ticker } from "../messages/ticker";
+
+/** Time to check whether a compaction is due. */
+export type AutoCompactorMessage = { readonly kind: "tick" };
+
+export interface AutoCompactorDependencies {
+  readonly schedule: CompactionSchedule;
+  readonly raft: ActorRef<RaftMessage>;
+  readonly view: () => NodeView;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Compacts the store while this member leads. It proposes a compaction like any client.
+ *
+ * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless, so
+ * "already compacted" counts as success.
+ */
+export class AutoCompactorActor implements Actor<AutoCompactorMessage> {
+  constructor(private readonly dependencies: AutoCompactorDependencies) {}
+
+  receive(_tick: AutoCompactorMessage): void {
+    const { schedule, view, clock } = this.dependencies;
+    const { raft, position } = view();
+    const target = schedule.look(position.revision, clock.now());
+    if (target === undefined || raft.role !== "leader") return;
+    if (target <= position.compactRevision) return schedule.succeeded(target, clock.now());
+    this.#compact(target);
+  }
+
+  #compact(revision: Revision): void {
+    const { raft, view, schedule, clock, logger } = this.dependencies;
+    const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
+    const answer = (response: Uint8Array): void => {
+      const failure = failureOf(response);
+      if (failure === undefined) {
+        schedule.succeeded(revision, clock.now());
+        logger.info("compacted automatically", { revision });
+      } else logger.warn("automatic compaction failed, and will be repeated", { revision, failure });
+    };
+    raft.tell({
+      kind: "propose",
+      expectedTerm: view().raft.term,
+      data: encodeCommandBatch([{ kind: "compact", bytes }]),
+      requester: { answer, span: undefined },
+    });
+  }
+}
+
+/** Takes the first sample of the revision. The ticker takes the others once it is started. */
+export function autoCompactionTicker(
+  wanted: AutoCompaction,
+  dependencies: Omit<AutoCompactorDependencies, "schedule"> & { readonly scheduler: Scheduler },
+): Ticker {
+  const { clock, scheduler } = dependencies;
+  const schedule = compactionSchedule(wanted, clock.now());
+  const actor = new AutoCompactorActor({ ...dependencies, schedule });
+  const tick = (): void => actor.receive({ kind: "tick" });
+  tick();
+  return new Ticker({ intervalMs: schedule.everyMs }, { clock, scheduler, tick });
+}
+
+/** Returns `undefined` if the store is compacted, by this leader or by a client. */
+function failureOf(response: Uint8Array): string | undefined {
+  const answer = decodeProposeResponse(response);
+  if (answer.kind === "refused") return answer.refusal.reason;
+  const [result] = answer.results;
+  if (result === undefined) return "no result";
+  return result.ok || result.failure.code === "compacted" ? undefined : result.failure.code;
+}

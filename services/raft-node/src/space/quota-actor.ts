@@ -1,0 +1,133 @@
+import { type Actor, type ActorRef, assertNever } from "@quorate/base";
+import type { MemberId, Term } from "@quorate/raft";
+import type { AlarmRequest, StoreCondition } from "@quorate/state-machine";
+import { encodeAlarmRequest, encodeCommandBatch } from "@quorate/wire";
+import type { Requester, LeadershipChange, RaftMessage } from "../messages/raft-messages";
+import { costOfBatch, costOfBatchMax } from "./quota-cost";
+
+export type QuotaMessage =
+  /** Time to retry a refused proposal. */
+  | { readonly kind: "tick" }
+  | { readonly kind: "leadership"; readonly leadership: LeadershipChange }
+  /** Applied entries or a compaction have changed the store. */
+  | { readonly kind: "condition"; readonly condition: StoreCondition };
+
+/** "manual" works like etcd: the alarm stays until an operator deactivates it. */
+export type AlarmClearing = "auto" | "manual";
+
+export interface QuotaOptions {
+  /** Limit for the keys and values of all rows, including history and events. Infinity: no quota. */
+  readonly quotaBytes: number;
+  readonly alarmClearing: AlarmClearing;
+}
+
+export interface QuotaActorOptions extends QuotaOptions {
+  readonly memberId: MemberId;
+}
+
+export interface QuotaActorDependencies {
+  readonly raft: ActorRef<RaftMessage>;
+  /** The condition when the state was opened. */
+  readonly condition: StoreCondition;
+}
+
+/** An alarm entry that was proposed, and is not applied yet. */
+interface AlarmProposal {
+  readonly action: AlarmRequest["action"];
+}
+
+/** The alarm is cleared below this share of the quota. A share of 1 would raise it again with the next write. */
+const CLEAR_BELOW = 0.9;
+
+/**
+ * The space quota, on the leader. It refuses nothing itself, because one proposal holds the requests of many clients.
+ * Before a proposal that would reach the quota, it proposes an entry that activates NOSPACE. While the alarm is active,
+ * every member refuses the requests that take space when it applies them. So a refusal is definite, and all members
+ * follow one rule.
+ *
+ * Proposals that are already on their way are still applied. The store may exceed the quota by the limit for
+ * uncommitted entries.
+ */
+export class QuotaActor implements Actor<QuotaMessage> {
+  #leadership: { readonly term: Term; readonly established: boolean } | undefined;
+  #condition: StoreCondition;
+  /** The last proposal of this leadership, until its outcome is known. */
+  #proposal: AlarmProposal | undefined;
+
+  constructor(
+    private readonly options: QuotaActorOptions,
+    private readonly dependencies: QuotaActorDependencies,
+  ) {
+    this.#condition = dependencies.condition;
+  }
+
+  receive(message: QuotaMessage): void {
+    switch (message.kind) {
+      case "tick":
+        return this.#clearIfRoom();
+      case "leadership": {
+        const { role, term, established } = message.leadership;
+        if (role !== "leader" || term !== this.#leadership?.term) this.#proposal = undefined;
+        this.#leadership = role === "leader" ? { term, established } : undefined;
+        return;
+      }
+      case "condition":
+        this.#condition = message.condition;
+        return this.#clearIfRoom();
+      default:
+        assertNever(message);
+    }
+  }
+
+  /** Returns the alarm entry that must come directly before `data` in the log, if any. */
+  entryBefore(
+    data: Uint8Array,
+    term: Term,
+  ): { readonly data: Uint8Array; readonly requester: Requester } | undefined {
+    if (term !== this.#leadership?.term || !this.#reachesQuota(data)) return undefined;
+    const isActive =
+      this.#proposal === undefined ? this.#spaceAlarms.length > 0 : this.#proposal.action === "activate";
+    if (isActive) return undefined;
+    const { memberId } = this.options;
+    return this.#entry("activate", [{ action: "activate", type: "no-space", memberId }]);
+  }
+
+  #reachesQuota(data: Uint8Array): boolean {
+    const room = this.options.quotaBytes - this.#condition.storedBytes;
+    if (costOfBatchMax(data) < room) return false; // far below the quota, so the exact cost does not matter
+    const cost = costOfBatch(data);
+    return cost > 0 && cost >= room;
+  }
+
+  get #spaceAlarms(): StoreCondition["alarms"] {
+    return this.#condition.alarms.filter(({ type }) => type === "no-space");
+  }
+
+  /** Clears the alarm once there is space again, whichever member raised it. */
+  #clearIfRoom(): void {
+    const { quotaBytes, alarmClearing } = this.options;
+    if (alarmClearing === "manual" || this.#leadership?.established !== true) return;
+    if (this.#proposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW * quotaBytes) return;
+    const alarms = this.#spaceAlarms;
+    if (alarms.length === 0) return;
+    const requests = alarms.map((alarm): AlarmRequest => ({ action: "deactivate", ...alarm }));
+    const { term } = this.#leadership;
+    const entry = this.#entry("deactivate", requests);
+    this.dependencies.raft.tell({ kind: "propose", expectedTerm: term, ...entry });
+  }
+
+  #entry(
+    action: AlarmRequest["action"],
+    requests: readonly AlarmRequest[],
+  ): { readonly data: Uint8Array; readonly requester: Requester } {
+    const proposal: AlarmProposal = { action };
+    this.#proposal = proposal;
+    const answer = (): void => {
+      if (this.#proposal === proposal) this.#proposal = undefined;
+    };
+    const data = encodeCommandBatch(
+      requests.map((request) => ({ kind: "alarm", bytes: encodeAlarmRequest(request) })),
+    );
+    return { data, requester: { answer, span: undefined } };
+  }
+}
