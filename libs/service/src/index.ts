@@ -15,6 +15,7 @@ export {
 export {
   defineOptions,
   optionsOfProcess,
+  valuesOf,
   type Environment,
   type OptionDefinition,
   type OptionDefinitions,
@@ -44,6 +45,7 @@ export { decimal, integer, listOf, matching, onOrOff, oneOf, port, text } from "
 export {
   BROKER_OPTIONS,
   checkProbeOptions,
+  NO_PROBES,
   processName,
   PROBE_OPTIONS,
   SERVICE_OPTIONS,

@@ -7,6 +7,7 @@ import {
   listOf,
   matching,
   oneOf,
+  type OptionsOf,
   processName,
   QUORATE_VERSION,
   SERVICE_OPTIONS,
@@ -22,12 +23,111 @@ import { checkInspectionSettings, INSPECTION_SETTINGS } from "./settings/inspect
 import { LIMIT_SETTINGS } from "./settings/limit-settings";
 
 /** The default of `--max-request-bytes`, as in etcd. */
-export const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
+const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 
 /** The largest `--max-txn-ops`. */
-export const TXN_OPS_LIMIT = 100_000;
+const TXN_OPS_LIMIT = 100_000;
 /** The largest value of the `--grpc-keepalive-*` options: 24 days. */
 export const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
+
+/** The options that `quorate member` has under the same names. */
+export const GATEWAY_SETTINGS = {
+  ...TLS_SETTINGS,
+  requestTimeoutMs: {
+    schema: integer(100, 600_000),
+    description: "Longest time that a request may take, even if its client would wait longer",
+    unit: "ms",
+    default: 7000,
+  },
+  maxRequestBytes: {
+    schema: integer(1, REQUEST_BYTES_LIMIT),
+    description:
+      "Largest write request; a larger one is refused. Give all members and gateways the same value",
+    unit: "bytes",
+    default: REQUEST_BYTES_MAX,
+  },
+  maxTxnOps: {
+    schema: integer(1, TXN_OPS_LIMIT),
+    description: "Largest number of compares, and of operations in a branch, of a transaction",
+    default: 128,
+  },
+  maxLearners: {
+    schema: integer(0, 64),
+    description: "Largest number of learners in the cluster; MemberAdd refuses more",
+    default: 1,
+  },
+  ...AUTH_SETTINGS,
+  ...AUDIT_SETTINGS,
+  ...ACCESS_SETTINGS,
+  ...INSPECTION_SETTINGS,
+  ...LIMIT_SETTINGS,
+  readPreference: {
+    schema: oneOf("auto", "spread", "leader"),
+    description:
+      "Which members answer linearizable reads: all in turn (spread), the leader (leader), or the leader while there are few reads, and else the home member (auto)",
+    default: "auto",
+  },
+  writeBatchesInFlight: {
+    schema: integer(1, 64),
+    description: "Batches of writes that may wait for the leader at once",
+    default: 2,
+  },
+  readBatchesInFlight: {
+    schema: integer(1, 64),
+    description: "Batches of reads that may wait for an answer at once",
+    default: 4,
+  },
+  queueCallsMax: {
+    schema: integer(1, 1_000_000),
+    description:
+      "Requests of one kind that may wait in the gateway; more are refused with 'too many requests'",
+    default: 20_000,
+  },
+  queueBytesMax: {
+    schema: integer(2 * 1024 * 1024, Number.MAX_SAFE_INTEGER),
+    description: "Total size of the waiting requests of one kind; more are refused with 'too many requests'",
+    unit: "bytes",
+    default: 128 * 1024 * 1024,
+  },
+  largeAnswerBytesMax: {
+    schema: integer(1024 * 1024, Number.MAX_SAFE_INTEGER),
+    description:
+      "Total size of the Range answers above about 2 MiB that may be in memory at once; others wait. An answer takes up to twice its size in memory. Watch responses for large revisions have a second budget of this size",
+    unit: "bytes",
+    default: 512 * 1024 * 1024,
+  },
+  watchStreamWindowBytes: {
+    schema: integer(64 * 1024, 16 * 1024 * 1024),
+    description: "Largest size of the events that are in flight to one watch stream, or wait for its client",
+    unit: "bytes",
+    default: 1024 * 1024,
+  },
+  watchStreamWatchersMax: {
+    schema: integer(1, 10_000_000),
+    description:
+      "Largest number of watchers on one watch stream. A client process usually has one stream for all its watchers",
+    default: 100_000,
+  },
+  shutdownGraceMs: {
+    schema: integer(0, 600_000),
+    description: "How long running requests may still take after --shutdown-delay-ms",
+    unit: "ms",
+    default: 3000,
+  },
+} as const;
+
+/** Returns one sentence for each of {@link GATEWAY_SETTINGS} that can't be used with the given listen addresses. */
+export function checkGatewaySettings(
+  settings: OptionsOf<typeof GATEWAY_SETTINGS>,
+  urls: readonly string[],
+): string[] {
+  return [
+    ...checkTlsSettings(settings, [...urls, ...(settings.listenPageUrls ?? [])]),
+    ...checkTokenSettings(settings),
+    ...checkInspectionSettings(settings),
+    ...checkAuditSettings(settings),
+  ];
+}
 
 /** The options of the process: flags, or `QUORATE_…` variables. */
 export const parseGatewayOptions = defineOptions({
@@ -51,7 +151,7 @@ export const parseGatewayOptions = defineOptions({
       schema: listOf(listenUrl).optional(),
       description: "Further addresses that serve only the metrics and health pages",
     },
-    ...TLS_SETTINGS,
+    ...GATEWAY_SETTINGS,
     autoTlsDirectory: {
       schema: text().optional(),
       description:
@@ -68,29 +168,7 @@ export const parseGatewayOptions = defineOptions({
         "Id of the home member: Status describes it, and serializable reads ask it first. Empty: the leader",
       default: "",
     },
-    requestTimeoutMs: {
-      schema: integer(100, 600_000),
-      description: "Longest time that a request may take, even if its client would wait longer",
-      unit: "ms",
-      default: 7000,
-    },
-    maxRequestBytes: {
-      schema: integer(1, REQUEST_BYTES_LIMIT),
-      description: "Largest write request; a larger one is refused. Give all gateways the same value",
-      unit: "bytes",
-      default: REQUEST_BYTES_MAX,
-    },
-    maxTxnOps: {
-      schema: integer(1, TXN_OPS_LIMIT),
-      description: "Largest number of compares, and of operations in a branch, of a transaction",
-      default: 128,
-    },
-    ...AUTH_SETTINGS,
     tokenTtlMs: TOKEN_SETTINGS.tokenTtlMs,
-    ...AUDIT_SETTINGS,
-    ...ACCESS_SETTINGS,
-    ...INSPECTION_SETTINGS,
-    ...LIMIT_SETTINGS,
     grpcKeepaliveMinTimeMs: {
       schema: integer(0, KEEPALIVE_MS_MAX),
       description:
@@ -116,11 +194,6 @@ export const parseGatewayOptions = defineOptions({
         "Refuse changes of members after which too few reachable members would be left for a majority",
       default: "on",
     },
-    maxLearners: {
-      schema: integer(0, 64),
-      description: "Largest number of learners in the cluster; MemberAdd refuses more",
-      default: 1,
-    },
     electionTimeoutMs: {
       schema: integer(10, 60_000),
       description:
@@ -128,60 +201,11 @@ export const parseGatewayOptions = defineOptions({
       unit: "ms",
       default: 1000,
     },
-    readPreference: {
-      schema: oneOf("auto", "spread", "leader"),
-      description:
-        "Which members answer linearizable reads: all in turn (spread), the leader (leader), or the leader while there are few reads, and else the home member (auto)",
-      default: "auto",
-    },
-    writeBatchesInFlight: {
-      schema: integer(1, 64),
-      description: "Batches of writes that may wait for the leader at once",
-      default: 2,
-    },
-    readBatchesInFlight: {
-      schema: integer(1, 64),
-      description: "Batches of reads that may wait for an answer at once",
-      default: 4,
-    },
-    queueCallsMax: {
-      schema: integer(1, 1_000_000),
-      description:
-        "Requests of one kind that may wait in the gateway; more are refused with 'too many requests'",
-      default: 20_000,
-    },
-    queueBytesMax: {
-      schema: integer(2 * 1024 * 1024, Number.MAX_SAFE_INTEGER),
-      description:
-        "Total size of the waiting requests of one kind; more are refused with 'too many requests'",
-      unit: "bytes",
-      default: 128 * 1024 * 1024,
-    },
-    largeAnswerBytesMax: {
-      schema: integer(1024 * 1024, Number.MAX_SAFE_INTEGER),
-      description:
-        "Total size of the Range answers above about 2 MiB that may be in memory at once; others wait. An answer takes up to twice its size in memory. Watch responses for large revisions have a second budget of this size",
-      unit: "bytes",
-      default: 512 * 1024 * 1024,
-    },
     watchProgressNotifyMs: {
       schema: integer(100, 86_400_000),
       description: "Interval of progress notifications to watchers that asked for them",
       unit: "ms",
       default: 600_000,
-    },
-    watchStreamWindowBytes: {
-      schema: integer(64 * 1024, 16 * 1024 * 1024),
-      description:
-        "Largest size of the events that are in flight to one watch stream, or wait for its client",
-      unit: "bytes",
-      default: 1024 * 1024,
-    },
-    watchStreamWatchersMax: {
-      schema: integer(1, 10_000_000),
-      description:
-        "Largest number of watchers on one watch stream. A client process usually has one stream for all its watchers",
-      default: 100_000,
     },
     shutdownDelayMs: {
       schema: integer(0, 600_000),
@@ -196,24 +220,13 @@ export const parseGatewayOptions = defineOptions({
         "Directory in which Maintenance.Snapshot builds a snapshot before it is sent; needs up to twice the size of the state",
       default: tmpdir(),
     },
-    shutdownGraceMs: {
-      schema: integer(0, 600_000),
-      description: "How long running requests may still take after --shutdown-delay-ms",
-      unit: "ms",
-      default: 3000,
-    },
   },
-  check: (options) => [
-    ...checkTlsSettings(options, [
+  check: (options) =>
+    checkGatewaySettings(options, [
       ...options.listenClientUrl,
       ...(options.listenClientHttpUrl ?? []),
-      ...(options.listenPageUrls ?? []),
       ...(options.listenMetricsUrl ?? []),
     ]),
-    ...checkTokenSettings(options),
-    ...checkInspectionSettings(options),
-    ...checkAuditSettings(options),
-  ],
 });
 
 export type GatewayProcessOptions = ReturnType<typeof parseGatewayOptions>;

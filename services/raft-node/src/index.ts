@@ -6,7 +6,14 @@ export type { FoundingDecision } from "./startup/founding/decide-founding";
 export { Founders } from "./startup/founding/founders";
 export { prepareFounding, writeFoundingRecord, type Agreement } from "./startup/founding/founding-record";
 export { NodeProcess, type StoppableService, type NodeProcessDependencies } from "./node-process";
-export { parseNodeOptions, quotaBytesOf, type InitialMember, type NodeOptions } from "./options";
+export {
+  checkNodeSettings,
+  NODE_SETTINGS,
+  parseNodeOptions,
+  storeOptionsOf,
+  type InitialMember,
+  type NodeOptions,
+} from "./options";
 export {
   restoreMembers,
   type RestoredCluster,
@@ -17,6 +24,5 @@ export { isHalfRestored } from "./startup/restore/restoring-mark";
 export { continueCluster, type ContinuedCluster } from "./startup/restore/continue-cluster";
 export { checkTarget, fillDirectory, RestoreTargetError } from "./startup/restore/target-directory";
 export { startExitCode } from "./startup/start-exit-code";
-export { STORE_SETTINGS } from "./store-settings";
 export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";

@@ -15,13 +15,13 @@ import {
   QUORATE_VERSION,
   text,
   type TlsSettings,
+  type OptionsOf,
 } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName, type ClusterName } from "@quorate/wire";
 import type { AlarmClearing } from "./space/quota-actor";
-import { parseAutoCompaction, type AutoCompaction, type AutoCompactionMode } from "./space/auto-compaction";
-import { STORE_SETTINGS } from "./store-settings";
+import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
 
 export interface InitialMember {
   readonly name: string;
@@ -90,6 +90,79 @@ const initialMember = matching(
   "NAME=ID with a name of letters, digits, _, . and - and a hexadecimal id",
 );
 
+/** The options that `quorate member` has under the same names. */
+export const NODE_SETTINGS = {
+  quotaBackendBytes: {
+    schema: integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+    description:
+      "Largest size of keys, values and history. At this size writes are refused and the alarm NOSPACE is raised. 0: 8 GiB; negative: no limit",
+    unit: "bytes",
+    default: 0,
+  },
+  alarmClear: {
+    schema: oneOf("auto", "manual"),
+    description:
+      "How the alarm NOSPACE ends: by itself once less than 90% of the quota is used (auto), or only when it is disarmed, as in etcd (manual)",
+    default: "auto",
+  },
+  autoCompactionMode: {
+    schema: oneOf("periodic", "revision"),
+    description: "What --auto-compaction-retention counts: time (periodic) or revisions (revision)",
+    default: "periodic",
+  },
+  autoCompactionRetention: {
+    schema: text(),
+    description:
+      "How much history automatic compaction keeps. Mode periodic: a time such as 10m or 1h30m, or a number of hours. Mode revision: a number of revisions. 0: no automatic compaction",
+    default: "0",
+  },
+  ...DIRECT_SETTINGS,
+  applyBacklogMax: {
+    schema: integer(1, 1_000_000),
+    description:
+      "Committed entries that may wait to be applied; beyond it, proposals are refused with 'too many requests'",
+    default: 5000,
+  },
+  readsMax: {
+    schema: integer(1, 1_000_000),
+    description: "Read requests that may wait at once; more are refused with 'too many requests'",
+    default: 10_000,
+  },
+  logKeepBytes: {
+    schema: integer(1, 2 ** 50),
+    description:
+      "Largest total size of the entries that --log-keep-entries keeps; four times as much during a snapshot, and up to half of the size of the store for a member that is catching up",
+    unit: "bytes",
+    default: 256 * 1024 * 1024,
+  },
+  anchor: {
+    schema: oneOf("lagging", "strict"),
+    description:
+      "When the anchor file, which notes where the log ends, is synced: within 100 ms or 1000 entries (lagging), or before each acknowledgement, at the cost of another sync (strict)",
+    default: "lagging",
+  },
+  snapshotBytesPerSecond: {
+    schema: integer(1024, 2 ** 40),
+    description: "Highest rate at which this member fetches a snapshot",
+    unit: "bytes per second",
+    default: 64 * 1024 * 1024,
+  },
+  ballastBytes: {
+    schema: integer(0, 2 ** 40),
+    description:
+      "Size of a reserve file, which is deleted if a start finds the disk full. It is written once four times as much space is free. 0: no file",
+    unit: "bytes",
+    default: 64 * 1024 * 1024,
+  },
+  voidEntry: {
+    schema: integer(1, Number.MAX_SAFE_INTEGER).optional(),
+    description:
+      "UNSAFE: index of a log entry that waits to be applied. Gives up its requests that the members can't apply, although a member that can't be asked may have acknowledged them",
+  },
+} as const;
+
+type NodeSettings = OptionsOf<typeof NODE_SETTINGS>;
+
 const parse = defineOptions({
   name: "raft-node",
   description: "One member of a Quorate cluster: its Raft log and its copy of the state.",
@@ -115,7 +188,6 @@ const parse = defineOptions({
       default: ["nats://127.0.0.1:4222"],
     },
     ...BROKER_OPTIONS,
-    ...DIRECT_SETTINGS,
     initialCluster: {
       schema: listOf(initialMember).optional(),
       description: "All founding members; a member that joins later doesn't need it",
@@ -132,11 +204,6 @@ const parse = defineOptions({
         "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --cluster-id and a new --cluster",
       default: false,
     },
-    voidEntry: {
-      schema: integer(1, Number.MAX_SAFE_INTEGER).optional(),
-      description:
-        "UNSAFE: index of a log entry that waits to be applied. Gives up its requests that the members can't apply, although a member that can't be asked may have acknowledged them",
-    },
     clientUrls: {
       schema: listOf(text()).optional(),
       description: "Client URLs of this member in the list of members: where its gateway listens",
@@ -152,18 +219,7 @@ const parse = defineOptions({
       unit: "ms",
       default: 1000,
     },
-    applyBacklogMax: {
-      schema: integer(1, 1_000_000),
-      description:
-        "Committed entries that may wait to be applied; beyond it, proposals are refused with 'too many requests'",
-      default: 5000,
-    },
-    readsMax: {
-      schema: integer(1, 1_000_000),
-      description: "Read requests that may wait at once; more are refused with 'too many requests'",
-      default: 10_000,
-    },
-    ...STORE_SETTINGS,
+    ...NODE_SETTINGS,
     brokerWaitMs: {
       schema: integer(0, 3_600_000),
       description: "How long to try to reach a broker at the start",
@@ -175,32 +231,6 @@ const parse = defineOptions({
       description:
         "Applied log entries that are kept for followers that lag; one that lags further gets a snapshot",
       default: 5000,
-    },
-    logKeepBytes: {
-      schema: integer(1, 2 ** 50),
-      description:
-        "Largest total size of the entries that --log-keep-entries keeps; four times as much during a snapshot, and up to half of the size of the store for a member that is catching up",
-      unit: "bytes",
-      default: 256 * 1024 * 1024,
-    },
-    anchor: {
-      schema: oneOf("lagging", "strict"),
-      description:
-        "When the anchor file, which notes where the log ends, is synced: within 100 ms or 1000 entries (lagging), or before each acknowledgement, at the cost of another sync (strict)",
-      default: "lagging",
-    },
-    snapshotBytesPerSecond: {
-      schema: integer(1024, 2 ** 40),
-      description: "Highest rate at which this member fetches a snapshot",
-      unit: "bytes per second",
-      default: 64 * 1024 * 1024,
-    },
-    ballastBytes: {
-      schema: integer(0, 2 ** 40),
-      description:
-        "Size of a reserve file, which is deleted if a start finds the disk full. It is written once four times as much space is free. 0: no file",
-      unit: "bytes",
-      default: 64 * 1024 * 1024,
     },
     corruptCheckTime: {
       schema: text(),
@@ -227,15 +257,8 @@ const parse = defineOptions({
     },
   },
   check: (options) => {
-    const problems = checkProbeOptions(options);
+    const problems = [...checkProbeOptions(options), ...checkNodeSettings(options)];
     const ids = (options.initialCluster ?? []).map((member) => parseMember(member).id);
-    if (autoCompactionOf(options) === "invalid") {
-      problems.push(
-        options.autoCompactionMode === "revision"
-          ? "--auto-compaction-retention needs a number of revisions in this mode"
-          : "--auto-compaction-retention needs a time such as 10m or 1h30m, 1s at least, or a number of hours",
-      );
-    }
     for (const [flag, given] of [
       ["--corrupt-check-time", options.corruptCheckTime],
       ["--scrub-interval", options.scrubInterval],
@@ -261,12 +284,10 @@ const parse = defineOptions({
  * @throws {InformationRequest} for `--help` and `--version`.
  */
 export function parseNodeOptions(argv: readonly string[], env: Environment): NodeOptions {
-  const { quotaBackendBytes, corruptCheckTime, scrubInterval, ...given } = parse(argv, env);
-  const autoCompaction = autoCompactionOf(given);
+  const { corruptCheckTime, scrubInterval, ...given } = parse(argv, env);
   return {
     ...given,
-    autoCompaction: autoCompaction === "invalid" ? undefined : autoCompaction,
-    quotaBytes: quotaBytesOf(quotaBackendBytes),
+    ...storeOptionsOf(given),
     corruptCheckMs: validEveryMs(corruptCheckTime),
     scrubIntervalMs: validEveryMs(scrubInterval),
     memberId: parseHexId(given.memberId) as MemberId,
@@ -279,17 +300,23 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Nod
   };
 }
 
-function autoCompactionOf(options: {
-  readonly autoCompactionMode: AutoCompactionMode;
-  readonly autoCompactionRetention: string;
-}): ReturnType<typeof parseAutoCompaction> {
-  return parseAutoCompaction(options.autoCompactionMode, options.autoCompactionRetention);
+/** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
+export function checkNodeSettings({ autoCompactionMode, autoCompactionRetention }: NodeSettings): string[] {
+  if (parseAutoCompaction(autoCompactionMode, autoCompactionRetention) !== "invalid") return [];
+  return [
+    autoCompactionMode === "revision"
+      ? "--auto-compaction-retention needs a number of revisions in this mode"
+      : "--auto-compaction-retention needs a time such as 10m or 1h30m, 1s at least, or a number of hours",
+  ];
 }
 
-/** Reads the value like etcd's option of this name, except for the default. */
-export function quotaBytesOf(given: number): number {
-  if (given < 0) return Infinity;
-  return given === 0 ? DEFAULT_QUOTA_BYTES : given;
+/** Reads the settings for size and history as etcd does, except for the default quota. */
+export function storeOptionsOf(settings: NodeSettings): Pick<NodeOptions, "autoCompaction" | "quotaBytes"> {
+  const autoCompaction = parseAutoCompaction(settings.autoCompactionMode, settings.autoCompactionRetention);
+  return {
+    autoCompaction: autoCompaction === "invalid" ? undefined : autoCompaction,
+    quotaBytes: settings.quotaBackendBytes < 0 ? Infinity : settings.quotaBackendBytes || DEFAULT_QUOTA_BYTES,
+  };
 }
 
 const EVERY_MS_MIN = 1000;

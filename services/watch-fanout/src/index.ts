@@ -1,3 +1,3 @@
 export { Fanout, type FanoutDependencies, type FanoutOptions } from "./fanout";
-export { parseFanoutOptions, type FanoutProcessOptions } from "./options";
+export { FANOUT_SETTINGS, parseFanoutOptions, type FanoutProcessOptions } from "./options";
 export { startFanout, type RunningFanout } from "./wiring";

@@ -10,6 +10,28 @@ import {
 } from "@quorate/service";
 import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 
+/** The options that `quorate member` has under the same names. */
+export const FANOUT_SETTINGS = {
+  windowBytesMax: {
+    schema: integer(64 * 1024, Number.MAX_SAFE_INTEGER),
+    description:
+      "Largest size of the recent events kept in memory. Watchers that are further behind get events from a raft-node's history",
+    unit: "bytes",
+    default: 32 * 1024 * 1024,
+  },
+  streamsMax: {
+    schema: integer(1, 10_000_000),
+    description: "Largest number of watch streams served at once; more are refused",
+    default: 100_000,
+  },
+  eventSubjects: {
+    schema: oneOf("on", "off"),
+    description:
+      "Publish every change as a plain NATS message on quorate.<cluster>.event.>, too. One of the processes set to 'on' does it. The broker then carries each change once more, even without subscribers",
+    default: "off",
+  },
+} as const;
+
 /** The options of `main.ts`: flags, or `QUORATE_…` in the environment. */
 export const parseFanoutOptions = defineOptions({
   name: "quorate-watch-fanout",
@@ -19,24 +41,7 @@ export const parseFanoutOptions = defineOptions({
     name: processName("watch-fanout"),
     ...SERVICE_OPTIONS,
     ...PROBE_OPTIONS,
-    windowBytesMax: {
-      schema: integer(64 * 1024, Number.MAX_SAFE_INTEGER),
-      description:
-        "Largest size of the recent events kept in memory. Watchers that are further behind get events from a raft-node's history",
-      unit: "bytes",
-      default: 32 * 1024 * 1024,
-    },
-    streamsMax: {
-      schema: integer(1, 10_000_000),
-      description: "Largest number of watch streams served at once; more are refused",
-      default: 100_000,
-    },
-    eventSubjects: {
-      schema: oneOf("on", "off"),
-      description:
-        "Publish every change as a plain NATS message on quorate.<cluster>.event.>, too. One of the processes set to 'on' does it. The broker then carries each change once more, even without subscribers",
-      default: "off",
-    },
+    ...FANOUT_SETTINGS,
     ...TOKEN_SETTINGS,
   },
   check: (options) => [...checkTokenSettings(options), ...checkProbeOptions(options)],

@@ -33,6 +33,11 @@ export type OptionsOf<D extends OptionDefinitions> = {
   readonly [Name in keyof D]: z.output<D[Name]["schema"]>;
 };
 
+/** Returns those of `options` that `definitions` defines. */
+export function valuesOf<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
+  return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
+}
+
 interface ProgramIdentity {
   /** The command that a user types. */
   readonly name: string;

@@ -1,5 +1,5 @@
 import type * as z from "zod";
-import type { OptionDefinition } from "./define-options";
+import type { OptionDefinition, OptionsOf } from "./define-options";
 import { pageUrl } from "./listen-url";
 import { checkTlsSettings, PAGE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
 import { integer, listOf, matching, oneOf, text } from "./schemas";
@@ -63,6 +63,11 @@ export const PROBE_OPTIONS = {
   },
   ...PAGE_TLS_SETTINGS,
 } as const;
+
+/** The values of {@link PROBE_OPTIONS} for a service that serves no pages. */
+export const NO_PROBES = Object.fromEntries(
+  Object.entries<OptionDefinition>(PROBE_OPTIONS).map(([name, option]) => [name, option.default]),
+) as OptionsOf<typeof PROBE_OPTIONS>;
 
 /** @returns One sentence for each invalid combination of {@link PROBE_OPTIONS}. */
 export function checkProbeOptions(

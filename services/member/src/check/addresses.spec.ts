@@ -28,7 +28,7 @@ describe("checkAddresses", () => {
 
   it("only warns if the member itself runs already", async () => {
     if (process.platform !== "linux") return;
-    const { state, text } = await found(url, process.argv[0]);
+    const { state, text } = await found(url, process.argv0);
     expect([state, text]).toEqual(["warning", expect.stringContaining("this member runs already")]);
   });
 

@@ -1,7 +1,7 @@
 import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/service";
 import type { AllowedNames, TlsFiles } from "@quorate/tls";
-import { quotaBytesOf, type NodeOptions } from "@quorate/raft-node";
+import { storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
 import { applicationUrls } from "../options/nats-access";
 import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
@@ -80,7 +80,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
     data: {
       dir: settings.dataDir,
       nodeDir: settings.nodeDir,
-      quotaBytes: quotaBytesOf(options.quotaBackendBytes),
+      quotaBytes: storeOptionsOf(options).quotaBytes,
       member: { name, cluster },
     },
     listens: [

@@ -24,7 +24,7 @@ import { lockHolder } from "../folder/lock-holder";
 import { readMember, writeMember, type MemberIdentity } from "../folder/member-file";
 import { foundedClusterId, founderId } from "../folder/member-ids";
 import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
-import { BROKER_WAIT_MS, type MemberSettings } from "../settings/service-options";
+import type { MemberSettings } from "../settings/service-options";
 import { StoredMemberError } from "../folder/stored-member-error";
 
 /**
@@ -193,7 +193,7 @@ export class MemberIdentification implements AsyncDisposable {
     });
     return connectWithRetry(
       { ...access, inboxPrefix, acceptsReply, name },
-      { waitMs: BROKER_WAIT_MS, logger: this.#logger },
+      { waitMs: this.options.brokerWaitMs, logger: this.#logger },
       { clock: systemClock },
     );
   }

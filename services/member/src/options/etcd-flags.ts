@@ -1,6 +1,6 @@
 import { pushAll } from "@quorate/base";
 import { ConfigurationError, type ConfigurationProblem, type Environment } from "@quorate/service";
-import { REQUEST_BYTES_LIMIT } from "@quorate/kv-gateway";
+import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
 import { etcdFlag, type EtcdFlag, type FlagEffect } from "./etcd-flag-table";
 import { goBoolean, goDurationMs, goInteger } from "./go-values";
 

@@ -1,31 +1,22 @@
 import {
   BROKER_OPTIONS,
-  DIRECT_SETTINGS,
   integer,
   listenUrl,
   listOf,
   matching,
   oneOf,
   onOrOff,
+  SERVICE_OPTIONS,
   text,
-  TLS_SETTINGS,
 } from "@quorate/service";
-import {
-  ACCESS_SETTINGS,
-  AUDIT_SETTINGS,
-  AUTH_SETTINGS,
-  INSPECTION_SETTINGS,
-  LIMIT_SETTINGS,
-  REQUEST_BYTES_LIMIT,
-  REQUEST_BYTES_MAX,
-  TXN_OPS_LIMIT,
-} from "@quorate/kv-gateway";
-import { STORE_SETTINGS } from "@quorate/raft-node";
+import { GATEWAY_SETTINGS } from "@quorate/kv-gateway";
+import { NODE_SETTINGS } from "@quorate/raft-node";
+import { FANOUT_SETTINGS } from "@quorate/watch-fanout";
 
 const DURATION = /(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+|0/;
 const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
 
-/** The options of `quorate member`. Those of etcd have its names. */
+/** The options of `quorate member`. Those of etcd have its names. What a service lists in its `…_SETTINGS` needs no entry here. */
 export const MEMBER_OPTIONS = {
   name: {
     schema: matching(/[^,=\p{Cc}]{1,255}/u, "up to 255 characters without , and ="),
@@ -109,11 +100,6 @@ export const MEMBER_OPTIONS = {
       "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --initial-cluster-token",
     default: false,
   },
-  voidEntry: {
-    schema: integer(1, Number.MAX_SAFE_INTEGER).optional(),
-    description:
-      "UNSAFE: index of a log entry that waits to be applied. Gives up its requests that the members can't apply, although a member that can't be asked may have acknowledged them",
-  },
   listenNatsUrl: {
     schema: matching(
       /off|(?:nats|tls):\/\/(?:[^\s/:,[\]@]+|\[[0-9a-fA-F:]+\]):\d{1,5}/,
@@ -139,7 +125,7 @@ export const MEMBER_OPTIONS = {
       "Addresses of brokers that run already. This member then starts none, and peer URLs are only names",
   },
   ...BROKER_OPTIONS,
-  ...DIRECT_SETTINGS,
+  brokerWaitMs: SERVICE_OPTIONS.brokerWaitMs,
   heartbeatInterval: {
     schema: integer(1, 60_000),
     description:
@@ -154,29 +140,13 @@ export const MEMBER_OPTIONS = {
     unit: "ms",
     default: 1000,
   },
-  ...STORE_SETTINGS,
-  maxRequestBytes: {
-    schema: integer(1, REQUEST_BYTES_LIMIT),
-    description: "Largest write request; a larger one is refused. Give all members the same value",
-    unit: "bytes",
-    default: REQUEST_BYTES_MAX,
-  },
-  maxTxnOps: {
-    schema: integer(1, TXN_OPS_LIMIT),
-    description: "Largest number of compares, and of operations in a branch, of a transaction",
-    default: 128,
-  },
-  ...AUTH_SETTINGS,
+  ...NODE_SETTINGS,
+  ...GATEWAY_SETTINGS,
   authTokenTtl: {
     schema: integer(1, 2_000_000),
     description: "How long a simple token holds after its last use",
     unit: "s",
     default: 300,
-  },
-  maxLearners: {
-    schema: integer(0, 64),
-    description: "Largest number of learners in the cluster; MemberAdd refuses more",
-    default: 1,
   },
   strictReconfigCheck: {
     schema: onOrOff(),
@@ -200,28 +170,11 @@ export const MEMBER_OPTIONS = {
     description: "How long the member waits for the answer to its ping before it closes the connection",
     default: "20s",
   },
-  ...AUDIT_SETTINGS,
-  ...ACCESS_SETTINGS,
-  ...INSPECTION_SETTINGS,
-  ...LIMIT_SETTINGS,
   snapshotCatchupEntries: {
     schema: integer(1, 100_000_000),
     description:
       "Applied log entries that are kept for followers that lag; one that lags further gets a snapshot",
     default: 5000,
-  },
-  anchor: {
-    schema: oneOf("lagging", "strict"),
-    description:
-      "When the anchor file, which notes where the log ends, is synced: within 100 ms or 1000 entries (lagging), or before each acknowledgement, at the cost of another sync (strict)",
-    default: "lagging",
-  },
-  ballastBytes: {
-    schema: integer(0, Number.MAX_SAFE_INTEGER),
-    description:
-      "Size of a reserve file, which is deleted if a start finds the disk full. It is written once four times as much space is free. 0: no file",
-    unit: "bytes",
-    default: 64 * 1024 * 1024,
   },
   corruptCheckTime: {
     schema: matching(DURATION, "a time such as 6h, or 0"),
@@ -245,12 +198,7 @@ export const MEMBER_OPTIONS = {
     description: "Interval of progress notifications to watchers that asked for them",
     default: "10m",
   },
-  eventSubjects: {
-    schema: oneOf("on", "off"),
-    description: "Publish every change as a plain NATS message on quorate.<cluster>.event.>, too",
-    default: "off",
-  },
-  ...TLS_SETTINGS,
+  ...FANOUT_SETTINGS,
   peerAutoTls: {
     schema: onOrOff(),
     description:
@@ -302,11 +250,12 @@ export const MEMBER_OPTIONS = {
     unit: "ms",
     default: 0,
   },
-  logLevel: {
-    schema: oneOf("trace", "debug", "info", "warn", "error"),
-    description: "Least severe level that is logged",
-    default: "info",
+  spoolDirectory: {
+    schema: text().optional(),
+    description:
+      "Directory in which a snapshot for a client is built; needs up to twice the size of the state. spool in --data-dir unless given",
   },
+  logLevel: SERVICE_OPTIONS.logLevel,
   logOutputs: {
     schema: listOf(text()),
     description: "Where logs go: stdout, stderr, or paths of files, to which they are appended",

@@ -5,10 +5,9 @@ import {
   isEncryptedUrl,
   parseDurationMs,
   type Environment,
-  checkTlsSettings,
 } from "@quorate/service";
-import { checkTokenSettings } from "@quorate/tokens";
-import { checkAuditSettings, checkInspectionSettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
+import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
+import { checkNodeSettings } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { withoutClientVariables } from "./client-variables";
 import { clusterNameOf } from "./cluster-name";
@@ -35,10 +34,9 @@ const parse = defineOptions({
   options: MEMBER_OPTIONS,
   check: (options) => {
     const { natsUrl, electionTimeout, heartbeatInterval } = options;
-    const problems = checkTlsSettings(options, [
+    const problems = checkGatewaySettings(options, [
       ...options.listenClientUrls,
       ...(options.listenClientHttpUrls ?? []),
-      ...(options.listenPageUrls ?? []),
       ...(options.listenMetricsUrls ?? []),
       ...(options.natsUrl === undefined &&
       options.listenNatsUrl !== undefined &&
@@ -49,9 +47,7 @@ const parse = defineOptions({
     const both = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
     if (both.length > 0)
       problems.push(`${both.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
-    pushAll(problems, checkInspectionSettings(options));
-    pushAll(problems, checkTokenSettings(options));
-    pushAll(problems, checkAuditSettings(options));
+    pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
     pushAll(problems, checkFounders(options, hasData(options)));
     if (electionTimeout < heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN)

@@ -1,17 +1,11 @@
-import { TLS_SETTINGS } from "@quorate/service";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import {
-  AUDIT_SETTINGS,
-  INSPECTION_SETTINGS,
-  KEEPALIVE_MS_MAX,
-  LIMIT_SETTINGS,
-  parseGatewayOptions,
-  type GatewayProcessOptions,
-} from "@quorate/kv-gateway";
+import { GATEWAY_SETTINGS, KEEPALIVE_MS_MAX, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import type { MemberId } from "@quorate/raft";
-import { parseNodeOptions, type NodeOptions } from "@quorate/raft-node";
-import { parseFanoutOptions, type FanoutProcessOptions } from "@quorate/watch-fanout";
+import { NODE_SETTINGS, storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
+import { NO_PROBES, SERVICE_OPTIONS, valuesOf, type OptionsOf } from "@quorate/service";
+import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
+import { parseClusterName } from "@quorate/wire";
 import { memberDirectory } from "../takeover/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { MemberIdentity } from "../folder/member-file";
@@ -31,8 +25,6 @@ export interface MemberSettings {
   readonly founders: readonly FounderIdentity[];
 }
 
-/** Longest wait for the broker at the start, in milliseconds. The broker starts at the same time. */
-export const BROKER_WAIT_MS = 30_000;
 /** The smallest interval that a gateway accepts. */
 const PROGRESS_MS_MIN = 100;
 // etcd's defaults, which 0 stands for in these flags.
@@ -44,8 +36,6 @@ const PROBE_TIMEOUT_MS_UNLESS_SET = 20_000;
 const PROBE_MS_MIN = 1000;
 /** The smallest interval of checks that a raft-node accepts. */
 const CHECK_MS_MIN = 1000;
-/** Stands for the name of a member, which may have characters that flags of the services don't take. */
-const PLACEHOLDER = "member";
 
 export function memberSettingsOf(options: MemberOptions): MemberSettings {
   const { name, initialCluster } = options;
@@ -75,10 +65,6 @@ export function autoTlsDirectoryOf({ dataDir }: Pick<MemberSettings, "dataDir">)
   return join(dataDir, "fixtures", "client");
 }
 
-type Flags = Readonly<Record<string, string | undefined>>;
-
-// The options of the services go through their own parsers, which check the limits.
-
 export function nodeOptionsOf(
   options: MemberOptions,
   settings: MemberSettings,
@@ -86,37 +72,27 @@ export function nodeOptionsOf(
 ): NodeOptions {
   const founders = settings.founders.map((founder) => ({ ...founder, id: founder.id as MemberId }));
   const isFounder = origin === "founder" && founders.some(({ id }) => id === memberId);
-  const ids = isFounder ? founders.map(({ id }) => id) : [memberId];
-  const isJoining = origin === "joined" && !hasRun;
-  const flags: Flags = {
-    ...sharedFlags(options, settings),
-    "member-id": hexId(memberId),
-    cluster,
-    "cluster-id": hexId(clusterId),
-    "data-dir": settings.nodeDir,
-    "initial-cluster": isJoining ? undefined : ids.map((id) => `${PLACEHOLDER}=${hexId(id)}`).join(),
-    "initial-cluster-state": hasRun ? "existing" : isJoining ? "join" : "new",
-    "client-urls": (options.advertiseClientUrls ?? options.listenClientUrls).join(),
-    "peer-urls": advertisedPeerUrls(options).join(),
-    "direct-connections": options.directConnections,
-    "election-timeout-ms": String(options.electionTimeout),
-    "auto-compaction-mode": options.autoCompactionMode,
-    "auto-compaction-retention": options.autoCompactionRetention,
-    "quota-backend-bytes": String(options.quotaBackendBytes),
-    "alarm-clear": options.alarmClear,
-    "log-keep-entries": String(options.snapshotCatchupEntries),
-    anchor: options.anchor,
-    "ballast-bytes": String(options.ballastBytes),
-    "corrupt-check-time": intervalOf(options.corruptCheckTime),
-    "initial-corrupt-check": ["on", "true"].includes(options.initialCorruptCheck) ? "on" : "off",
-    "scrub-interval": intervalOf(options.scrubInterval),
+  return {
+    ...commonOptions(options, settings),
+    ...NO_PROBES,
+    ...valuesOf(NODE_SETTINGS, options),
+    ...storeOptionsOf(options),
+    cluster: parseClusterName(cluster),
+    clusterId,
+    memberId: memberId as MemberId,
+    dataDir: settings.nodeDir,
+    initialCluster: isFounder ? founders : [],
+    initialClusterState: hasRun ? "existing" : origin === "joined" ? "join" : "new",
+    forceNewCluster: options.forceNewCluster,
+    clientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
+    peerUrls: advertisedPeerUrls(options),
+    listenMetricsUrl: [],
+    electionTimeoutMs: options.electionTimeout,
+    logKeepEntries: options.snapshotCatchupEntries,
+    corruptCheckMs: intervalMs(options.corruptCheckTime),
+    initialCorruptCheck: ["on", "true"].includes(options.initialCorruptCheck) ? "on" : "off",
+    scrubIntervalMs: intervalMs(options.scrubInterval),
   };
-  const switches = [
-    ...(options.forceNewCluster ? ["--force-new-cluster"] : []),
-    ...(options.voidEntry === undefined ? [] : ["--void-entry", String(options.voidEntry)]),
-  ];
-  const parsed = parseNodeOptions([...asArguments(flags), ...switches], {});
-  return { ...parsed, name: options.name, initialCluster: isFounder ? founders : [] };
 }
 
 export function gatewayOptionsOf(
@@ -124,91 +100,54 @@ export function gatewayOptionsOf(
   settings: MemberSettings,
   memberId: bigint,
 ): GatewayProcessOptions {
-  const flags: Flags = {
-    ...sharedFlags(options, settings),
-    ...sameFlags(options),
-    cluster: options.cluster,
-    "listen-client-url": options.listenClientUrls.join(),
-    "listen-client-http-url": options.listenClientHttpUrls?.join(),
-    "listen-metrics-url": options.listenMetricsUrls?.join(),
-    "advertise-client-url": (options.advertiseClientUrls ?? options.listenClientUrls).join(),
-    "home-member": hexId(memberId),
-    "max-learners": String(options.maxLearners),
-    "max-request-bytes": String(options.maxRequestBytes),
-    "max-txn-ops": String(options.maxTxnOps),
-    ...tokenFlags(options),
-    "bcrypt-cost": String(options.bcryptCost),
-    "strict-reconfig-check": options.strictReconfigCheck ? "on" : "off",
-    "cors-origins": options.corsOrigins.join(),
-    "enable-grpc-gateway": options.enableGrpcGateway,
-    "host-whitelist": options.hostWhitelist.join(),
-    "grpc-keepalive-min-time-ms": pingMs(options.grpcKeepaliveMinTime, PINGS_MS_UNLESS_SET),
-    "grpc-keepalive-interval-ms": pingMs(options.grpcKeepaliveInterval, PROBE_MS_UNLESS_SET, PROBE_MS_MIN),
-    "grpc-keepalive-timeout-ms": pingMs(options.grpcKeepaliveTimeout, PROBE_TIMEOUT_MS_UNLESS_SET),
-    "election-timeout-ms": String(options.electionTimeout),
-    "watch-progress-notify-ms": String(
-      Math.max(PROGRESS_MS_MIN, durationMs(options.watchProgressNotifyInterval) || PROGRESS_MS_UNLESS_SET),
+  return {
+    ...commonOptions(options, settings),
+    ...valuesOf(GATEWAY_SETTINGS, options),
+    listenClientUrl: options.listenClientUrls,
+    listenClientHttpUrl: options.listenClientHttpUrls,
+    listenMetricsUrl: options.listenMetricsUrls,
+    advertiseClientUrl: options.advertiseClientUrls ?? options.listenClientUrls,
+    homeMember: hexId(memberId),
+    tokenTtlMs: 1000 * options.authTokenTtl,
+    strictReconfigCheck: options.strictReconfigCheck ? "on" : "off",
+    grpcKeepaliveMinTimeMs: pingMs(options.grpcKeepaliveMinTime, PINGS_MS_UNLESS_SET),
+    grpcKeepaliveIntervalMs: pingMs(options.grpcKeepaliveInterval, PROBE_MS_UNLESS_SET, PROBE_MS_MIN),
+    grpcKeepaliveTimeoutMs: pingMs(options.grpcKeepaliveTimeout, PROBE_TIMEOUT_MS_UNLESS_SET),
+    electionTimeoutMs: options.electionTimeout,
+    watchProgressNotifyMs: Math.max(
+      PROGRESS_MS_MIN,
+      durationMs(options.watchProgressNotifyInterval) || PROGRESS_MS_UNLESS_SET,
     ),
-    "shutdown-delay-ms": String(options.shutdownDelayMs),
-    "spool-directory": join(settings.dataDir, "spool"),
-    "auto-tls-directory": autoTlsDirectoryOf(settings),
+    shutdownDelayMs: options.shutdownDelayMs,
+    spoolDirectory: options.spoolDirectory ?? join(settings.dataDir, "spool"),
+    autoTlsDirectory: autoTlsDirectoryOf(settings),
   };
-  return { ...parseGatewayOptions(asArguments(flags), {}), name: options.name };
 }
 
 export function fanoutOptionsOf(options: MemberOptions, settings: MemberSettings): FanoutProcessOptions {
-  const flags: Flags = {
-    ...sharedFlags(options, settings),
-    cluster: options.cluster,
-    "event-subjects": options.eventSubjects,
-    ...tokenFlags(options),
-  };
-  return { ...parseFanoutOptions(asArguments(flags), {}), name: options.name };
-}
-
-function sharedFlags(options: MemberOptions, { natsUrl, brokerCredentials }: MemberSettings): Flags {
-  const { logLevel, brokerTrustedCaFile, brokerCertFile, brokerKeyFile } = options;
   return {
-    name: PLACEHOLDER,
-    "nats-url": natsUrl.join(),
-    "broker-credentials": brokerCredentials,
-    "broker-trusted-ca-file": brokerTrustedCaFile,
-    "broker-cert-file": brokerCertFile,
-    "broker-key-file": brokerKeyFile,
-    "broker-wait-ms": String(BROKER_WAIT_MS),
-    "log-level": logLevel,
+    ...commonOptions(options, settings),
+    ...NO_PROBES,
+    ...valuesOf(FANOUT_SETTINGS, options),
+    authToken: options.authToken,
+    tokenTtlMs: 1000 * options.authTokenTtl,
   };
 }
 
-function tokenFlags({ authToken, authTokenTtl }: MemberOptions): Flags {
-  return { "auth-token": authToken, "token-ttl-ms": String(1000 * authTokenTtl) };
-}
-
-/** Passes on options that have the same names in a member and in a gateway. */
-function sameFlags(options: MemberOptions): Flags {
-  const settings = { ...TLS_SETTINGS, ...LIMIT_SETTINGS, ...AUDIT_SETTINGS, ...INSPECTION_SETTINGS };
-  return Object.fromEntries(
-    Object.keys(settings).map((name) => {
-      const value = options[name as keyof typeof settings];
-      const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-      return [flag, value === false ? undefined : value === true ? "" : value?.toString()];
-    }),
-  );
+function commonOptions(
+  options: MemberOptions,
+  { natsUrl, brokerCredentials }: MemberSettings,
+): OptionsOf<typeof SERVICE_OPTIONS> & { readonly name: string } {
+  return { ...valuesOf(SERVICE_OPTIONS, { ...options, natsUrl, brokerCredentials }), name: options.name };
 }
 
 /** Returns a duration of etcd's flags for pings, in milliseconds. */
-function pingMs(given: string, unlessSet: number, min = 1): string {
-  return String(Math.min(KEEPALIVE_MS_MAX, Math.max(min, Math.round(durationMs(given) || unlessSet))));
+function pingMs(given: string, unlessSet: number, min = 1): number {
+  return Math.min(KEEPALIVE_MS_MAX, Math.max(min, Math.round(durationMs(given) || unlessSet)));
 }
 
-/** Returns an interval of checks for a raft-node. 0 means never. */
-function intervalOf(given: string): string {
+/** Returns an interval of checks, or `undefined` for 0, which means never. */
+function intervalMs(given: string): number | undefined {
   const milliseconds = durationMs(given);
-  return milliseconds === 0 ? "0" : `${Math.max(CHECK_MS_MIN, milliseconds)}ms`;
-}
-
-function asArguments(flags: Flags): string[] {
-  return Object.entries(flags).flatMap(([flag, value]) =>
-    value === undefined ? [] : [value === "" ? `--${flag}` : `--${flag}=${value}`],
-  );
+  return milliseconds === 0 ? undefined : Math.max(CHECK_MS_MIN, milliseconds);
 }
