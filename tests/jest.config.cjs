@@ -12,17 +12,10 @@ const root = resolve(__dirname, "..");
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules/.cache/node-compile");
 
 const common = {
+  // Projects with one id share their transformed files and resolved paths.
+  id: "quorate",
   testEnvironment: join(__dirname, "fast-globals.cjs"),
-  transform: {
-    "^.+\\.(t|m?j)s$": [
-      "@swc/jest",
-      {
-        jsc: { parser: { syntax: "typescript" }, target: "es2024" },
-        module: { type: "commonjs" },
-        sourceMaps: "inline",
-      },
-    ],
-  },
+  transform: { "^.+\\.(t|m?j)s$": join(__dirname, "transform.cjs") },
   transformIgnorePatterns: ["/node_modules/(?!(commander)/)", "/libs/wire/gen/"],
   moduleNameMapper: {
     "^@quorate/(member|raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,

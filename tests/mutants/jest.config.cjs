@@ -8,10 +8,7 @@ const { projects } = require("../jest.config.cjs");
 
 const withMutation = (transform) =>
   Object.fromEntries(
-    Object.entries(transform).map(([pattern, [, options]]) => [
-      pattern,
-      [join(__dirname, "mutating-transform.cjs"), options],
-    ]),
+    Object.keys(transform).map((pattern) => [pattern, join(__dirname, "mutating-transform.cjs")]),
   );
 
 module.exports = {

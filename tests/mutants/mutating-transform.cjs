@@ -1,27 +1,16 @@
 "use strict";
-// A jest transformer: @swc/jest, after the mutation in the environment.
-const { createHash } = require("node:crypto");
+// A jest transformer: that of the suite, after the mutation in the environment.
 const { relative, resolve } = require("node:path");
-const swcJest = require("@swc/jest");
+const inner = require("../transform.cjs");
 
 const root = resolve(__dirname, "../..");
-const told = process.env["QUORATE_MUTATION"] ?? "null";
-const mutation = JSON.parse(told);
+const mutation = JSON.parse(process.env["QUORATE_MUTATION"] ?? "null");
+
+const mutated = (source, path) =>
+  relative(root, path) === mutation?.file ? source.replace(mutation.find, () => mutation.replace) : source;
 
 module.exports = {
-  createTransformer(options) {
-    const inner = swcJest.createTransformer(options);
-    const mutated = (source, path) =>
-      relative(root, path) === mutation?.file
-        ? source.replace(mutation.find, () => mutation.replace)
-        : source;
-    return {
-      canInstrument: inner.canInstrument,
-      process: (source, path, ...rest) => inner.process(mutated(source, path), path, ...rest),
-      getCacheKey: (source, path, ...rest) =>
-        createHash("sha256")
-          .update(inner.getCacheKey(mutated(source, path), path, ...rest))
-          .digest("hex"),
-    };
-  },
+  canInstrument: inner.canInstrument,
+  process: (source, path, options) => inner.process(mutated(source, path), path, options),
+  getCacheKey: (source, path, options) => inner.getCacheKey(mutated(source, path), path, options),
 };

@@ -13,8 +13,8 @@ import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "./types
 
 /** Every visit of a row, in memory or in the store, compares or names its key. So these calls count the work. */
 const mockWork = { keys: 0 };
-jest.mock("../../base/src/index", () => {
-  const real = jest.requireActual<typeof import("@quorate/base")>("../../base/src/index");
+jest.mock("../../base/src/bytes", () => {
+  const real = jest.requireActual<typeof import("@quorate/base")>("../../base/src/bytes");
   return {
     ...real,
     compareBytes: (a: Uint8Array, b: Uint8Array) => ((mockWork.keys += 1), real.compareBytes(a, b)),
