@@ -1,6 +1,7 @@
-import { rename } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { run } from "../harness/child-process";
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdMembers } from "../harness/etcd-members";
@@ -69,5 +70,53 @@ whereEtcdIsInstalled("members that end during a takeover", () => {
     members.start(other);
     expect(await members.ended(other)).toBe(DATA_DIRECTORY);
     expect(members.logOf(other)).toContain("this member has taken part");
+  }, 240_000);
+});
+
+whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", () => {
+  it("serve it, and the last of them starts although the majority needs its vote", async () => {
+    await using members = await MemberCluster.plan({ members: 3 });
+    const { founders } = members;
+    const key = Buffer.from("key");
+    const ask = <T>(name: string, call: (client: EtcdClient) => Promise<T>): Promise<T> =>
+      eventually(`${name} to serve`, { withinMs: WITHIN_MS }, async () => {
+        const client = new EtcdClient({ address: members.planOf(name).address });
+        return call(client).finally(() => client.close());
+      });
+    const put = (name: string, value: string): Promise<unknown> =>
+      ask(name, (client) => client.put({ key, value: Buffer.from(value) }, 2000));
+    const get = async (name: string): Promise<string> =>
+      Buffer.from((await ask(name, (client) => client.range({ key }, 2000))).kvs[0]!.value!).toString();
+    const etcdctl = async (...args: readonly string[]): Promise<void> => {
+      const environment = { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: members.planOf("m1").address };
+      const { exitCode, stderr } = await run("etcdctl", args, { timeoutMs: WITHIN_MS, environment });
+      expect(`${exitCode} ${stderr}`).toMatch(/^0 /);
+    };
+    const saved = `${members.planOf("m1").dataDir}.db`;
+    const all = founders.map((name) => `${name}=${members.planOf(name).peerUrl}`).join();
+    const restore = async (name: string): Promise<void> => {
+      await members.kill(name);
+      const { dataDir, peerUrl } = members.planOf(name);
+      const cluster = ["--name", name, "--initial-cluster", all, "--initial-advertise-peer-urls", peerUrl];
+      await etcdctl("snapshot", "restore", saved, "--data-dir", `${dataDir}.new`, ...cluster);
+      await rm(join(dataDir, "member"), { recursive: true });
+      await rename(join(`${dataDir}.new`, "member"), join(dataDir, "member"));
+      await rm(`${dataDir}.new`, { recursive: true });
+    };
+
+    members.startFounders();
+    await put("m1", "good");
+    await etcdctl("snapshot", "save", saved);
+    // The first round finds folders that Quorate began, and the second finds folders that it took over.
+    for (const _round of [1, 2]) {
+      await put("m1", "spoiled");
+      await Promise.all(founders.map(restore));
+      for (const name of ["m1", "m2"]) members.start(name);
+      expect([await get("m1"), await get("m2")]).toEqual(["good", "good"]);
+    }
+
+    await members.kill("m2");
+    members.start("m3");
+    expect(await get("m3")).toBe("good");
   }, 240_000);
 });

@@ -6,6 +6,8 @@ import {
   type Logger,
 } from "@quorate/service";
 import { EXIT, startExitCode } from "@quorate/raft-node";
+import { givenDirectory } from "./folder/member-directory";
+import { settleFolder } from "./takeover/settle-folder";
 import { parseMemberOptions } from "./options/member-options";
 import { MemberProcess } from "./member-process";
 import { NatsPorts } from "./broker/nats-port";
@@ -17,17 +19,20 @@ import { StoredMemberError } from "./folder/stored-member-error";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
-  const given = optionsOfProcess(() => parseMemberOptions(argv, env));
+  let given = optionsOfProcess(() => parseMemberOptions(argv, env));
   const { name, logLevel, logOutputs, logFormat } = given.options;
   const pretty = logFormat === undefined ? undefined : logFormat === "console";
   const logger = createLogger({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
-  for (const warning of given.warnings) logger.warn(warning);
   dieOfStopSignal();
   const stopEarly = (): never => process.exit(0);
   process.once("SIGTERM", stopEarly).once("SIGINT", stopEarly);
   const refuse = (error: unknown): never => refuseStart(error, logger);
   const unwatch = onUnexpectedError(refuse);
   try {
+    // Which flags count, and the name of the cluster, depend on the data.
+    if (await settleFolder({ ...given.options, folder: givenDirectory(given.options) }, { logger }))
+      given = optionsOfProcess(() => parseMemberOptions(argv, env));
+    for (const warning of given.warnings) logger.warn(warning);
     const notices = await ServiceNotices.take(process.env, { logger });
     const natsPorts = new NatsPorts(memberSettingsOf(given.options).dataDir);
     const options =

@@ -1,10 +1,15 @@
-export { LOG_DIRECTORY, logEndOf } from "./log/log-end";
+export { anchorOf, LOG_DIRECTORY } from "./log/log-end";
 export { hasBegun } from "./startup/data-directory";
 export { EXIT } from "./exit-codes";
 export { awaitFounding } from "./startup/founding/await-founding";
 export type { FoundingDecision } from "./startup/founding/decide-founding";
 export { Founders } from "./startup/founding/founders";
-export { prepareFounding, writeFoundingRecord, type Agreement } from "./startup/founding/founding-record";
+export {
+  prepareFounding,
+  readFoundingRecord,
+  writeFoundingRecord,
+  type Agreement,
+} from "./startup/founding/founding-record";
 export { NodeProcess, type StoppableService, type NodeProcessDependencies } from "./node-process";
 export {
   checkNodeSettings,
@@ -23,6 +28,7 @@ export {
 export { isHalfRestored } from "./startup/restore/restoring-mark";
 export { continueCluster, type ContinuedCluster } from "./startup/restore/continue-cluster";
 export { checkTarget, fillDirectory, RestoreTargetError } from "./startup/restore/target-directory";
+export { storedIdentityOf } from "./startup/stored-identity";
 export { startExitCode } from "./startup/start-exit-code";
 export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";

@@ -13,6 +13,8 @@ import {
   PEER_FLAGS,
 } from "@quorate/broker";
 import type { PlannedPeers } from "./peers";
+import type { FolderOptions } from "../takeover/judge-folder";
+import { givenDirectory } from "../folder/member-directory";
 import { parseInitialCluster } from "../folder/member-ids";
 import { memberSettingsOf } from "../settings/service-options";
 
@@ -67,6 +69,8 @@ export interface PlannedData {
   readonly quotaBytes: number;
   /** Only for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
+  /** Only for `quorate member`: the folder that it was given, in which `dir` may lie. */
+  readonly given?: FolderOptions;
 }
 
 export function planOfMember(options: MemberOptions): CheckPlan {
@@ -82,6 +86,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       nodeDir: settings.nodeDir,
       quotaBytes: storeOptionsOf(options).quotaBytes,
       member: { name, cluster },
+      given: { ...options, folder: givenDirectory(options) },
     },
     listens: [
       ...addresses("--listen-client-urls", listenClientUrls),

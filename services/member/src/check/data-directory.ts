@@ -4,7 +4,8 @@ import { messageOf } from "@quorate/base";
 import { explainFence, fenceOf } from "@quorate/storage";
 import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes } from "@quorate/service";
 import { readMember } from "../folder/member-file";
-import { logEndOf } from "@quorate/raft-node";
+import { judgeFolder, type FolderOptions } from "../takeover/judge-folder";
+import { anchorOf } from "@quorate/raft-node";
 import type { PlannedData } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 
@@ -30,7 +31,7 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const advice = fileSystemAdvice(kind);
   const space = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
-    ...contentOf(data),
+    ...((data.given && changeOf(data.given)) ?? contentOf(data)),
     ...permissionFindings(dir),
     advice === undefined
       ? ok("file system", kind)
@@ -39,6 +40,20 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
       ? ok("free space", `${mebibytes(freeBytes)}, above the quota`)
       : warning("free space", space),
   ];
+}
+
+/** @returns `undefined` if the next start goes on with the data of the last one. */
+function changeOf(given: FolderOptions): Finding[] | undefined {
+  const remedy = "See docs/operating/disasters.md.";
+  try {
+    const verdict = judgeFolder(given);
+    if ("text" in verdict) return [failure(SUBJECT, { text: verdict.text, remedy })];
+    if (verdict.kind !== "outdated") return undefined;
+    const text = `in ${given.folder}, ${verdict.why}, so the next start leaves the former data behind`;
+    return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
+  } catch (error) {
+    return [failure(SUBJECT, { text: messageOf(error), remedy })];
+  }
 }
 
 function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
@@ -70,7 +85,7 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
           remedy: "Correct the name, or use another --data-dir.",
         }),
       ];
-    const end = hasRun ? logEndOf(nodeDir) : undefined;
+    const end = hasRun ? anchorOf(nodeDir)?.last : undefined;
     // An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index.
     const logEnd = end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
     return [ok(SUBJECT, `${dir} is that of ${name}${hasRun ? ", which has run" : ""}${logEnd}`)];

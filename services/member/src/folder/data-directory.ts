@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { hasBegun } from "@quorate/raft-node";
 import { readMember, type MemberIdentity } from "./member-file";
 
 interface DirectoryOptions {
@@ -19,7 +20,7 @@ export function hasData(options: DirectoryOptions): boolean {
   const dataDir = dataDirOf(options) ?? ownDirectory(options.name);
   if (existsSync(join(dataDir, "member", "snap"))) return true;
   try {
-    return storedIn(options)?.hasRun === true;
+    return hasBegun(join(dataDir, "member")) || storedIn(options)?.hasRun === true;
   } catch {
     return true; // the start reports the damage
   }

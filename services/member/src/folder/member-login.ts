@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { ownDirectoryIn } from "./member-directory";
 import { brokerCredentialsPath } from "./broker-files";
 import { readMember } from "./member-file";
 
@@ -42,7 +43,8 @@ function defaultFolders(): string[] {
  *
  * @returns `undefined` if no member with a broker of its own has run there, or if this user may not read the files.
  */
-export function memberLogin(dataDir: string, user: MemberUser = "admin"): MemberLogin | undefined {
+export function memberLogin(folder: string, user: MemberUser = "admin"): MemberLogin | undefined {
+  const dataDir = ownDirectoryIn(folder);
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
     const listen = (/^# entrance: nats:\/\/(.*)$/m.exec(config) ?? /^listen: "(.*)"$/m.exec(config))?.[1];

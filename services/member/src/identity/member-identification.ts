@@ -1,26 +1,16 @@
-import { join } from "node:path";
 import { pause, systemClock } from "@quorate/base";
-import {
-  Founders,
-  hasBegun,
-  isHalfRestored,
-  LOG_DIRECTORY,
-  prepareFounding,
-  writeFoundingRecord,
-} from "@quorate/raft-node";
-import { StorageLockedError } from "@quorate/storage";
+import { Founders, hasBegun, prepareFounding, writeFoundingRecord } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
 import { brokerUserOptions, parseClusterName, Subjects, type ClusterName } from "@quorate/wire";
 import { isLocalUrl, type Logger } from "@quorate/service";
 import { type AdmissionDependencies, admitFounder, admitJoining, type Admission } from "../joining/admission";
 import type { EtcdFolder } from "../takeover/etcd-folder";
-import { checkTakeover } from "../takeover/check-takeover";
-import { readEtcdFolder, refuseLaterEtcd } from "../takeover/left-by-etcd";
-import { etcdDirectory } from "../takeover/member-directory";
+import { readEtcdFolder } from "../takeover/left-by-etcd";
+import { etcdDirectory } from "../folder/member-directory";
+import { tryToMark } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { clusterViewOf } from "../joining/cluster-view";
-import { lockHolder } from "../folder/lock-holder";
 import { readMember, writeMember, type MemberIdentity } from "../folder/member-file";
 import { foundedClusterId, founderId } from "../folder/member-ids";
 import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
@@ -63,11 +53,9 @@ export class MemberIdentification implements AsyncDisposable {
   /**
    * Returns `undefined` before the first start, except on data of etcd: they say who the member is.
    *
-   * @throws {StorageLockedError} A running member uses the data directory.
    * @throws {StoredMemberError} The data directory doesn't fit the options.
    */
   stored(): MemberIdentity | undefined {
-    this.#mustBeFree();
     const stored = readMember(this.settings.dataDir);
     this.#mustFit(stored);
     return this.#leftByEtcd(stored) ?? stored;
@@ -92,14 +80,12 @@ export class MemberIdentification implements AsyncDisposable {
   /** Reads the data of etcd if this member has none of its own. @returns `undefined` if there are none to take over. */
   #leftByEtcd(stored: MemberIdentity | undefined): MemberIdentity | undefined {
     const { name, cluster, walDir } = this.options;
-    const { dataDir, nodeDir } = this.settings;
+    const { nodeDir } = this.settings;
     const folder = etcdDirectory(this.options);
     if (folder === undefined) return undefined;
-    const left = { folder, dataDir, walDir };
-    refuseLaterEtcd(left);
     if (stored !== undefined && (stored.hasRun || hasBegun(nodeDir))) return undefined;
-    const etcd = readEtcdFolder(left);
-    checkTakeover(etcd, folder);
+    const etcd = readEtcdFolder({ folder, walDir });
+    tryToMark(folder, { logger: this.#logger });
     this.#etcd = etcd;
     const { memberId, clusterId, members } = etcd;
     const peers = members.all.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
@@ -198,22 +184,8 @@ export class MemberIdentification implements AsyncDisposable {
     );
   }
 
-  /** A second process would replace the files of the running member's broker before it finds the data locked. */
-  #mustBeFree(): void {
-    const { dataDir, nodeDir } = this.settings;
-    const holder = lockHolder(join(nodeDir, LOG_DIRECTORY, "LOCK"));
-    if (holder === undefined) return;
-    throw new StorageLockedError(
-      `A member runs already in ${dataDir} (process ${holder}). Stop it first, or give another --data-dir.`,
-    );
-  }
-
   #mustFit(stored: MemberIdentity | undefined): void {
     const { cluster, forceNewCluster } = this.options;
-    if (isHalfRestored(this.settings.dataDir))
-      throw new StoredMemberError(
-        `A restore into ${this.settings.dataDir} did not finish, so the directory holds only half of a backup. Empty it and restore again.`,
-      );
     if (stored === undefined) {
       if (forceNewCluster && etcdDirectory(this.options) !== undefined)
         throw new StoredMemberError(

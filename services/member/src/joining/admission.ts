@@ -31,6 +31,8 @@ export interface JoiningView {
   /** Answers only if the cluster lacks a majority, and gets one with the voter that `isSelf` selects. */
   awaiting(
     isSelf: (member: Pick<Member, "id" | "peerUrls" | "clientUrls">) => boolean,
+    /** Members to ask in any case. The first one that answers may have no data yet, and so know no others. */
+    known?: readonly bigint[],
   ): Promise<{ readonly clusterId: bigint; readonly members: readonly Member[] } | undefined>;
 }
 

@@ -54,10 +54,14 @@ export function clusterViewOf(cluster: ClusterName, transport: Transport): Clust
         return error instanceof AccessError ? (await leaderStatus())?.members.map(memberOf) : undefined;
       }
     },
-    awaiting: async (isSelf) => {
+    awaiting: async (isSelf, known = []) => {
       const notice = await answerOf(subjects.leader, EMPTY_BYTES);
       const first = notice && (await statusOf(decodeLeaderNotice(notice).sender));
-      const statuses = await Promise.all((first?.members ?? []).map(({ id }) => statusOf(id)));
+      const ids = new Set([
+        ...(first?.members ?? []).map(({ id }) => id),
+        ...(known as NodeStatus["memberId"][]),
+      ]);
+      const statuses = await Promise.all([...ids].map(statusOf));
       const report = reportForAwaitedVoter(
         statuses.filter((status) => status !== undefined),
         isSelf,

@@ -6,7 +6,7 @@ import { NODE_SETTINGS, storeOptionsOf, type NodeOptions } from "@quorate/raft-n
 import { NO_PROBES, SERVICE_OPTIONS, valuesOf, type OptionsOf } from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { parseClusterName } from "@quorate/wire";
-import { memberDirectory } from "../takeover/member-directory";
+import { memberDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { MemberIdentity } from "../folder/member-file";
 import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";

@@ -111,6 +111,21 @@ export class EtcdFolder {
   }
 }
 
+/** Reads only the last file with entries, because this happens at every start. */
+export function lastLogFile({ log }: Pick<EtcdPlaces, "log">): EtcdLog | undefined {
+  for (const name of namesIn(log).filter(isLogFileName).sort().reverse()) {
+    try {
+      const file = new EtcdLog([{ name, read: () => readFileSync(join(log, name)) }]);
+      if (file.last !== undefined) return file;
+    } catch (error) {
+      // etcd can't run with a damaged log, and Quorate doesn't need it any more.
+      if (error instanceof DamagedLogError) return undefined;
+      throw error;
+    }
+  }
+  return undefined;
+}
+
 /** A damaged snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks entries. */
 function newestSnapshot(folder: string, log: EtcdLog): EtcdSnapshotFile | undefined {
   for (const name of namesIn(folder)

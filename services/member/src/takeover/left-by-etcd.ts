@@ -1,24 +1,24 @@
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { maxOf } from "@quorate/base";
-import { DamagedLogError, EtcdLog, isLogFileName, type EtcdEntryId } from "@quorate/etcd-data";
 import { lockHolder } from "../folder/lock-holder";
 import { StoredMemberError } from "../folder/stored-member-error";
-import { etcdPlaces, EtcdFolder, type EtcdPlaces } from "./etcd-folder";
-import { readTakeover } from "./takeover-record";
+import { etcdPlaces, EtcdFolder } from "./etcd-folder";
 
-/** The directories of a member in a folder of etcd. */
-export interface LeftByEtcd {
-  /** The folder of etcd. */
+const START_ETCD = "Nothing was changed. Start etcd again";
+
+interface LeftByEtcd {
   readonly folder: string;
   /** The directory of etcd's log, if it ran with `--wal-dir`. */
-  readonly walDir: string | undefined;
-  /** Quorate's directory in the folder. */
-  readonly dataDir: string;
+  readonly walDir?: string | undefined;
 }
 
-/** @throws {StoredMemberError} etcd runs there, or its data can't be read. */
-export function readEtcdFolder({ folder, walDir }: LeftByEtcd): EtcdFolder {
+/** @throws {StoredMemberError} etcd runs there, or its data can't be taken over whole. The text says what to do. */
+export function readEtcdFolder(left: LeftByEtcd): EtcdFolder {
+  const etcd = read(left);
+  checkTakeover(etcd, left.folder);
+  return etcd;
+}
+
+function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
   const places = etcdPlaces(folder, walDir);
   const holder = lockHolder(join(places.snapshots, "db"));
   if (holder !== undefined)
@@ -39,49 +39,30 @@ export function readEtcdFolder({ folder, walDir }: LeftByEtcd): EtcdFolder {
   }
 }
 
-/**
- * Checks that etcd has not run since its data were taken over: then both programs have writes that the other lacks.
- *
- * @throws {StoredMemberError} The operator must decide which data count.
- */
-export function refuseLaterEtcd(left: LeftByEtcd): void {
-  const { folder, walDir, dataDir } = left;
-  const taken = readTakeover(dataDir)?.etcd;
-  const places = etcdPlaces(folder, walDir);
-  const last = taken && endOfLog(places);
-  if (last === undefined || !isLater(last, taken!)) return;
-  const times = { etcd: lastWrite(places.log), Quorate: lastWrite(join(dataDir, "member", "raft")) };
-  const newer = times.etcd > times.Quorate ? "etcd" : "Quorate";
-  const since = new Date(times[newer]).toISOString();
-  throw new StoredMemberError(
-    `etcd has run again in ${folder} since Quorate took its data over, so each has writes that the other lacks. The data of ${newer} are newer ` +
-      `(${since}). Decide for all members, while all are stopped: to go on with the data of etcd, move ${dataDir} away on each; to go on with ` +
-      `those of Quorate, move ${join(folder, "member")} away on each.`,
-  );
-}
-
-/** Reads only the end of the log, because this happens at every start. */
-function endOfLog({ log }: EtcdPlaces): EtcdEntryId | undefined {
-  const names = existsSync(log) ? readdirSync(log).filter(isLogFileName).sort().reverse() : [];
-  for (const name of names) {
-    try {
-      const { last } = new EtcdLog([{ name, read: () => readFileSync(join(log, name)) }]);
-      if (last !== undefined) return last;
-    } catch (error) {
-      // etcd can't run with a damaged log, and Quorate doesn't need it any more.
-      if (error instanceof DamagedLogError) return undefined;
-      throw error;
-    }
+/** Checks that nothing of etcd's data would be missing afterwards. */
+function checkTakeover(folder: EtcdFolder, dataDir: string): void {
+  const refuse = (why: string): never => {
+    throw new StoredMemberError(`Cannot take over the data of etcd in ${dataDir}: ${why}`);
+  };
+  const { members, memberId, behindDatabase } = folder;
+  if (members.removed.includes(memberId))
+    refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
+  const alarms = folder.withStore((store) => store.alarms);
+  for (const { index, content } of behindDatabase) {
+    if (content.kind !== "other") continue;
+    const { request } = content;
+    if (request.kind === "unknown")
+      refuse(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
   }
-  return undefined;
-}
-
-function isLater(one: EtcdEntryId, other: EtcdEntryId): boolean {
-  return one.term === other.term ? one.index > other.index : one.term > other.term;
-}
-
-/** Returns when the newest file was written, in milliseconds; 0 if there is none. */
-function lastWrite(folder: string): number {
-  if (!existsSync(folder)) return 0;
-  return maxOf([0, ...readdirSync(folder).map((name) => statSync(join(folder, name)).mtimeMs)]);
+  const [key] = members.clientKeys;
+  if (key !== undefined)
+    refuse(
+      `it has keys of the API of etcd 2, such as ${key.replace(/^\/1/, "")}, which Quorate does not serve. ` +
+        `${START_ETCD} with --enable-v2, and copy or delete them (\`ETCDCTL_API=2 etcdctl rm --recursive\`).`,
+    );
+  if (alarms.some(({ type }) => type === "corrupt"))
+    refuse(
+      "etcd has raised the alarm CORRUPT, so its members hold different data, and it is not known which are right. " +
+        `${START_ETCD}, replace the damaged members, and run \`etcdctl alarm disarm\`.`,
+    );
 }

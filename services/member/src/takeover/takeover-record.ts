@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { EtcdEntryId } from "@quorate/etcd-data";
 import { replaceFile } from "@quorate/storage";
+import { TAKEOVER_FILE } from "../folder/member-directory";
 import { StoredMemberError } from "../folder/stored-member-error";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { acceptorOf, acceptorText, type AcceptorText } from "./ballot-text";
@@ -13,7 +14,6 @@ export interface TakeoverRecord {
   readonly acceptor: Acceptor;
 }
 
-export const TAKEOVER_FILE = "takeover.json";
 const FORMAT = 1;
 
 interface RecordText {

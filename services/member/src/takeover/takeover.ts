@@ -5,7 +5,7 @@ import type { Logger } from "@quorate/service";
 import { continueCluster, prepareFounding } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import type { ClusterView } from "../joining/admission";
+import type { ClusterView, JoiningView } from "../joining/admission";
 import { StoredMemberError } from "../folder/stored-member-error";
 import {
   answerBallot,
@@ -39,7 +39,7 @@ export interface TakeoverDependencies {
   readonly connect: () => Promise<{
     readonly transport: Transport;
     readonly subjects: Subjects;
-    readonly cluster: ClusterView;
+    readonly cluster: ClusterView & JoiningView;
   }>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -168,8 +168,10 @@ export class Takeover {
       this.#choice?.directories.get(memberId);
     if (directory !== undefined && directory !== this.#directoryId) throw this.#lostData();
     if (directory !== undefined) return true;
-    // It was down when the others chose. Only the cluster knows whether it has run since then.
-    const members = await cluster.members();
+    // It was down when the others chose. Only the cluster knows whether it has run since then, and the cluster may need its vote.
+    const asked = running.map(({ id }) => id);
+    const members =
+      (await cluster.members()) ?? (await cluster.awaiting(({ id }) => id === memberId, asked))?.members;
     if (members === undefined) return false;
     const self = members.find(({ id }) => id === memberId);
     if (self === undefined)
@@ -192,10 +194,17 @@ export class Takeover {
       entriesBehindDatabase: folder.behindDatabase.length,
       into: dataDir,
     });
-    // An earlier start may have ended in the middle. Nothing has used its files.
-    for (const part of ["state", "raft", "anchor"])
-      rmSync(join(nodeDir, part), { recursive: true, force: true });
-    const { index, term, revision, effectHash } = await convertState(folder, nodeDir, { electionTimeoutMs });
+    // An earlier start may have ended in the middle. Nothing has used its files. The log goes first: no member starts from a state alone.
+    const removeParts = (): void => {
+      for (const part of ["raft", "anchor", "state"])
+        rmSync(join(nodeDir, part), { recursive: true, force: true });
+    };
+    removeParts();
+    const converted = convertState(folder, nodeDir, { electionTimeoutMs });
+    const { index, term, revision, effectHash } = await converted.catch((error: unknown) => {
+      removeParts(); // etcd needs the room if the operator goes back
+      throw error;
+    });
     type Configuration = Parameters<typeof continueCluster>[1]["configuration"];
     const learners = members.all.filter(({ isLearner }) => isLearner).map(({ id }) => id);
     await continueCluster(nodeDir, {

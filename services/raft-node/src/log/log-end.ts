@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { EntryId } from "@quorate/raft";
 import {
   SlottedAnchor,
   type Anchor,
@@ -16,16 +15,16 @@ export const ANCHOR_FILE = "anchor";
 export const LOG_DIRECTORY = "raft";
 
 /**
- * Returns the end of a member's log without opening its databases, so the member need not run. After a crash the log
- * may hold up to 1000 more entries.
+ * Returns a member's ids and the end of its log without opening its databases, so the member need not run. After a crash
+ * the log may hold up to 1000 more entries.
  *
  * @returns `undefined` if the directory holds no member, or its anchor is damaged.
  */
-export function logEndOf(dataDir: string): EntryId | undefined {
+export function anchorOf(dataDir: string): AnchorRecord | undefined {
   const path = join(dataDir, ANCHOR_FILE);
   if (!existsSync(path)) return undefined;
   using anchor = SlottedAnchor.open(new AnchorFile(path));
-  return anchor.found?.last;
+  return anchor.found;
 }
 
 /** The anchor found beside a log. */

@@ -60,6 +60,12 @@ describe("the data directory of a member", () => {
     expect(() => isNewMember(options())).toThrow(/its log in raft\/ is gone. Keep what is left.*only copy/);
   });
 
+  it.each(["new", "existing", "join"] as const)("is refused with half a takeover in it, as %s", (state) => {
+    endedWith("MANIFEST-000001");
+    mkdirSync(join(dataDir, "state"));
+    expect(() => isNewMember(options(state))).toThrow(/a takeover into .* did not finish/);
+  });
+
   it("may have no record if an earlier build created it", () => {
     mkdirSync(join(dataDir, "raft"), { recursive: true });
     expect(isNewMember(options())).toBe(false);

@@ -19,8 +19,16 @@ export function isNewMember(options: NodeOptions): boolean {
   const log = join(dataDir, LOG_DIRECTORY);
   const record = readFoundingRecord(dataDir);
   if (record?.hasBegun === false) {
+    if (existsSync(join(log, "CURRENT"))) return true;
+    // A member creates its log before its state. A takeover creates the log last, when the state is whole.
+    if (existsSync(join(dataDir, "state"))) {
+      throw new StorageIdentityError(
+        `Cannot start ${name}: a takeover into ${dataDir} did not finish, so it holds only a part of the data of etcd. Start ` +
+          "`quorate member` on the data folder of etcd again.",
+      );
+    }
     // The process ended while the engine created its first files, so there is no database yet.
-    if (!existsSync(join(log, "CURRENT"))) rmSync(log, { recursive: true, force: true });
+    rmSync(log, { recursive: true, force: true });
     return true;
   }
   if (existsSync(log)) return false;

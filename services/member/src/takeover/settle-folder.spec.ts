@@ -1,0 +1,279 @@
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { continueCluster, prepareFounding } from "@quorate/raft-node";
+import { readMember, writeMember } from "../folder/member-file";
+import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
+import { readEtcdFolder } from "./left-by-etcd";
+import { memberDirectory } from "../folder/member-directory";
+import { settleFolder } from "./settle-folder";
+import { marksIn, markTakeover, removeMarks } from "./takeover-mark";
+import { writeTakeover } from "./takeover-record";
+
+/** `restored` is the `member` that etcd 3.5 has restored from a snapshot. `ran` is the same after etcd has run on it.
+ * Both lack the zeros at the end of the log, and the file `*.snap`, which Jest would take for one of its own. */
+type OfEtcd = "restored" | "ran";
+
+const IDENTITY = {
+  name: "m1",
+  clusterId: 5n,
+  cluster: "c",
+  origin: "joined",
+  hasRun: true,
+  peers: [],
+} as const;
+const CHOSEN: Acceptor = { ...FRESH_ACCEPTOR, chosen: { source: 1n, directories: new Map() } };
+const HOUR_S = 3600;
+
+describe("a data folder at the start of a member", () => {
+  let root: string;
+  let folder: string;
+  let warnings: string[];
+  const at = (...names: readonly string[]): string => join(folder, ...names);
+
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), "quorate-folder-"));
+    folder = join(root, "data");
+    mkdirSync(folder);
+    warnings = [];
+  });
+  afterEach(() => rmSync(root, { recursive: true }));
+
+  /** @returns The label of the data that the member goes on with, or what it begins from. */
+  async function start(initialClusterState = "new"): Promise<string> {
+    const warn = (text: string, facts?: object): void => void warnings.push(text + JSON.stringify(facts));
+    await settleFolder({ folder, initialClusterState, forceNewCluster: false }, { logger: { warn } });
+    const dataDir = memberDirectory({ name: "m1", dataDir: folder });
+    if (readMember(dataDir) !== undefined) return labelIn(dataDir);
+    return dataDir === folder ? "no data" : "takeover";
+  }
+
+  const labelIn = (dataDir: string): string => readFileSync(join(dataDir, "member", "raft", "label"), "utf8");
+  const remove = (name: string): void => rmSync(at(name), { recursive: true, force: true });
+  const copyIn = (data: OfEtcd): void =>
+    cpSync(join(__dirname, "testdata", data), at("member"), { recursive: true });
+
+  function replace(data: OfEtcd = "restored"): void {
+    remove("member");
+    copyIn(data);
+  }
+
+  async function writeData(dataDir: string, label: string, memberId = 1n): Promise<void> {
+    mkdirSync(join(dataDir, "member", "raft"), { recursive: true });
+    writeFileSync(join(dataDir, "member", "raft", "label"), label);
+    await writeMember(dataDir, { ...IDENTITY, memberId });
+  }
+
+  function beginTakeover(acceptor: Acceptor): void {
+    markTakeover(folder, at("quorate"));
+    writeTakeover(at("quorate"), { etcd: readEtcdFolder({ folder }).last, acceptor });
+    prepareFounding(at("quorate", "member"));
+  }
+
+  async function takeOver(label: string): Promise<void> {
+    beginTakeover(CHOSEN);
+    const founding = { format: 1, directoryId: label, hasBegun: true };
+    writeFileSync(at("quorate", "member", "founding.json"), JSON.stringify(founding));
+    await writeData(at("quorate"), label, readEtcdFolder({ folder }).memberId);
+  }
+
+  /** The takeover was three hours ago, and the member was stopped `stopped` hours ago. */
+  function age(stopped = 1): void {
+    const setAge = (hours: number, ...names: readonly string[]): void =>
+      utimesSync(at(...names), Date.now() / 1000 - hours * HOUR_S, Date.now() / 1000 - hours * HOUR_S);
+    writeFileSync(at("quorate", "member", "anchor"), "");
+    setAge(4, "member", "snap", "db");
+    setAge(3, "quorate", "takeover.json");
+    setAge(stopped, "quorate", "member", "anchor");
+    setAge(stopped, "quorate", "member", "raft", "label");
+  }
+
+  function copyFolder(): void {
+    cpSync(folder, join(root, "copy"), { recursive: true });
+    folder = join(root, "copy");
+  }
+
+  /** Puts there what `quorate restore` makes as `member`. */
+  async function replaceByQuorate(): Promise<void> {
+    remove("member");
+    mkdirSync(at("member"));
+    await continueCluster(at("member"), {
+      ...{ cluster: "other", clusterId: 8n, memberId: 9n, memberName: "m1", directoryId: "d", seed: 1 },
+      directories: new Map(),
+      configuration: { incoming: [9n], outgoing: [], learners: [] } as never,
+      at: { term: 1, index: 1 },
+    });
+    writeFileSync(at("member", "raft", "label"), "restored by Quorate");
+  }
+
+  describe.each([
+    ["was taken over", (): Promise<void> => (replace(), takeOver("first"))],
+    ["Quorate began", (): Promise<void> => writeData(folder, "first")],
+  ])("that %s", (_kind, prepare) => {
+    beforeEach(prepare);
+
+    it("goes on in silence, also as a copy with new times", async () => {
+      expect(await start()).toBe("first");
+      copyFolder();
+      expect(await start()).toBe("first");
+      expect(warnings).toEqual([]);
+    });
+
+    it("serves each restore of the same snapshot, and keeps what was there", async () => {
+      for (const label of ["second", "third", "fourth"]) {
+        replace();
+        expect(await start()).toBe("takeover");
+        await takeOver(label);
+        expect(await start()).toBe(label);
+      }
+      expect([labelIn(at("former-2")), labelIn(at("former-3"))]).toEqual(["second", "third"]);
+      expect(warnings).toEqual([1, 2, 3].map((n) => expect.stringContaining(at(`former-${n}`)) as string));
+    });
+
+    it("serves a member/ of `quorate restore` under its own ids", async () => {
+      await replaceByQuorate();
+      expect(await start()).toBe("restored by Quorate");
+      expect(readMember(folder)).toMatchObject({
+        cluster: "other",
+        clusterId: 8n,
+        memberId: 9n,
+        hasRun: true,
+      });
+      expect(readMember(at("former-1"))?.cluster).toBe("c");
+    });
+
+    it.each(["removed", "emptied"])("has no data when member/ was %s", async (how) => {
+      remove("member");
+      if (how === "emptied") mkdirSync(at("member"));
+      expect(await start()).toBe("no data");
+      expect(readMember(at("former-1"))?.cluster).toBe("c");
+    });
+
+    it("stays as it is if the new member/ is not whole", async () => {
+      replace();
+      remove("member/wal");
+      await expect(start()).rejects.toThrow(/no log in it. Nothing was changed/);
+      writeFileSync(at("member", "restoring"), "");
+      await expect(start()).rejects.toThrow(/holds only half of a backup/);
+      expect(existsSync(at("former-1"))).toBe(false);
+    });
+  });
+
+  describe("that was taken over", () => {
+    beforeEach(async () => {
+      replace();
+      await takeOver("first");
+    });
+
+    it("has all its writes again when the former member/ is put back", async () => {
+      renameSync(at("member"), at("member.old"));
+      replace();
+      await start();
+      await takeOver("second");
+      remove("member");
+      renameSync(at("member.old"), at("member"));
+      expect(await start()).toBe("first");
+      expect(labelIn(at("former-2"))).toBe("second");
+    });
+
+    it("needs etcd's files no more", async () => {
+      for (const name of ["member/snap", "member/wal"]) remove(name);
+      expect(await start()).toBe("first");
+    });
+
+    it("refuses a restore that was copied over etcd's files", async () => {
+      age();
+      expect(await start()).toBe("first");
+      utimesSync(at("member", "snap", "db"), new Date(), new Date());
+      await expect(start()).rejects.toThrow(/Files were written into/);
+    });
+
+    it.each<[string, () => void, string]>([
+      ["quorate/", () => remove("quorate"), "takeover"],
+      ["etcd's files", () => ["member/snap", "member/wal"].forEach(remove), "first"],
+      ["member/", () => remove("member"), "first"],
+    ])(
+      "lets the operator choose after etcd has run again, by removing %s",
+      async (_what, choose, expected) => {
+        copyIn("ran");
+        for (const _try of [1, 2]) await expect(start()).rejects.toThrow(/etcd has run again/);
+        choose();
+        expect(await start()).toBe(expected);
+      },
+    );
+  });
+
+  describe("that an earlier build took over", () => {
+    async function takeOverUnmarked(data: OfEtcd, stopped?: number): Promise<void> {
+      replace(data);
+      await takeOver("first");
+      for (const name of ["member", "quorate"]) removeMarks(at(name));
+      age(stopped);
+    }
+
+    it.each<[string, () => void]>([
+      ["as it is", () => undefined],
+      ["as a copy with new times", copyFolder],
+      ["without member/, which its manual let operators delete", () => remove("member")],
+      ["after a kill between the two marks", () => mkdirSync(at("member", "taken-over-first"))],
+    ])("goes on %s, and follows member/ from then on", async (_how, change) => {
+      await takeOverUnmarked("restored");
+      change();
+      expect(await start()).toBe("first");
+      expect(marksIn(at("member"))).toHaveLength(1);
+      remove("member");
+      expect(await start()).toBe("no data");
+    });
+
+    it.each<OfEtcd>(["restored", "ran"])(
+      "serves a restore that has replaced a member/ that etcd %s",
+      async (data) => {
+        await takeOverUnmarked(data);
+        replace();
+        expect(await start()).toBe("takeover");
+      },
+    );
+
+    it("keeps the writes since a restore that the earlier build has passed over", async () => {
+      await takeOverUnmarked("ran", -1);
+      replace();
+      expect(await start()).toBe("first");
+      expect(await start()).toBe("first");
+      expect(readdirSync(at("former-1")).sort()).toEqual(["snap", "wal"]);
+    });
+  });
+
+  describe("in which a takeover did not finish", () => {
+    beforeEach(() => replace());
+
+    it("begins again after etcd has run, unless other members rely on a promise", async () => {
+      beginTakeover(CHOSEN);
+      copyIn("ran");
+      expect(await start()).toBe("takeover");
+      expect(existsSync(at("quorate"))).toBe(false);
+
+      replace();
+      beginTakeover({ ...CHOSEN, promised: { round: 1, proposer: 1n } });
+      copyIn("ran");
+      await expect(start()).rejects.toThrow(/did not finish(?!.*those of Quorate)/);
+    });
+
+    it("founds no cluster without etcd's data, but may join one", async () => {
+      beginTakeover(CHOSEN);
+      remove("member");
+      await expect(start()).rejects.toThrow(/did not finish, and the data of etcd are gone/);
+      expect(await start("existing")).toBe("no data");
+    });
+  });
+});

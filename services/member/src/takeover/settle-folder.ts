@@ -1,0 +1,158 @@
+import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { maxOf } from "@quorate/base";
+import type { Logger } from "@quorate/service";
+import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";
+import { StorageLockedError, syncDirectory } from "@quorate/storage";
+import { lockHolder } from "../folder/lock-holder";
+import { MEMBER_FILE, readMember, writeMember, type MemberIdentity } from "../folder/member-file";
+import { StoredMemberError } from "../folder/stored-member-error";
+import { contentsOf, judgeFolder, type FolderOptions } from "./judge-folder";
+import { readEtcdFolder } from "./left-by-etcd";
+import { hasTakenOver, INSIDE_ETCD } from "../folder/member-directory";
+import { markOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
+
+const ASIDE_PREFIX = "former-";
+
+interface Dependencies {
+  readonly logger: Pick<Logger, "warn">;
+}
+
+/**
+ * Makes the rest of a data folder fit its directory `member`, which operators replace or remove as they do for etcd. No data are deleted.
+ * Each step follows from what is on disk, so the next start goes on where a killed one has ended.
+ *
+ * @returns Whether the folder now holds another member, or none.
+ * @throws {StorageLockedError} A running member uses the folder.
+ * @throws {StoredMemberError} The operator must decide which data count.
+ */
+export async function settleFolder(options: FolderOptions, { logger }: Dependencies): Promise<boolean> {
+  const { folder } = options;
+  const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
+  for (const directory of [folder, dataDir]) mustBeFree(directory);
+  const verdict = judgeFolder(options);
+  // Whoever moves `member` away after this refusal has chosen the data of Quorate.
+  if (verdict.kind === "diverged") removeMarks(dataDir);
+  if ("text" in verdict) throw new StoredMemberError(verdict.text);
+  if (verdict.kind === "ignored") setIgnoredAside(folder, { logger });
+  const isOutdated = verdict.kind === "outdated";
+  if (isOutdated) await setFormerAside(options, verdict.why, { logger });
+  const isBack = !hasTakenOver(folder) && bringBack(folder, { logger });
+  // etcd may have run on that `member` meanwhile.
+  if (isBack) return settleFolder(options, { logger }).then(() => true);
+  if (hasTakenOver(folder)) {
+    // This also gives `member` back to a folder in which it was deleted to free the disk, so that it can be removed or replaced.
+    tryToMark(folder, { logger });
+    return false;
+  }
+  if (contentsOf(folder) === "nothing") removeMarks(member);
+  if (!hasBegun(member) || readMember(folder) !== undefined) return isOutdated;
+  await writeMember(folder, await identityIn(member));
+  return true;
+}
+
+/** A member also starts on a full disk, or if it may only read etcd's files. */
+export function tryToMark(folder: string, { logger }: Dependencies): void {
+  try {
+    markTakeover(folder, join(folder, INSIDE_ETCD));
+  } catch (error) {
+    const { syscall, message } = error as NodeJS.ErrnoException;
+    if (syscall === undefined) throw error;
+    logger.warn("cannot mark etcd's directory as taken over. Before a restore, empty the whole data folder", {
+      error: message,
+    });
+  }
+}
+
+async function setFormerAside(options: FolderOptions, why: string, { logger }: Dependencies): Promise<void> {
+  const { folder } = options;
+  const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
+  const contents = contentsOf(folder);
+  // New data that can't be read are refused before anything is changed.
+  if (contents === "etcd") readEtcdFolder(options);
+  const found = contents === "quorate" ? await identityIn(member) : undefined;
+  const aside = freeName(folder);
+  if (hasTakenOver(folder)) {
+    const mark = markOf(dataDir);
+    if (mark !== undefined) removeMarks(member, [mark]);
+    move(folder, dataDir, aside);
+    logger.warn(
+      `${why}, so the former data of this member are set aside. Delete them when you need them no more`,
+      { aside },
+    );
+    // A `member.json` beside `member` may be that of the new data, or a stale one.
+    if (judgeFolder(options).kind === "outdated") await setFormerAside(options, why, { logger });
+    return;
+  }
+  // Only the anchor is that of another member, which the start will report.
+  const stored = readMember(folder)!;
+  if (found?.memberId === stored.memberId && found.clusterId === stored.clusterId) return;
+  mkdirSync(aside, { mode: 0o700 });
+  // After a takeover the broker's files are in Quorate's directory.
+  if (contents === "etcd" && existsSync(join(folder, "broker")))
+    move(folder, join(folder, "broker"), join(aside, "broker"));
+  move(folder, join(folder, MEMBER_FILE), join(aside, MEMBER_FILE));
+  logger.warn(`${why}, and the former data with it. The former identity of this member is set aside`, {
+    aside,
+  });
+}
+
+function setIgnoredAside(folder: string, { logger }: Dependencies): void {
+  const aside = freeName(folder);
+  move(folder, join(folder, "member"), aside);
+  logger.warn(
+    "member/ was replaced under an earlier build, which went on with the former data. These stay in use, and that directory is set aside. " +
+      "To serve it, put it in the place of member/ again",
+    { aside },
+  );
+}
+
+/** A `member` that was taken over and is put back stands for all writes since the takeover, too. */
+function bringBack(folder: string, { logger }: Dependencies): boolean {
+  const marks = marksIn(join(folder, "member"));
+  if (marks.length === 0) return false;
+  const from = readdirSync(folder)
+    .filter((name) => name.startsWith(ASIDE_PREFIX))
+    .map((name) => join(folder, name))
+    .find((aside) => marks.some((mark) => mark === markOf(aside)));
+  if (from === undefined) return false;
+  mustBeFree(from);
+  const dataDir = join(folder, INSIDE_ETCD);
+  if (existsSync(dataDir)) move(folder, dataDir, freeName(folder));
+  move(folder, from, dataDir);
+  logger.warn("an earlier member/ is back, so the data that were set aside with it are in use again", {
+    from,
+  });
+  return true;
+}
+
+/** `member.json` is beside `member`, so it is missing where only that directory was brought. The data know all that it says. */
+async function identityIn(member: string): Promise<MemberIdentity> {
+  const { identity, members } = await storedIdentityOf(member);
+  const { memberName: name, memberId, clusterId, clusterName: cluster } = identity;
+  const peers = members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+  return { name, memberId, clusterId, cluster, origin: "founder", hasRun: true, peers };
+}
+
+/** A second process would also replace the files of the running member's broker before it finds the data locked. */
+function mustBeFree(dataDir: string): void {
+  const holder = lockHolder(join(dataDir, "member", LOG_DIRECTORY, "LOCK"));
+  if (holder === undefined) return;
+  throw new StorageLockedError(
+    `A member runs already in ${dataDir} (process ${holder}). Stop it first, or give another --data-dir.`,
+  );
+}
+
+/** Returns `former-N` with a higher number than all others. */
+function freeName(folder: string): string {
+  const numbers = readdirSync(folder)
+    .filter((name) => name.startsWith(ASIDE_PREFIX))
+    .map((name) => Number(name.slice(ASIDE_PREFIX.length)))
+    .filter(Number.isInteger);
+  return join(folder, `${ASIDE_PREFIX}${1 + maxOf([0, ...numbers])}`);
+}
+
+function move(folder: string, from: string, to: string): void {
+  renameSync(from, to);
+  syncDirectory(folder);
+}
