@@ -1,4 +1,4 @@
-import { MemoryBlobStore } from "./blobs/memory-blob-store";
+import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { BackupCatalog } from "./backup-catalog";
 import { BackupRepository } from "./backup-repository";
 import type { Manifest } from "./manifest";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { MemoryBlobStore } from "./blobs/memory-blob-store";
+import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
 import { CHUNK_BYTES_MAX } from "./data-file";

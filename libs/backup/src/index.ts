@@ -42,6 +42,5 @@ export { planRetention, type RetentionPlan, type RetentionPolicy, type Retention
 export * from "./blobs/blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
-export { MemoryBlobStore } from "./blobs/memory-blob-store";
 export { openBlobStore } from "./blobs/open-blob-store";
 export { S3BlobStore } from "./blobs/s3-blob-store";

@@ -8,5 +8,4 @@ export {
   type RestoreRequest,
 } from "./restore-state";
 export { loadState, type LoadStateRequest } from "./load-state";
-export { scratchHash, type ScratchHashRequest } from "./scratch-hash";
-export { scratchRange } from "./scratch-range";
+export { scratchHash, type ScratchHashRequest, scratchRange } from "./scratch-state";

@@ -7,7 +7,7 @@ import { putRequest } from "../../mvcc/testing/requests";
 import { fullRows, incrementRows } from "../../state-machine/testing/backup-rows";
 import { StateFixture } from "../../state-machine/testing/state-fixture";
 import { HashMismatchError, type RestoredBackup } from "./restore-state";
-import { scratchHash } from "./scratch-hash";
+import { scratchHash } from "./scratch-state";
 
 const scratchDirectory = mkdtempSync(join(tmpdir(), "quorate-scratch-spec-"));
 afterAll(() => rmSync(scratchDirectory, { recursive: true, force: true }));

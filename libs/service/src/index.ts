@@ -50,10 +50,18 @@ export {
   PROBE_OPTIONS,
   SERVICE_OPTIONS,
 } from "./options/service-options";
-export { answer, answerJson, answerText, CORS_HEADERS, queryOf } from "./pages/answer";
+export {
+  answer,
+  answerJson,
+  answerText,
+  CORS_HEADERS,
+  queryOf,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+} from "./pages/http-exchange";
 export { createHttp1Server, type Http1Options } from "./pages/http1-server";
-export type { HttpHandler, HttpRequest, HttpResponse } from "./pages/http-exchange";
-export { ensureFree, listenOn } from "./pages/listen";
+export { ensureFree, listenOn, ListenError } from "./pages/listen";
 export { pageHandler, pathOf } from "./pages/page-handler";
 export {
   brokerCheck,
@@ -62,7 +70,6 @@ export {
   type HealthCheck,
   type HealthVerdict,
 } from "./pages/health-check";
-export { ListenError } from "./pages/listen-error";
 export {
   PageServer,
   pageServerOptions,
@@ -71,8 +78,15 @@ export {
 } from "./pages/page-server";
 export { healthPage, probePages, runChecks, type Page, type Probe } from "./pages/probe-pages";
 export { reduceFullCollections } from "./telemetry/reduce-full-collections";
-export { createLogger, SILENT_LOGGER } from "./telemetry/logger";
-export type { LogDestination, LogFacts, Logger, LoggerOptions, LogLevel } from "./telemetry/logger";
+export {
+  createLogger,
+  SILENT_LOGGER,
+  type LogDestination,
+  type LogFacts,
+  type Logger,
+  type LoggerOptions,
+  type LogLevel,
+} from "./telemetry/logger";
 export { Histogram, LATENCY_SECONDS } from "@quorate/base";
 export {
   Counter,
@@ -91,7 +105,7 @@ export {
   type StatelessOptions,
 } from "./run-stateless";
 export { samplerFor, TracingConfigurationError, type Sampler } from "./telemetry/sampling";
-export { onStopSignals } from "./stop-signals";
+export { onStopSignals, onUnexpectedError } from "./process-events";
 export { startTracing, type Tracing, type TracingOptions } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
 export {
@@ -103,7 +117,6 @@ export {
   type TlsSettings,
 } from "./options/tls-settings";
 export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/tls";
-export { onUnexpectedError } from "./unexpected-errors";
 export { QUORATE_VERSION } from "./telemetry/version";
 export { NO_TRACER, type Span, type SpanAttributes, type SpanOptions, type Tracer } from "./telemetry/tracer";
 export { systemReason } from "./options/system-reason";

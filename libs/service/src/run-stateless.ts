@@ -2,12 +2,11 @@ import { isDiskFull } from "@quorate/base";
 import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
-import { onStopSignals } from "./stop-signals";
+import { onStopSignals, onUnexpectedError } from "./process-events";
 import { reduceFullCollections } from "./telemetry/reduce-full-collections";
 import { createLogger, type Logger, type LogLevel } from "./telemetry/logger";
 import { startTracing } from "./telemetry/start-tracing";
 import type { Tracer } from "./telemetry/tracer";
-import { onUnexpectedError } from "./unexpected-errors";
 
 /** Exit codes of a process that stores nothing. Invalid options end it with 2, before anything is started. */
 export const STATELESS_EXIT = {

@@ -1,4 +1,5 @@
-import type { AuthState, Caller, User } from "@quorate/auth";
+import { randomBytes } from "node:crypto";
+import type { AuthState, Caller, User, AccessControl, AccessErrorCode } from "@quorate/auth";
 import { hexId, type Clock } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -34,4 +35,37 @@ export interface TokenProvider {
   callerOf(state: AuthState, token: string): Caller | undefined;
   /** Begins to exchange the uses of tokens with the other gateways and fan-outs. Missing if a use doesn't extend a token. */
   shareUses?(): Subscription;
+}
+
+const TOKEN_KEY_BYTES = 32;
+
+/** Returns a new key for the tokens of a cluster, in hexadecimal. */
+export function drawTokenKey(): string {
+  return randomBytes(TOKEN_KEY_BYTES).toString("hex");
+}
+
+/** Returns the token of an authorization header, with or without "Bearer", as in etcd. */
+export function tokenOf(authorization: string | undefined): string | undefined {
+  const token = authorization?.replace(/^Bearer /, "");
+  return token === "" ? undefined : token;
+}
+
+const NOBODY: Caller = { user: "", revision: undefined, since: undefined };
+
+/**
+ * Returns who sent a request while authentication is on, or why the token is refused.
+ *
+ * @param certifiedName The common name in the caller's certificate: the user who calls without a token.
+ */
+export function callerOfToken(
+  { access, tokens }: { readonly access: AccessControl; readonly tokens: TokenProvider },
+  token: string | undefined,
+  certifiedName?: string,
+): Caller | AccessErrorCode {
+  if (token === undefined) return certifiedName === undefined ? NOBODY : { ...NOBODY, user: certifiedName };
+  const caller = tokens.callerOf(access.state, token);
+  if (caller === undefined) return "invalid-auth-token";
+  const code = access.refusalOfUser(caller)?.code;
+  // As in etcd, the tokens of a deleted user are false.
+  return code === "user-not-found" ? "invalid-auth-token" : (code ?? caller);
 }

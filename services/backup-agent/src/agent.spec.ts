@@ -1,6 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
-import { BackupRepository, BlobStoreError, type Manifest, MemoryBlobStore } from "@quorate/backup";
+import { BackupRepository, BlobStoreError, type Manifest } from "@quorate/backup";
+import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
 import { MetricRegistry, SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";

@@ -23,8 +23,7 @@ import {
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
 import type { NatsPorts } from "./broker/nats-port";
 import type { ServiceNotices } from "./status/service-notices";
-import { publishedCheck } from "./status/published-check";
-import { voteCheck } from "./status/vote-check";
+import { publishedCheck, voteCheck } from "./status/ready-checks";
 
 /** Dependencies of all services in this process. */
 interface SharedDependencies {

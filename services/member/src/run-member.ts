@@ -11,7 +11,7 @@ import { settleFolder } from "./takeover/settle-folder";
 import { parseMemberOptions } from "./options/member-options";
 import { MemberProcess } from "./member-process";
 import { NatsPorts } from "./broker/nats-port";
-import { checkOwnAddresses } from "./check/own-addresses";
+import { checkOwnAddresses } from "./check/addresses";
 import { ServiceNotices } from "./status/service-notices";
 import { memberSettingsOf } from "./settings/service-options";
 import { dieOfStopSignal } from "./status/stop-status";

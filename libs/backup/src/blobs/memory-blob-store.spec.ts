@@ -1,4 +1,4 @@
 import { describeBlobStore } from "../../testing/blob-store.contract";
-import { MemoryBlobStore } from "./memory-blob-store";
+import { MemoryBlobStore } from "../../testing/memory-blob-store";
 
 describeBlobStore("MemoryBlobStore", () => Promise.resolve(new MemoryBlobStore()));

@@ -2,7 +2,6 @@ import { lookup } from "node:dns/promises";
 import { lstat, unlink } from "node:fs/promises";
 import { connect, createServer, isIP, type AddressInfo, type ListenOptions, type Server } from "node:net";
 import { parseListenUrl, socketPathOf, withPort } from "../options/listen-url";
-import { ListenError } from "./listen-error";
 
 /** The system cuts off longer paths without a word (unix(7): 108 bytes with the final zero; macOS has 4 less). */
 const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
@@ -78,4 +77,23 @@ async function isStale(path: string): Promise<boolean> {
     });
     probe.once("error", (error: NodeJS.ErrnoException) => resolve(error.code === "ECONNREFUSED"));
   });
+}
+
+/** A server can't listen on an address, usually because another process uses it. */
+export class ListenError extends Error {
+  override readonly name = "ListenError";
+  readonly code = "listen";
+  readonly isInUse: boolean;
+
+  constructor(
+    readonly address: string,
+    options: { readonly cause: Error },
+  ) {
+    const inUse = (options.cause as NodeJS.ErrnoException).code === "EADDRINUSE";
+    super(
+      `Cannot listen on ${address}: ${inUse ? "another process does (EADDRINUSE)" : options.cause.message}`,
+      options,
+    );
+    this.isInUse = inUse;
+  }
 }

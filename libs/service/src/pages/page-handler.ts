@@ -1,5 +1,4 @@
-import { answerText } from "./answer";
-import type { HttpHandler } from "./http-exchange";
+import { answerText, type HttpHandler } from "./http-exchange";
 
 /** Serves pages by path, for `GET` and `HEAD`. `OPTIONS` is answered for every path, as in etcd, because browsers ask before they send. */
 export function pageHandler(pages: ReadonlyMap<string, HttpHandler>): HttpHandler {

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { testCertificate, testKey } from "@quorate/testing";
 import { checkProbeOptions } from "../options/service-options";
 import { instantCheck, StopNotice } from "./health-check";
-import { ListenError } from "./listen-error";
+import { ListenError } from "./listen";
 import { PageServer, pageServerOptions } from "./page-server";
 
 const ANY_PORT = "http://127.0.0.1:0";

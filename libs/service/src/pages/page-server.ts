@@ -1,15 +1,14 @@
 import type { Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { systemClock, utf8 } from "@quorate/base";
+import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
 import { METRICS_CONTENT_TYPE, MetricRegistry } from "../metrics/metric-registry";
 import { registerProcessMetrics } from "../metrics/process-metrics";
 import { isEncryptedUrl } from "../options/listen-url";
 import { tlsOptionsOf, type TlsSettings } from "../options/tls-settings";
-import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
-import { answer } from "./answer";
+import { answer, type HttpHandler } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
 import { createHttp1Server } from "./http1-server";
-import type { HttpHandler } from "./http-exchange";
 import { listenOn } from "./listen";
 import { pageHandler } from "./page-handler";
 import { healthPage, probePages, runChecks } from "./probe-pages";

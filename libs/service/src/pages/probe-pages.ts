@@ -1,8 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { MetricRegistry } from "../metrics/metric-registry";
-import { answerJson, answerText, queryOf } from "./answer";
+import { answerJson, answerText, queryOf, type HttpHandler, type HttpResponse } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
-import type { HttpHandler, HttpResponse } from "./http-exchange";
 
 /** `livez` asks whether to restart the process, `readyz` whether to send it requests. */
 export type Probe = "livez" | "readyz";

@@ -1,7 +1,8 @@
 import { ensureFree, ListenError, parseListenUrl, socketPathOf } from "@quorate/service";
-import type { PlannedAddress } from "./check-plan";
+import { type PlannedAddress, type OpenAddress, planOfMember } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 import { listenerOf } from "./listener";
+import type { MemberOptions } from "../options/member-options";
 
 /**
  * Checks that the process can listen on each address.
@@ -56,4 +57,40 @@ async function listenProblem(url: string): Promise<string | undefined> {
     const { code, message } = error.cause as NodeJS.ErrnoException;
     return code ?? message;
   }
+}
+
+/** Warns of each address that whoever reaches it may use. Whether the cluster has users is known only once it runs. */
+export function checkOpenAddresses(open: readonly OpenAddress[]): Finding[] {
+  return open.map(({ flag, url, isFor }) =>
+    isFor === "members"
+      ? warning(flag, {
+          text: `${url} is INSECURE: whoever reaches it can act as a member of the cluster`,
+          remedy: "Demand certificates from members: --peer-trusted-ca-file and https://.",
+        })
+      : warning(flag, {
+          text: `${url} is INSECURE unless users are turned on: whoever reaches it can read and write all keys`,
+          remedy: "Demand client certificates with --trusted-ca-file, or turn on users: etcdctl auth enable.",
+        }),
+  );
+}
+
+/** The member can't listen on an address of its options, usually because another process does. */
+class OwnAddressError extends Error {
+  override readonly name = "OwnAddressError";
+  readonly code = "listen";
+}
+
+/**
+ * Checks that the member can listen on all its addresses, before it starts anything. Otherwise its broker could be missing, and the member
+ * would join the foreign one that answers at the address.
+ *
+ * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
+ */
+export async function checkOwnAddresses(options: MemberOptions): Promise<void> {
+  const findings = await checkAddresses(planOfMember(options).listens, undefined);
+  const problems = findings.filter(({ state }) => state === "error");
+  if (problems.length === 0) return;
+  throw new OwnAddressError(
+    problems.map(({ subject, text, remedy }) => `${subject}: ${text}. ${remedy}`).join(" "),
+  );
 }

@@ -3,8 +3,7 @@ import { statSync } from "node:fs";
 import { certificatesIn, isForHost, TlsFilesError } from "@quorate/service";
 import { readTlsFiles, trialHandshake } from "@quorate/tls";
 import type { PlannedCertificate } from "./check-plan";
-import { filesFinding } from "./files-finding";
-import { failure, ok, warning, type Finding } from "./finding";
+import { filesFinding, failure, ok, warning, type Finding } from "./finding";
 
 const DAY_MS = 86_400_000;
 const SOON_DAYS = 30;

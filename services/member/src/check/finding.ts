@@ -1,4 +1,4 @@
-import type { Advice } from "@quorate/service";
+import type { Advice, TlsFilesError } from "@quorate/service";
 
 /** The result of one check. */
 export interface Finding {
@@ -23,4 +23,9 @@ export function warning(subject: string, { text, remedy }: Advice): Finding {
 /** The process would not start, or could not serve. */
 export function failure(subject: string, { text, remedy }: Advice): Finding {
   return { subject, state: "error", text, remedy };
+}
+
+/** The start ends with the same message. */
+export function filesFinding({ flag = "certificates", message }: TlsFilesError): Finding {
+  return failure(flag, { text: message, remedy: "Give a valid file that this user can read." });
 }

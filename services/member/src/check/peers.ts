@@ -2,8 +2,7 @@ import { startTimer } from "@quorate/base";
 import { isEncryptedUrl, TlsFilesError } from "@quorate/service";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer, reasonInFiles, reasonForRelay, type PeerOptions, peerDialerOf } from "@quorate/broker";
-import { filesFinding } from "./files-finding";
-import { ok, warning, type Finding } from "./finding";
+import { filesFinding, ok, warning, type Finding } from "./finding";
 
 export interface PlannedPeers {
   /** Peer URLs of the other members. */

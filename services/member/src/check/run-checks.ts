@@ -1,4 +1,4 @@
-import { checkAddresses } from "./addresses";
+import { checkAddresses, checkOpenAddresses } from "./addresses";
 import { checkBrokers } from "./brokers";
 import { checkCertificate } from "./certificates";
 import type { CheckPlan } from "./check-plan";
@@ -7,7 +7,6 @@ import { checkClusterShape } from "./cluster-shape";
 import { checkDataDirectory } from "./data-directory";
 import type { Finding } from "./finding";
 import { checkOpenFiles } from "./open-files";
-import { checkOpenAddresses } from "./open-addresses";
 import { checkPeers } from "./peers";
 import { checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
 import { runningMembers } from "./running-cluster";

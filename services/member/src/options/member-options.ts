@@ -17,10 +17,9 @@ import { foundersOfDns } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
 import { checkFounders, foundingPeerUrls } from "./founder-check";
-import { checkLogOutputs } from "./log-outputs-check";
+import { checkLogOutputs, checkPeerTls } from "./option-checks";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 import { natsAccessOf, type NatsAccess } from "./nats-access";
-import { checkPeerTls } from "./peer-tls-check";
 
 /** The same rule as in etcd. One late heartbeat must not cause an election. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;

@@ -21,10 +21,9 @@ export async function lockAuditLog(path: string): Promise<Server> {
     await listenOn(server, `unix://${lockPathOf(path)}`);
   } catch (cause) {
     if (!(cause instanceof ListenError)) throw cause;
-    const isTaken = cause.message.includes("EADDRINUSE");
     throw new AuditLogError(
       path,
-      isTaken ? "another process writes it. Give each member a file of its own" : cause.message,
+      cause.isInUse ? "another process writes it. Give each member a file of its own" : cause.message,
       { cause },
     );
   }

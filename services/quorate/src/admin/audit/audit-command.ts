@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { keyText } from "@quorate/inspection";
-import { type AuditQuery } from "@quorate/kv-gateway";
+import type { AuditQuery } from "@quorate/kv-gateway";
 import { parseDurationMs } from "@quorate/service";
 import { Command, Option } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
@@ -9,8 +9,7 @@ import { usageError } from "../../terminal/command-error";
 import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
 import { wholeNumber } from "../../client/range-flags";
 import { entryLine } from "./audit-output";
-import type { AuditSource } from "./audit-source";
-import { fileSource } from "./file-source";
+import { type AuditSource, fileSource } from "./sources";
 import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
 import { textLine } from "../../output/output-format";

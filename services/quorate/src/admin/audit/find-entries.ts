@@ -1,5 +1,5 @@
 import { entryMatcher, type AuditEntry, type AuditQuery } from "@quorate/kv-gateway";
-import type { AuditSource } from "./audit-source";
+import type { AuditSource } from "./sources";
 import { deletingEnds, leasesIn } from "./lease-ends";
 
 export interface AuditAnswer {

@@ -2,7 +2,7 @@ import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { AuditMessage } from "@quorate/kv-gateway";
 import { MemoryNetwork, type Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
-import type { FoundEntries } from "./audit-source";
+import type { FoundEntries } from "./sources";
 import { gatewaySource } from "./gateway-source";
 
 const subjects = new Subjects(parseClusterName("c"));

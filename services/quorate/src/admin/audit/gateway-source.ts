@@ -3,7 +3,7 @@ import { entryOf, type AuditEntry, type AuditMessage, type AuditQuery } from "@q
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
-import type { AuditSource, FoundEntries } from "./audit-source";
+import type { AuditSource, FoundEntries } from "./sources";
 
 export interface GatewaySourceDependencies {
   readonly transport: Transport;

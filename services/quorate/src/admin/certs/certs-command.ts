@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
+import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { CertificateFolder, type Owner } from "./certificate-folder";
-import { optionsText } from "./option-texts";
 
 interface FolderFlags {
   readonly dir: string;
@@ -172,4 +172,35 @@ function daysOf(flag: string, text: string): number {
 
 function print(text: string): void {
   process.stdout.write(`${text}\n`);
+}
+
+/** The options of a member that use the files in its folder. */
+const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = [
+  ["--cert-file", "server.crt"],
+  ["--key-file", "server.key"],
+  ["--trusted-ca-file", "ca.crt"],
+  ["--client-crl-file", "revoked.crl"],
+  ["--peer-cert-file", "peer.crt"],
+  ["--peer-key-file", "peer.key"],
+  ["--peer-trusted-ca-file", "peer-ca.crt"],
+];
+const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
+  ["--cacert", "ca.crt"],
+  ["--cert", "client.crt"],
+  ["--key", "client.key"],
+];
+
+/** Returns the command line that uses an owner's certificates. @param folder The owner's folder. */
+function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, folder: string): string {
+  const [command, files] =
+    kind === "members" ? [`quorate member --name ${name}`, MEMBER_FILES] : ["etcdctl", CLIENT_FILES];
+  const options = files.map(([flag, file]) => `${flag} ${quoted(join(resolve(folder), file))}`);
+  // Without it, the name in a certificate is no user.
+  if (kind === "members") options.push("--client-cert-auth");
+  return `${[command, ...options].join(" \\\n  ")}\n`;
+}
+
+/** For the shell. */
+function quoted(path: string): string {
+  return /^[\w./@:+-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -2,8 +2,8 @@ import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type Member, type QuorateClient } from "@quorate/client";
 import { machineProblems, problemsOf, type Overview } from "@quorate/inspection";
 import type { Command } from "commander";
-import { AgentConnection } from "../backup/agent-connection";
 import { checkClocks, failure, type Finding } from "@quorate/member";
+import { AgentConnection } from "../backup/agent-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
@@ -12,8 +12,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient, type ReachedCluster } from "../../connection/connection";
 import { parseOutputFormat } from "../../output/output-format";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
-import { securityFindings } from "./security";
-import { checkServedCertificates } from "./served-certificates";
+import { securityFindings, checkServedCertificates } from "./security";
 
 /** `quorate doctor`: examines a running cluster. */
 export function doctorCommand(): Command {

@@ -1,12 +1,19 @@
-import { editedText, FILE_HEAD_BYTES, fileKindOf } from "@quorate/base";
-import { DamagedDatabaseError, DatabaseReader, isDatabase, type InputFile } from "@quorate/etcd-data";
+import { createHash } from "node:crypto";
+import { editedText, FILE_HEAD_BYTES, fileKindOf, hexOf } from "@quorate/base";
+import {
+  DamagedDatabaseError,
+  DatabaseReader,
+  isDatabase,
+  type InputFile,
+  hasSnapshotDigest,
+  SNAPSHOT_DIGEST_BYTES,
+} from "@quorate/etcd-data";
 import { DecodeError } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
 import { EtcdContents } from "./etcd-contents";
 import { ExportedContents } from "./exported-contents";
 import { linesOf } from "./file-lines";
 import type { ImportSource } from "./import-source";
-import { checkSnapshotDigest } from "./snapshot-digest";
 import { TypedContents } from "./typed-contents";
 
 /** Finds out what a file is, and checks it. @throws {CommandError} It is damaged, or of a kind that can't be imported. */
@@ -55,4 +62,21 @@ function readable<T>(path: string, read: () => T): T {
     if (!(cause instanceof DamagedDatabaseError || cause instanceof DecodeError)) throw cause;
     throw new CommandError(`Cannot import ${path}: ${cause.message}`, 1, { cause });
   }
+}
+
+const READ_BYTES = 1024 * 1024;
+
+/** Checks the digest at the end of an etcd snapshot. @throws {CommandError} The digest is missing or wrong. */
+function checkSnapshotDigest({ path, size, readAt }: InputFile): void {
+  if (!hasSnapshotDigest(size)) {
+    throw new CommandError(
+      `${path} has no digest at its end. \`etcdctl snapshot save\` adds one, so this file is incomplete, is not a snapshot, or is a copied database ` +
+        "file. For the database of a stopped etcd, add --skip-hash-check",
+    );
+  }
+  const digest = createHash("sha256");
+  const end = size - SNAPSHOT_DIGEST_BYTES;
+  for (let at = 0; at < end; at += READ_BYTES) digest.update(readAt(at, Math.min(READ_BYTES, end - at)));
+  if (digest.digest("hex") !== hexOf(readAt(end, SNAPSHOT_DIGEST_BYTES)))
+    throw new CommandError(`${path} is damaged: its digest does not match its contents`);
 }

@@ -1,12 +1,22 @@
-import { pause, printable } from "@quorate/base";
+import { pause, printable, maxOf } from "@quorate/base";
 import { QuorateError, type QuorateClient } from "@quorate/client";
-import { ROWS_MAX } from "@quorate/inspection";
+import {
+  ROWS_MAX,
+  loadText,
+  problemsOf,
+  RANKINGS,
+  rankingTable,
+  slowTable,
+  verdictOf,
+  type Activity,
+  type Overview,
+  type TextTable,
+} from "@quorate/inspection";
 import type { Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
-import { topLines } from "./top-output";
 import { textLines } from "../../output/output-format";
 
 interface TopFlags extends OutputFlags {
@@ -52,4 +62,30 @@ export function topCommand(): Command {
 function failureLines(error: unknown): string[] {
   if (!(error instanceof QuorateError)) throw error;
   return [`No answer: ${printable(error.message)}. Asking again.`];
+}
+
+/** Returns one screen of `quorate top`. Its tables have no borders, so that they fit into a terminal together. */
+function topLines(overview: Overview, activity: Activity, rowsMax: number): string[] {
+  return [
+    verdictOf(overview).text,
+    ...problemsOf(overview).map(({ subject, text }) => `${subject}: ${text}.`),
+    loadText(activity),
+    ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax))),
+    ...aligned([slowTable(activity, rowsMax)]),
+  ].map(printable);
+}
+
+/** Gives the columns of all tables the same widths, and leaves out empty tables. */
+function aligned(tables: readonly TextTable[]): string[] {
+  const lines = tables
+    .filter(({ rows }) => rows.length > 0)
+    .flatMap(({ head, rows }) => [[], head.map((title) => title.toUpperCase()), ...rows])
+    .map((cells) => cells.map(printable));
+  const widthOf = (column: number): number => maxOf(lines.map((cells) => cells[column]?.length ?? 0));
+  return lines.map((cells) =>
+    cells
+      .map((cell, column) => cell.padEnd(widthOf(column)))
+      .join("  ")
+      .trimEnd(),
+  );
 }

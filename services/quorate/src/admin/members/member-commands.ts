@@ -4,7 +4,6 @@ import type { MembershipChange, ResponseHeader } from "@quorate/client";
 import { recoverMember, RecoveryRefusedError } from "@quorate/storage";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { memberRunCommand } from "./member-command";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { renderAddition, renderChange, renderMembers } from "./member-output";
@@ -146,4 +145,21 @@ function memberIdOf(text: string): bigint {
   } catch {
     throw usageError(`"${text}" is not a member id in hexadecimal.`);
   }
+}
+
+/** `quorate member run`, which is also `quorate member` alone. The member parses its own options. */
+function memberRunCommand(): Command {
+  return new Command("run")
+    .description(
+      "run a member: raft-node, gateway, watch-fanout and broker in one (quorate member run --help)",
+    )
+    .helpOption(false)
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .argument("[flags...]")
+    .action(async (argv: readonly string[]) => {
+      // Loaded only here, because the other commands don't need the services.
+      const { runMember } = await import("./server.js");
+      await runMember(argv, process.env);
+    });
 }

@@ -1,6 +1,6 @@
 import type { MemberId } from "@quorate/raft";
 import type { NodeMember } from "@quorate/wire";
-import { voteCheck } from "./vote-check";
+import { voteCheck } from "./ready-checks";
 
 const SELF = 2n as MemberId;
 

@@ -1,6 +1,15 @@
+import { type AuditEntry, type AuditQuery, entryOf, searchAuditLog } from "@quorate/kv-gateway";
 import { pushAll } from "@quorate/base";
-import { entryOf, searchAuditLog, type AuditEntry } from "@quorate/kv-gateway";
-import type { AuditSource } from "./audit-source";
+
+export interface FoundEntries {
+  /** In no order. Gateways may have recorded the same end of a lease. */
+  readonly entries: readonly AuditEntry[];
+  /** What the reader must know of the result, such as a member that didn't answer. One sentence each. */
+  readonly warnings: readonly string[];
+}
+
+/** Searches one or more audit logs. */
+export type AuditSource = (query: AuditQuery) => Promise<FoundEntries>;
 
 /** Searches audit logs on this machine. @param paths The current file of each; those before it are found beside it. */
 export function fileSource(paths: readonly string[]): AuditSource {

@@ -2,6 +2,19 @@ import { constants } from "node:os";
 import type { Logger } from "./telemetry/logger";
 
 /**
+ * Calls `end` for each error that nothing caught. It must end the process, because the state after such an error is unknown.
+ *
+ * @returns Ends this, for another part of the process that takes over.
+ */
+export function onUnexpectedError(end: (error: Error) => void): () => void {
+  const report = (reason: unknown): void =>
+    end(reason instanceof Error ? reason : new Error(String(reason), { cause: reason }));
+  process.on("uncaughtException", report);
+  process.on("unhandledRejection", report);
+  return () => void process.off("uncaughtException", report).off("unhandledRejection", report);
+}
+
+/**
  * A further signal within this time, in milliseconds, belongs to the first one. Ctrl-C reaches the whole process group, and the parent
  * process (npm, a supervisor) may pass it on as well.
  */

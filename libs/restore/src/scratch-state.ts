@@ -3,9 +3,32 @@ import { join } from "node:path";
 import { invariant } from "@quorate/base";
 import { rangeSlice, type KeyRange, type KeyValue } from "@quorate/mvcc";
 import { decodeRangeRequest, etcdserverpb } from "@quorate/wire";
+import { restoreState, type RestoreRequest } from "./restore-state";
 import { openState } from "./open-state";
-import { restoreState } from "./restore-state";
-import type { ScratchHashRequest } from "./scratch-hash";
+
+export interface ScratchHashRequest extends Pick<
+  RestoreRequest,
+  "backups" | "revision" | "expected" | "progress"
+> {
+  /** A directory with enough space for the state. A temporary directory is created in it. */
+  readonly scratchDirectory: string;
+}
+
+/**
+ * Restores backups into a temporary directory, to check that they can be restored.
+ *
+ * @returns HashKV at `revision`, with the compact revision of `expected` if that has the same revision.
+ * @throws As {@link restoreState}.
+ */
+export async function scratchHash({ scratchDirectory, ...request }: ScratchHashRequest): Promise<number> {
+  const directory = await mkdtemp(join(scratchDirectory, "quorate-scratch-"));
+  try {
+    const { hash } = await restoreState({ ...request, directory });
+    return hash;
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}
 
 const PAGE = { rows: 100, bytes: 4 * 1024 * 1024 };
 

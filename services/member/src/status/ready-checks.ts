@@ -1,6 +1,15 @@
 import { instantCheck, type HealthCheck } from "@quorate/service";
 import type { NodeStatus } from "@quorate/wire";
 
+/** Fails until the cluster knows this member's name. Others list it as not started before. */
+export function publishedCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
+  return instantCheck("published", () => {
+    const { memberId, members } = status();
+    const self = members.find(({ id }) => id === memberId);
+    return self === undefined || self.name === "" ? "the member has not published its name yet" : undefined;
+  });
+}
+
 /**
  * Fails while the member is a learner. The gateway's own check uses a list of members that it gets a moment later. Until then, that
  * check takes a learner for a voter.

@@ -1,7 +1,7 @@
 import { copyOf } from "@quorate/base";
-import { checkBlobName, checkBlobPrefix } from "./blob-name";
-import type { BlobInfo, BlobStore } from "./blob-store";
-import { BlobExistsError, BlobMissingError } from "./errors";
+import { checkBlobName, checkBlobPrefix } from "../src/blobs/blob-name";
+import type { BlobInfo, BlobStore } from "../src/blobs/blob-store";
+import { BlobExistsError, BlobMissingError } from "../src/blobs/errors";
 
 /** Blobs in memory, for tests. */
 export class MemoryBlobStore implements BlobStore {
