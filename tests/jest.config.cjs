@@ -10,6 +10,8 @@ const root = resolve(__dirname, "..");
 
 // Suites start some thousand processes, each of which would compile the same code: what V8 made of it is kept.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules/.cache/node-compile");
+// Without credentials, the AWS SDK would ask the metadata service of the machine.
+process.env.AWS_EC2_METADATA_DISABLED = "true";
 
 const common = {
   // Projects with one id share their transformed files and resolved paths.

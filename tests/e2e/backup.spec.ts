@@ -91,7 +91,7 @@ describe("backups of a cluster under load", () => {
   const ofStore = (from = store, key = keyFile): string[] => ["--from", from, "--encryption-key-file", key];
 
   async function listed(): Promise<readonly Manifest[]> {
-    await using blobs = await openBlobStore(store, {});
+    await using blobs = await openBlobStore(store);
     const repository = new BackupRepository(
       { cluster: FORMER, key: await BackupKey.fromFile(keyFile) },
       { store: blobs },

@@ -1,9 +1,8 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { Client } from "minio";
+import { CreateBucketCommand, HeadBucketCommand, S3Client } from "@aws-sdk/client-s3";
 
-import { s3Place } from "../../libs/backup/src/blobs/open-blob-store";
 import { eventually } from "./eventually";
 import { KeptProcess } from "./kept-process";
 import { freePorts } from "./ports";
@@ -11,7 +10,11 @@ import { temporaryFolder } from "./temporary-folder";
 
 const ACCESS_KEY = "quorate-tests";
 const SECRET_KEY = "not-much-of-a-secret";
-export const S3_CREDENTIALS = { AWS_ACCESS_KEY_ID: ACCESS_KEY, AWS_SECRET_ACCESS_KEY: SECRET_KEY };
+export const S3_CREDENTIALS = {
+  AWS_ACCESS_KEY_ID: ACCESS_KEY,
+  AWS_SECRET_ACCESS_KEY: SECRET_KEY,
+  AWS_EC2_METADATA_DISABLED: "true",
+};
 
 export interface ObjectStorageProgram {
   readonly program: string;
@@ -48,7 +51,7 @@ export const SEAWEEDFS: ObjectStorageProgram = {
 
 export interface ObjectStorage extends AsyncDisposable {
   readonly endpoint: string;
-  readonly client: Client;
+  readonly client: S3Client;
 }
 
 /** Starts an S3 server with the bucket `backups`. */
@@ -71,12 +74,20 @@ export async function startObjectStorage(server: ObjectStorageProgram): Promise<
     }
   });
   running.start();
-  const client = new Client(
-    (await s3Place(new URL(`s3://any?endpoint=${endpoint}`), S3_CREDENTIALS)).connection,
-  );
+  const client = new S3Client({
+    endpoint,
+    region: "us-east-1",
+    forcePathStyle: true,
+    credentials: { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY },
+    requestChecksumCalculation: "WHEN_REQUIRED",
+  });
+  stack.defer(() => client.destroy());
   await eventually("a bucket to be made", { withinMs: 60_000, everyMs: 200 }, async () => {
-    await client.makeBucket("backups").catch(() => undefined);
-    return client.bucketExists("backups").catch(() => false);
+    await client.send(new CreateBucketCommand({ Bucket: "backups" })).catch(() => undefined);
+    return client.send(new HeadBucketCommand({ Bucket: "backups" })).then(
+      () => true,
+      () => false,
+    );
   });
   const owned = stack.move();
   return { endpoint, client, [Symbol.asyncDispose]: () => owned.disposeAsync() };

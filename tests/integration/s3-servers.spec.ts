@@ -1,10 +1,17 @@
 import { randomBytes } from "node:crypto";
 
-import { BackupRepository, openBlobStore, S3BlobStore, type BlobStore } from "@quorate/backup";
+import {
+  CreateBucketCommand,
+  CreateMultipartUploadCommand,
+  PutObjectCommand,
+  PutObjectLockConfigurationCommand,
+  UploadPartCommand,
+} from "@aws-sdk/client-s3";
+import { BackupRepository, openBlobStore, type BlobStore } from "@quorate/backup";
 
 import { contentOf, describeBlobStore, pieces } from "../../libs/backup/testing/blob-store.contract";
-import { s3Place } from "../../libs/backup/src/blobs/open-blob-store";
-import { PART_BYTES } from "../../libs/backup/src/blobs/s3-blob-store";
+import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
+import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
 import { endOf, headOf } from "../../libs/backup/testing/sample-backups";
 import { startTroubledProxy } from "../../libs/backup/testing/troubled-proxy";
 import { findProgram } from "../harness/etcd-server";
@@ -15,6 +22,8 @@ import {
   startObjectStorage,
   type ObjectStorage,
 } from "../harness/object-storage";
+
+useAwsEnvironment(S3_CREDENTIALS);
 
 describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   if (findProgram(server.program) === undefined) {
@@ -28,7 +37,8 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   beforeAll(async () => {
     storage = await startObjectStorage(server);
     // SeaweedFS needs 13 s for its second object, and milliseconds for later ones.
-    for (const name of ["first", "second"]) await storage.client.putObject("backups", name, "");
+    for (const Key of ["first", "second"])
+      await storage.client.send(new PutObjectCommand({ Bucket: "backups", Key, Body: Key }));
   }, 120_000);
 
   afterAll(() => storage?.[Symbol.asyncDispose]());
@@ -36,8 +46,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   const addressOf = (prefix: string, bucket = "backups"): URL =>
     new URL(`s3://${bucket}/${prefix}?endpoint=${encodeURIComponent(storage.endpoint)}`);
 
-  const open = (prefix = `${(places += 1)}`): Promise<BlobStore> =>
-    openBlobStore(addressOf(prefix).href, S3_CREDENTIALS);
+  const open = (prefix = `${(places += 1)}`): Promise<BlobStore> => openBlobStore(addressOf(prefix).href);
 
   describeBlobStore("S3BlobStore", () => open());
 
@@ -50,9 +59,9 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
 
   it("keeps a whole backup although requests hang, break off and are refused", async () => {
     await using proxy = await startTroubledProxy(storage.endpoint);
-    const place = await s3Place(new URL(`s3://backups/trouble?endpoint=${proxy.url}`), S3_CREDENTIALS);
+    const address = new URL(`s3://backups/trouble?endpoint=${proxy.url}`);
     const limits = { idleMs: 3000, combineIdleMs: 3000, firstPauseMs: 1 };
-    await using store = await S3BlobStore.open({ ...place, limits });
+    await using store = await S3BlobStore.open(address, limits);
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
     const chunk = Buffer.alloc(1_000_000, "abcdefghijk");
     const chunks = Array.from({ length: 18 }, () => chunk);
@@ -68,14 +77,18 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   // Only MinIO is tried with Object Lock.
   if (server === MINIO)
     it("takes large backups into a bucket with Object Lock", async () => {
-      await storage.client.makeBucket("locked", "us-east-1", { ObjectLocking: true });
-      // Its types know only the form without a promise.
-      const retain = storage.client.setObjectLockConfig.bind(storage.client) as unknown as (
-        bucket: string,
-        retention: object,
-      ) => Promise<void>;
-      await retain("locked", { mode: "COMPLIANCE", unit: "Days", validity: 1 });
-      await using store = await openBlobStore(addressOf("here", "locked").href, S3_CREDENTIALS);
+      const Bucket = "locked";
+      await storage.client.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
+      await storage.client.send(
+        new PutObjectLockConfigurationCommand({
+          Bucket,
+          ObjectLockConfiguration: {
+            ObjectLockEnabled: "Enabled",
+            Rule: { DefaultRetention: { Mode: "COMPLIANCE", Days: 1 } },
+          },
+        }),
+      );
+      await using store = await openBlobStore(addressOf("here", "locked").href);
       const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
       const chunks = Array.from({ length: 18 }, () => randomBytes(1_000_000));
       const manifest = await repository.write(headOf(), pieces(...chunks), () => endOf());
@@ -86,10 +99,11 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   it("removes old unfinished uploads under its own prefix", async () => {
     await using store = await open("mine");
     const { client } = storage;
-    const begin = async (objectName: string): Promise<void> => {
-      const uploadID = await client.initiateNewMultipartUpload("backups", objectName, {});
-      const part = { bucketName: "backups", objectName, uploadID, partNumber: 1, headers: {} };
-      await client.uploadPart(part, Buffer.from("half"));
+    const begin = async (Key: string): Promise<void> => {
+      const { UploadId } = await client.send(new CreateMultipartUploadCommand({ Bucket: "backups", Key }));
+      await client.send(
+        new UploadPartCommand({ Bucket: "backups", Key, UploadId, PartNumber: 1, Body: "half" }),
+      );
     };
     await begin("mine/c/backup/data");
     await begin("others/c/backup/data");

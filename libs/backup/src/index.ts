@@ -43,4 +43,3 @@ export * from "./blobs/blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
 export { openBlobStore } from "./blobs/open-blob-store";
-export { S3BlobStore } from "./blobs/s3-blob-store";

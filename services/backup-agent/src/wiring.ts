@@ -58,7 +58,7 @@ export async function startAgent(
   );
   const { encryptionKeyFile, timeZone } = options;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  const store = stack.use(await openBlobStore(options.target, process.env, { create: true }));
+  const store = stack.use(await openBlobStore(options.target, { create: true }));
   const cluster = parseClusterName(options.cluster);
   const connect = (brokerWaitMs: number): Promise<Transport> =>
     connectService(

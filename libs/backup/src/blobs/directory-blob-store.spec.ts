@@ -63,9 +63,9 @@ describe("DirectoryBlobStore", () => {
 
   it("is not created by who only reads", async () => {
     const path = fresh();
-    await expect(openBlobStore(path, {})).rejects.toThrow(`Cannot use ${path}: there is no such directory`);
+    await expect(openBlobStore(path)).rejects.toThrow(`Cannot use ${path}: there is no such directory`);
     expect(existsSync(path)).toBe(false);
-    await using _store = await openBlobStore(path, {}, { create: true });
+    await using _store = await openBlobStore(path, { create: true });
     expect(existsSync(path)).toBe(true);
   });
 

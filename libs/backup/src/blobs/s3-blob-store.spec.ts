@@ -7,14 +7,13 @@ import S3rver from "s3rver";
 import { contentOf, describeBlobStore, listed, pieces } from "../../testing/blob-store.contract";
 import type { BlobStore } from "./blob-store";
 import { BlobMissingError, BlobStoreError } from "./errors";
-import { openBlobStore, s3Place } from "./open-blob-store";
+import { useAwsEnvironment } from "../../testing/aws-environment";
+import { openBlobStore } from "./open-blob-store";
 import { PART_BYTES, S3BlobStore, type S3Limits } from "./s3-blob-store";
 import { startTroubledProxy, TROUBLES, type TroubledProxy } from "../../testing/troubled-proxy";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-s3-"));
-/** The home has no files of the AWS tools. */
-const NOBODY = { HOME: directory };
-const CREDENTIALS = { ...NOBODY, AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };
+const CREDENTIALS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };
 const QUICK: Partial<S3Limits> = { idleMs: 3000, combineIdleMs: 3000, firstPauseMs: 1 };
 const server = new S3rver({
   address: "127.0.0.1",
@@ -29,6 +28,7 @@ let prefixes = 0;
 beforeAll(async () => {
   endpoint = `http://127.0.0.1:${(await server.run()).port}`;
 });
+beforeEach(() => useAwsEnvironment(CREDENTIALS));
 afterAll(async () => {
   await server.close();
   rmSync(directory, { recursive: true, force: true });
@@ -36,10 +36,8 @@ afterAll(async () => {
 
 function open(bucket = "backups", credentials: Record<string, string> = CREDENTIALS): Promise<BlobStore> {
   prefixes += 1;
-  return openBlobStore(
-    `s3://${bucket}/test/${prefixes}?endpoint=${encodeURIComponent(endpoint)}`,
-    credentials,
-  );
+  useAwsEnvironment(credentials);
+  return openBlobStore(`s3://${bucket}/test/${prefixes}?endpoint=${encodeURIComponent(endpoint)}`);
 }
 
 describeBlobStore("S3BlobStore", () => open());
@@ -55,13 +53,13 @@ describe("S3BlobStore", () => {
 
   it("reports errors of its bucket without secrets", async () => {
     await expect(open("nowhere")).rejects.toThrow(/no such bucket/);
-    const stranger = { ...NOBODY, AWS_ACCESS_KEY_ID: "stranger", AWS_SECRET_ACCESS_KEY: "not-the-secret" };
+    const stranger = { AWS_ACCESS_KEY_ID: "stranger", AWS_SECRET_ACCESS_KEY: "not-the-secret" };
     const failure = await open("backups", stranger).catch((error: unknown) => error);
     expect(failure).toBeInstanceOf(BlobStoreError);
     expect(String(failure)).not.toContain("not-the-secret");
     const nobody = `s3://backups?endpoint=${encodeURIComponent("http://127.0.0.1:1")}`;
-    await expect(openBlobStore(nobody, CREDENTIALS)).rejects.toThrow(BlobStoreError);
-    await expect(open("backups", NOBODY)).rejects.toThrow(
+    await expect(openBlobStore(nobody)).rejects.toThrow(BlobStoreError);
+    await expect(open("backups", {})).rejects.toThrow(
       "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set",
     );
   });
@@ -76,7 +74,7 @@ describe("a server in trouble", () => {
 
   it("keeps whole blobs all the same, and returns them", async () => {
     const address = new URL(`s3://backups/trouble?endpoint=${proxy.url}`);
-    await using store = await S3BlobStore.open({ ...(await s3Place(address, CREDENTIALS)), limits: QUICK });
+    await using store = await S3BlobStore.open(address, QUICK);
     const large = Buffer.alloc(PART_BYTES + 7, "abcdefghijk");
     for (const [name, content] of Object.entries({
       "a/1": large,
@@ -95,8 +93,7 @@ describe("a server in trouble", () => {
 
   it("ends all requests when it is closed", async () => {
     const address = new URL(`s3://backups?endpoint=${endpoint}`);
-    const place = await s3Place(address, CREDENTIALS);
-    const store = await S3BlobStore.open(place);
+    const store = await S3BlobStore.open(address);
     const reading = expect(contentOf(store, "any")).rejects.toThrow(BlobStoreError);
     await store[Symbol.asyncDispose]();
     await reading;
@@ -140,10 +137,7 @@ describe("the sweep of unfinished uploads", () => {
   it("touches only old uploads under its own prefix with its caller's names, on each page", async () => {
     await new Promise<void>((resolve) => void bucket.listen(0, "127.0.0.1", resolve));
     const { port } = bucket.address() as AddressInfo;
-    await using store = await openBlobStore(
-      `s3://backups/mine?endpoint=http://127.0.0.1:${port}`,
-      CREDENTIALS,
-    );
+    await using store = await openBlobStore(`s3://backups/mine?endpoint=http://127.0.0.1:${port}`);
     expect(await store.sweep(86_400_000, "c", (name) => name === "c/backup/data")).toBe(1);
     expect(await store.sweep(86_400_000, "other", (name) => name === "other/backup/data")).toBe(1);
     expect(aborted).toEqual(["/backups/mine/c/backup/data u1", "/backups/mine/other/backup/data u6"]);
@@ -157,8 +151,8 @@ describe("a server that doesn't answer any more", () => {
   it("is reported after the idle limit", async () => {
     await new Promise<void>((resolve) => void silent.listen(0, "127.0.0.1", resolve));
     const { port } = silent.address() as AddressInfo;
-    const place = await s3Place(new URL(`s3://backups?endpoint=http://127.0.0.1:${port}`), CREDENTIALS);
-    await expect(S3BlobStore.open({ ...place, limits: { idleMs: 20, firstPauseMs: 1 } })).rejects.toThrow(
+    const address = new URL(`s3://backups?endpoint=http://127.0.0.1:${port}`);
+    await expect(S3BlobStore.open(address, { idleMs: 20, firstPauseMs: 1 })).rejects.toThrow(
       "Cannot use s3://backups/ at 127.0.0.1: nothing moved for 0.02 s",
     );
   });
@@ -177,36 +171,53 @@ describe("a bucket in another region", () => {
   it("is used there", async () => {
     await new Promise<void>((resolve) => void bucket.listen(0, "127.0.0.1", resolve));
     const { port } = bucket.address() as AddressInfo;
-    await using _store = await openBlobStore(`s3://backups?endpoint=http://127.0.0.1:${port}`, CREDENTIALS);
+    await using _store = await openBlobStore(`s3://backups?endpoint=http://127.0.0.1:${port}`);
     expect(regions).toEqual(["us-east-1", "eu-north-1"]);
   });
 });
 
-describe("an address of S3", () => {
-  it("has endpoint, region and prefix", async () => {
-    const address = new URL("s3://b/a/c/?endpoint=http://127.0.0.1:9000&region=eu-north-1");
-    expect(await s3Place(address, { ...CREDENTIALS, AWS_REGION: "x", AWS_ENDPOINT_URL: "x" })).toMatchObject({
-      bucket: "b",
-      prefix: "a/c/",
-      connection: { endPoint: "127.0.0.1", port: 9000, useSSL: false, region: "eu-north-1", pathStyle: true },
-    });
-    expect(await s3Place(new URL("s3://b"), CREDENTIALS)).toMatchObject({
-      prefix: "",
-      connection: { endPoint: "s3.amazonaws.com", port: 443, useSSL: true, pathStyle: false },
+describe("a server that refuses", () => {
+  let answer: readonly [status: number, body: string];
+  const requests: string[] = [];
+  const bucket = createHttpServer((request, response) => {
+    const { method, url } = request;
+    request.resume().on("end", () => {
+      requests.push(`${method} ${url}`);
+      if (method === "HEAD") response.writeHead(url === "/backups/" ? 200 : 404).end();
+      else if (method === "POST") response.end("<Result><UploadId>u1</UploadId></Result>");
+      else response.writeHead(answer[0]).end(answer[1]);
     });
   });
+  beforeAll(() => new Promise<void>((resolve) => void bucket.listen(0, "127.0.0.1", resolve)));
+  beforeEach(() => (requests.length = 0));
+  afterAll(() => bucket.close());
+  const openBucket = (): Promise<BlobStore> =>
+    S3BlobStore.open(
+      new URL(`s3://backups?endpoint=http://127.0.0.1:${(bucket.address() as AddressInfo).port}`),
+      { firstPauseMs: 0 },
+    );
 
   it.each([
-    ["s3://user:secret@b", /belong into/],
-    ["s3://b?endpoint=nonsense", /endpoint/],
-    ["s3://b?ssl=no", /no parameter "ssl"/],
-  ])("is refused: %s", async (address, why) => {
-    const refusal = await s3Place(new URL(address), CREDENTIALS).catch(String);
-    expect(refusal).toMatch(why);
-    expect(refusal).not.toContain("secret");
+    [
+      403,
+      "<Error><Code>AccessDenied</Code><Message>No</Message></Error>",
+      1,
+      "403 Forbidden, AccessDenied: No",
+    ],
+    [403, "", 1, "403 Forbidden"],
+    [502, "<html><body><hr>Bad gateway</body></html>", 10, "502 Bad Gateway"],
+    [522, "error code: 522", 10, "522"],
+  ])("with %i and %j is asked %i times", async (status, body, attempts, reason) => {
+    answer = [status, body];
+    await using store = await openBucket();
+    await expect(store.delete("a")).rejects.toThrow(new RegExp(`: the server answers ${reason}$`));
+    expect(requests).toHaveLength(1 + attempts);
   });
 
-  it.each(["ftp://host/x", "http://host", "file://host/x"])("is none: %s", async (address) => {
-    await expect(openBlobStore(address, {})).rejects.toThrow(BlobStoreError);
+  it("is told to abort an upload that failed", async () => {
+    answer = [403, ""];
+    await using store = await openBucket();
+    await expect(store.write("a", pieces(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(BlobStoreError);
+    expect(requests.at(-1)).toMatch(/^DELETE \/backups\/a\?.*uploadId=u1/);
   });
 });

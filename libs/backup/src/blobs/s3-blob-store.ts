@@ -1,111 +1,111 @@
 import { createHash } from "node:crypto";
-import type { IncomingMessage } from "node:http";
-import { Client, S3Error, type ClientOptions } from "minio";
-import type { AwsCredentials } from "./aws-settings";
+import { STATUS_CODES } from "node:http";
+import type { Readable } from "node:stream";
+import { setTimeout as pause } from "node:timers/promises";
+import {
+  AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  CreateMultipartUploadCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  HeadBucketCommand,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  ListPartsCommand,
+  PutObjectCommand,
+  S3Client,
+  UploadPartCommand,
+  type $Command,
+  type CompletedPart,
+  type S3ClientResolvedConfig,
+  type S3ServiceException,
+  type ServiceInputTypes,
+  type ServiceOutputTypes,
+} from "@aws-sdk/client-s3";
+import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import { checkBlobName, checkBlobPrefix } from "./blob-name";
 import type { BlobInfo, BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
-import { Retries } from "./retries";
-import { isTemporary, S3Transport } from "./s3-transport";
-
-export interface S3Place {
-  readonly bucket: string;
-  /** A prefix for all names, with a slash at the end; empty: none. */
-  readonly prefix: string;
-  readonly connection: ClientOptions;
-  /** Returns the current credentials, if `connection` has none. */
-  readonly credentials?: () => Promise<AwsCredentials>;
-  readonly limits?: Partial<S3Limits>;
-}
+import { s3Place, type S3Place } from "./s3-place";
 
 export interface S3Limits {
-  /** A request is aborted if nothing moves for this time, in milliseconds. */
+  /** A request is aborted if nothing moves for this time, in milliseconds. A slow transfer may take as long as it wants. */
   readonly idleMs: number;
-  /** The same while a server combines the parts of a blob. */
+  /** The same while a server combines the parts of a blob, which may take minutes without any traffic. */
   readonly combineIdleMs: number;
-  /** Attempts for each request. */
-  readonly attemptsMax: number;
+  /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
   readonly firstPauseMs: number;
-  readonly pauseMsMax: number;
 }
 
-/** With these pauses, requests survive a server that is away for about a minute. */
-const LIMITS: S3Limits = {
-  idleMs: 30_000,
-  combineIdleMs: 300_000,
-  attemptsMax: 10,
-  firstPauseMs: 250,
-  pauseMsMax: 20_000,
-};
+const LIMITS: S3Limits = { idleMs: 30_000, combineIdleMs: 300_000, firstPauseMs: 250 };
+/** With so many attempts, requests survive a server that is away for about a minute. */
+const ATTEMPTS_MAX = 10;
+const PAUSE_MS_MAX = 20_000;
 /** Attempts to open a store: whoever mistyped an address wants to know soon. */
 const OPEN_ATTEMPTS_MAX = 3;
 
 /** The size of a part, which is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
 export const PART_BYTES = 16 * 1024 * 1024;
-export const PARTS_MAX = 10_000;
+const PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
-const NOT_OFFERED: readonly unknown[] = ["NotImplemented", "MethodNotAllowed"];
-const MISSING: readonly unknown[] = ["NoSuchKey", "NotFound"];
+const NOT_OFFERED = ["NotImplemented", "MethodNotAllowed"];
+const MISSING = ["NoSuchKey", "NotFound"];
+/** Failures that pass, beside those that the SDK knows: statuses of proxies, damaged transfers and broken connections. */
+const TEMPORARY: readonly unknown[] = [
+  ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
+  ...["ECONNABORTED", "ENETDOWN", "ERR_STREAM_PREMATURE_CLOSE"],
+];
 
-class PartsClient extends Client {
-  /** The time of the last part of an upload; `undefined` if it has none. */
-  async lastPartAt(bucket: string, key: string, uploadId: string): Promise<Date | undefined> {
-    return (await this.listParts(bucket, key, uploadId)).at(-1)?.lastModified;
-  }
-
-  /** Signs the next requests with these credentials. */
-  signWith({ accessKeyId, secretAccessKey, sessionToken = "" }: AwsCredentials): void {
-    this.accessKey = accessKeyId;
-    this.secretKey = secretAccessKey;
-    this.sessionToken = sessionToken;
-  }
-}
+type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Command<
+  In,
+  Out,
+  S3ClientResolvedConfig,
+  ServiceInputTypes,
+  ServiceOutputTypes
+>;
+/** What the SDK throws: an answer of the server, or an error of the connection. */
+type Failure = S3ServiceException & { readonly code?: string; readonly cause?: Error };
 
 /** Stores blobs as objects of a bucket, on S3 or a compatible server. */
 export class S3BlobStore implements BlobStore {
   readonly place: string;
-  readonly #client: PartsClient;
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #limits: S3Limits;
-  readonly #transport: S3Transport;
+  readonly #client: S3Client;
+  /** Has the longer idle limit. The SDK can't set one for a single request. */
+  readonly #combiningClient: S3Client;
   readonly #closed = new AbortController();
-  readonly #credentials: S3Place["credentials"];
 
-  private constructor({ bucket, prefix, connection, credentials, limits }: S3Place) {
-    this.#credentials = credentials;
-    this.place = `s3://${bucket}/${prefix} at ${connection.endPoint}`;
-    this.#bucket = bucket;
-    this.#prefix = prefix;
-    this.#limits = { ...LIMITS, ...limits };
-    this.#transport = new S3Transport({
-      ...this.#limits,
-      isSecure: connection.useSSL !== false,
-      signal: this.#closed.signal,
-    });
-    this.#client = new PartsClient({
-      ...connection,
-      // The library takes a client without credentials for an anonymous one. They are replaced before each request.
-      ...(credentials !== undefined && { accessKey: "later", secretKey: "later" }),
-      transport: this.#transport as unknown as NonNullable<ClientOptions["transport"]>,
-      transportAgent: this.#transport.agent,
-      // The library repeats few requests, and prints to the console.
-      retryOptions: { disableRetry: true },
-    });
+  private constructor(
+    place: S3Place,
+    private readonly limits: S3Limits,
+  ) {
+    const host = place.endpoint === undefined ? "s3.amazonaws.com" : new URL(place.endpoint).hostname;
+    this.place = `s3://${place.bucket}/${place.prefix} at ${host}`;
+    this.#bucket = place.bucket;
+    this.#prefix = place.prefix;
+    this.#client = clientOf(place, limits.idleMs);
+    this.#combiningClient = clientOf(place, limits.combineIdleMs);
   }
 
-  /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
-  static async open(place: S3Place): Promise<S3BlobStore> {
-    const store = new S3BlobStore(place);
+  /** @throws {BlobStoreError} The address is wrong, there is no such bucket, or the credentials don't allow its use. */
+  static async open(address: URL, limits: Partial<S3Limits> = {}): Promise<S3BlobStore> {
+    return await S3BlobStore.#openAt(await s3Place(address), { ...LIMITS, ...limits });
+  }
+
+  /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
+  static async #openAt(place: S3Place, limits: S3Limits, mayMove = true): Promise<S3BlobStore> {
+    const store = new S3BlobStore(place, limits);
     try {
-      const exists = await store.#request(() => store.#client.bucketExists(place.bucket), OPEN_ATTEMPTS_MAX);
-      if (!exists) throw new BlobStoreError(store.place, "there is no such bucket");
+      await store.#send(new HeadBucketCommand({ Bucket: place.bucket }), OPEN_ATTEMPTS_MAX);
       return store;
     } catch (error) {
       await store[Symbol.asyncDispose]();
-      const region = regionOf(error);
-      if (region === undefined || region === place.connection.region) throw store.#failure(error);
-      return await S3BlobStore.open({ ...place, connection: { ...place.connection, region } });
+      if (hasCode(error, MISSING)) throw new BlobStoreError(store.place, "there is no such bucket");
+      const region = ((error as Error).cause as Failure).$response?.headers["x-amz-bucket-region"];
+      if (!mayMove || !region || region === place.region) throw error;
+      return await S3BlobStore.#openAt({ ...place, region }, limits, false);
     }
   }
 
@@ -117,7 +117,8 @@ export class S3BlobStore implements BlobStore {
     const begin = await parts.next();
     const first = begin.done === true ? Buffer.alloc(0) : begin.value;
     const second = await parts.next();
-    if (second.done === true) await this.#put(name, first);
+    if (second.done === true)
+      await this.#send(new PutObjectCommand({ ...this.#object(name), ...bodyOf(first) }));
     else await this.#upload(name, [first, second.value], parts);
     const info = await this.#stat(name);
     if (info === undefined) throw new BlobStoreError(this.place, `${name} is missing after it was stored`);
@@ -127,219 +128,215 @@ export class S3BlobStore implements BlobStore {
   /** If the connection breaks, the rest is read with another one. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
-    const retries = this.#retries();
-    let [at, size] = [0, Infinity];
+    let [at, size, failures] = [0, Infinity, 0];
     while (at < size) {
+      const command = new GetObjectCommand({
+        ...this.#object(name),
+        ...(at > 0 && { Range: `bytes=${at}-` }),
+      });
+      const { Body, ContentLength, $metadata } = await this.#send(command).catch((error: unknown) => {
+        throw hasCode(error, MISSING) ? new BlobMissingError(name) : error;
+      });
+      const stream = Body as Readable;
+      if (at === 0) size = ContentLength ?? Infinity;
+      else if ($metadata.httpStatusCode !== 206) {
+        stream.destroy();
+        throw new BlobStoreError(this.place, "the server can't continue a transfer that was interrupted");
+      }
       try {
-        await this.#renewCredentials();
-        const stream = await this.#client.getPartialObject(this.#bucket, this.#key(name), at);
-        const { statusCode, headers } = stream as unknown as Pick<IncomingMessage, "statusCode" | "headers">;
-        if (at > 0 && statusCode !== 206)
-          throw new BlobStoreError(this.place, "the server can't continue a transfer that was interrupted");
-        if (at === 0) size = Number(headers["content-length"] ?? Infinity);
-        try {
-          for await (const piece of stream as AsyncIterable<Buffer>) {
-            at += piece.length;
-            retries.reset();
-            yield piece;
-          }
-        } finally {
-          stream.destroy();
+        for await (const piece of stream as AsyncIterable<Buffer>) {
+          at += piece.length;
+          failures = 0;
+          yield piece;
         }
         return;
       } catch (error) {
-        if (isMissing(error)) throw new BlobMissingError(name);
-        if (at < size) await this.#withStoreError(() => retries.after(error));
+        if (at < size) await this.#awaitRetry(error as Failure, (failures += 1));
       }
     }
   }
 
   async *list(prefix: string): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
-    const begin = this.#key(prefix);
-    let token = "";
+    const { Bucket, Key: Prefix } = this.#object(prefix);
+    let token: string | undefined;
     do {
-      const page = await this.#withStoreError(() =>
-        this.#request(() => this.#client.listObjectsV2Query(this.#bucket, begin, token, "", 1000, "")),
-      );
-      for (const { name: key, size, lastModified } of page.objects) {
-        if (key?.startsWith(begin) !== true || lastModified === undefined) continue;
-        yield { name: key.slice(this.#prefix.length), bytes: size, modifiedAt: lastModified.getTime() };
+      const page = await this.#send(new ListObjectsV2Command({ Bucket, Prefix, ContinuationToken: token }));
+      for (const { Key, Size = 0, LastModified } of page.Contents ?? []) {
+        if (Key?.startsWith(Prefix) !== true || LastModified === undefined) continue;
+        yield { name: Key.slice(this.#prefix.length), bytes: Size, modifiedAt: LastModified.getTime() };
       }
-      token = page.isTruncated ? page.nextContinuationToken : "";
-    } while (token !== "");
+      token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+    } while (token);
   }
 
   async delete(name: string): Promise<void> {
     checkBlobName(name);
-    await this.#withStoreError(() =>
-      this.#request(() => this.#client.removeObject(this.#bucket, this.#key(name))),
-    );
+    await this.#send(new DeleteObjectCommand(this.#object(name)));
   }
 
   async sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number> {
-    const prefix = this.#key(`${folder}/`);
-    // A bucket may have uploads of other applications, and not every server filters them by prefix.
-    const isOwnKey = (key: unknown): key is string =>
-      typeof key === "string" && key.startsWith(prefix) && isOwn(key.slice(this.#prefix.length));
+    const { Bucket, Key: Prefix } = this.#object(`${folder}/`);
     let swept = 0;
-    let [keyMarker, uploadMarker] = ["", ""];
+    let KeyMarker: string | undefined, UploadIdMarker: string | undefined;
     try {
       for (;;) {
-        // Not `listIncompleteUploads`: it also lists the parts of each upload, and fails if one is completed meanwhile.
-        const page = await this.#request(() =>
-          this.#client.listIncompleteUploadsQuery(this.#bucket, prefix, keyMarker, uploadMarker, ""),
+        const page = await this.#send(
+          new ListMultipartUploadsCommand({ Bucket, Prefix, KeyMarker, UploadIdMarker }),
         );
-        for (const { key, uploadId, initiated } of page.uploads) {
-          if (!isOwnKey(key)) continue;
+        for (const { Key, UploadId, Initiated } of page.Uploads ?? []) {
+          // A bucket may have uploads of other applications, and not every server filters them by prefix.
+          if (Key?.startsWith(Prefix) !== true || !isOwn(Key.slice(this.#prefix.length))) continue;
+          const upload = { Bucket, Key, UploadId };
           // SeaweedFS doesn't return when an upload began. An upload without parts may still get some.
-          const since = Number.isNaN(initiated.getTime())
-            ? await this.#request(() => this.#client.lastPartAt(this.#bucket, key, uploadId))
-            : initiated;
+          const since =
+            Initiated ?? (await this.#send(new ListPartsCommand(upload))).Parts?.at(-1)?.LastModified;
           if (since === undefined || Date.now() - since.getTime() < ageMs) continue;
-          await this.#request(() => this.#client.abortMultipartUpload(this.#bucket, key, uploadId));
+          await this.#send(new AbortMultipartUploadCommand(upload));
           swept += 1;
         }
-        if (!page.isTruncated || page.nextKeyMarker === keyMarker) return swept;
-        [keyMarker, uploadMarker] = [page.nextKeyMarker, page.nextUploadIdMarker];
+        if (page.IsTruncated !== true || page.NextKeyMarker === KeyMarker) return swept;
+        [KeyMarker, UploadIdMarker] = [page.NextKeyMarker, page.NextUploadIdMarker];
       }
     } catch (error) {
-      if (error instanceof S3Error && NOT_OFFERED.includes(error.code)) return swept;
-      throw this.#failure(error);
+      if (hasCode(error, NOT_OFFERED)) return swept;
+      throw error;
     }
   }
 
   /** Ends all requests at once. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new Error("the store was closed"));
-    this.#transport.agent.destroy();
-  }
-
-  async #put(name: string, content: Buffer): Promise<void> {
-    // Not `putObject`: it sends no checksum of its content without TLS.
-    const request = { method: "PUT", bucketName: this.#bucket, objectName: this.#key(name) };
-    await this.#withStoreError(() =>
-      this.#request(() =>
-        this.#client.makeRequestAsyncOmit({ ...request, headers: checksumOf(content) }, content),
-      ),
-    );
+    this.#client.destroy();
+    this.#combiningClient.destroy();
   }
 
   async #upload(name: string, begun: readonly Buffer[], rest: AsyncIterable<Buffer>): Promise<void> {
-    const [bucketName, objectName] = [this.#bucket, this.#key(name)];
-    const uploadID = await this.#withStoreError(() =>
-      this.#request(() => this.#client.initiateNewMultipartUpload(bucketName, objectName, {})),
-    );
-    const etags: { part: number; etag: string }[] = [];
+    const { UploadId } = await this.#send(new CreateMultipartUploadCommand(this.#object(name)));
+    const upload = { ...this.#object(name), UploadId };
+    const Parts: CompletedPart[] = [];
     let bytes = 0;
-    const send = async (part: Buffer): Promise<void> => {
-      const partNumber = etags.length + 1;
-      if (partNumber > PARTS_MAX)
+    const add = async (part: Buffer): Promise<void> => {
+      const PartNumber = Parts.length + 1;
+      if (PartNumber > PARTS_MAX)
         throw new BlobStoreError(this.place, `${name} is larger than a blob can be here`);
-      const checksum = checksumOf(part);
-      const { etag } = await this.#withStoreError(() =>
-        this.#request(() =>
-          this.#client.uploadPart(
-            { bucketName, objectName, uploadID, partNumber, headers: { ...checksum } },
-            part,
-          ),
-        ),
-      );
-      etags.push({ part: partNumber, etag });
+      const { ETag } = await this.#send(new UploadPartCommand({ ...upload, PartNumber, ...bodyOf(part) }));
+      Parts.push({ PartNumber, ETag });
       bytes += part.length;
     };
     try {
-      for (const part of begun) await send(part);
-      for await (const part of rest) await send(part);
-      await this.#withStoreError(() => this.#combine(name, uploadID, etags, bytes));
-    } catch (error) {
-      // The first error matters. An upload that can't be aborted now is swept later.
-      await this.#client.abortMultipartUpload(bucketName, objectName, uploadID).catch(() => undefined);
-      throw error;
-    }
-  }
-
-  async #combine(
-    name: string,
-    uploadId: string,
-    etags: { part: number; etag: string }[],
-    bytes: number,
-  ): Promise<void> {
-    try {
-      await this.#request(() =>
-        this.#client.completeMultipartUpload(this.#bucket, this.#key(name), uploadId, etags),
+      for (const part of begun) await add(part);
+      for await (const part of rest) await add(part);
+      await this.#send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } })).catch(
+        async (error: unknown) => {
+          // If the answer to a successful attempt was lost, the next one finds no upload. There was no such blob before.
+          if ((await this.#stat(name))?.bytes !== bytes) throw error;
+        },
       );
     } catch (error) {
-      // If the answer to a successful attempt was lost, the next one finds no upload. There was no such blob before.
-      if ((await this.#stat(name))?.bytes !== bytes) throw error;
+      // The first error matters. An upload that can't be aborted now is swept later.
+      await this.#send(new AbortMultipartUploadCommand(upload), 1).catch(() => undefined);
+      throw error;
     }
   }
 
   async #stat(name: string): Promise<BlobInfo | undefined> {
     try {
-      const { size, lastModified } = await this.#request(() =>
-        this.#client.statObject(this.#bucket, this.#key(name)),
-      );
-      return { name, bytes: size, modifiedAt: lastModified.getTime() };
+      const { ContentLength = 0, LastModified } = await this.#send(new HeadObjectCommand(this.#object(name)));
+      return { name, bytes: ContentLength, modifiedAt: LastModified?.getTime() ?? Date.now() };
     } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw this.#failure(error);
+      if (hasCode(error, MISSING)) return undefined;
+      throw error;
     }
   }
 
-  #key(name: string): string {
-    return `${this.#prefix}${name}`;
+  #object(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: `${this.#prefix}${name}` };
   }
 
-  #retries(attemptsMax = this.#limits.attemptsMax): Retries {
-    return new Retries({ ...this.#limits, attemptsMax, isTemporary, signal: this.#closed.signal });
-  }
-
-  /** Repeats a request after temporary failures. Each attempt is signed again. */
-  async #request<T>(send: () => Promise<T>, attemptsMax?: number): Promise<T> {
-    const retries = this.#retries(attemptsMax);
-    for (;;) {
+  /** Sends a request, and repeats it after temporary failures. @throws {BlobStoreError} Its cause is the error of the SDK. */
+  async #send<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
+    command: Command<In, Out>,
+    attemptsMax = ATTEMPTS_MAX,
+  ): Promise<Out> {
+    const isCombining = (command as unknown) instanceof CompleteMultipartUploadCommand;
+    const client = isCombining ? this.#combiningClient : this.#client;
+    const idleMs = isCombining ? this.limits.combineIdleMs : this.limits.idleMs;
+    for (let attempt = 1; ; attempt += 1) {
       try {
-        await this.#renewCredentials();
-        return await send();
+        return await client.send(command, { abortSignal: this.#closed.signal });
       } catch (error) {
-        await retries.after(error);
+        await this.#awaitRetry(error as Failure, attempt, attemptsMax, idleMs);
       }
     }
   }
 
-  async #renewCredentials(): Promise<void> {
-    if (this.#credentials !== undefined) this.#client.signWith(await this.#credentials());
-  }
-
-  async #withStoreError<T>(work: () => Promise<T>): Promise<T> {
-    try {
-      return await work();
-    } catch (error) {
-      throw this.#failure(error);
-    }
-  }
-
-  #failure(error: unknown): BlobStoreError {
-    if (error instanceof BlobStoreError) return error;
-    const { code, message } = error as { code?: string; message: string };
-    return new BlobStoreError(this.place, code === undefined ? message : `${code}: ${message}`, error);
+  /** Pauses after a failure. @throws {BlobStoreError} There is to be no further attempt. */
+  async #awaitRetry(
+    failure: Failure,
+    attempt: number,
+    attemptsMax = ATTEMPTS_MAX,
+    idleMs = this.limits.idleMs,
+  ): Promise<void> {
+    const fail = (): never => {
+      throw new BlobStoreError(this.place, reasonOf(failure, idleMs), failure);
+    };
+    if (attempt >= attemptsMax || !isTemporary(failure)) fail();
+    const longest = Math.min(PAUSE_MS_MAX, this.limits.firstPauseMs * 2 ** (attempt - 1));
+    // Random, so that clients that failed together don't come back together.
+    await pause(longest * (0.5 + Math.random() / 2), undefined, { signal: this.#closed.signal }).catch(fail);
   }
 }
 
-function isMissing(error: unknown): boolean {
-  return error instanceof S3Error && MISSING.includes(error.code);
+function clientOf({ endpoint, region, credentials }: S3Place, idleMs: number): S3Client {
+  return new S3Client({
+    region,
+    credentials,
+    ignoreConfiguredEndpointUrls: true, // the place has them already
+    // The SDK refuses another endpoint if a profile asks for Amazon's special ones.
+    ...(endpoint !== undefined && {
+      endpoint,
+      forcePathStyle: true,
+      useDualstackEndpoint: false,
+      useFipsEndpoint: false,
+    }),
+    requestHandler: { connectionTimeout: idleMs, socketTimeout: idleMs },
+    // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a long outage.
+    maxAttempts: 1,
+    // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    expectContinueHeader: false,
+  });
 }
 
-/** The region of the bucket, which S3 names if a request came to another one. */
-function regionOf(error: unknown): string | undefined {
-  const region = (error as { amzBucketRegion?: unknown }).amzBucketRegion;
-  return typeof region === "string" && region !== "" ? region : undefined;
+/** Buckets with Object Lock take nothing without a checksum. */
+function bodyOf(content: Buffer): { Body: Buffer; ContentMD5: string } {
+  return { Body: content, ContentMD5: createHash("md5").update(content).digest("base64") };
 }
 
-/** Buckets with Object Lock take nothing without such a header. */
-function checksumOf(content: Buffer): Record<string, string> {
-  return { "Content-MD5": createHash("md5").update(content).digest("base64") };
+/** True if `error` is a `BlobStoreError` for an answer with one of these codes. */
+function hasCode(error: unknown, codes: readonly unknown[]): boolean {
+  return codes.includes(((error as Error).cause as Failure | undefined)?.name);
+}
+
+function isTemporary(failure: Failure): boolean {
+  const signs = [failure.name, failure.code, failure.$response?.statusCode];
+  return (
+    isTransientError(failure) || isThrottlingError(failure) || signs.some((sign) => TEMPORARY.includes(sign))
+  );
+}
+
+function reasonOf({ name, code, message, $response, $fault }: Failure, idleMs: number): string {
+  if (code !== undefined) return `${code}: ${message}`;
+  if (name === "TimeoutError") return `nothing moved for ${idleMs / 1000} s`;
+  if (name === "CredentialsProviderError")
+    return `AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and no profile, web identity, container or machine gives credentials (${message})`;
+  if ($response === undefined) return message;
+  const status =
+    `the server answers ${$response.statusCode} ${STATUS_CODES[$response.statusCode] ?? ""}`.trimEnd();
+  // An answer without a body has no code, and the SDK makes one up.
+  return $fault === undefined || /^(?:Unknown|\d+)$/.test(name) ? status : `${status}, ${name}: ${message}`;
 }
 
 /** Divides `content` into parts of {@link PART_BYTES}. The last one may be smaller. */

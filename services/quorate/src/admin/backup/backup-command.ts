@@ -91,7 +91,7 @@ async function backUpHere(
   keyFile: string | undefined,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
-  await using store = await openBlobStore(target, process.env, { create: true });
+  await using store = await openBlobStore(target, { create: true });
   const abort = new AbortController();
   const stop = (): void => {
     abort.abort();
@@ -199,7 +199,7 @@ async function withRepository<T>(
 ): Promise<T> {
   const { from, encryptionKeyFile } = flags;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)), process.env);
+  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)));
   const cluster = await clusterOf(store, flags);
   return await work(new BackupRepository({ cluster, key }, { store }));
 }

@@ -30,7 +30,7 @@ export async function openRestorePoint(
   const { encryptionKeyFile } = given;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
-  const store = stack.use(await openBlobStore(given.from, process.env));
+  const store = stack.use(await openBlobStore(given.from));
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
   const point = await pointFor(repository, wanted);

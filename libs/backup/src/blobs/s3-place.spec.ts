@@ -3,7 +3,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readAwsSettings, type AwsCredentials, type Environment } from "./aws-settings";
+import { useAwsEnvironment } from "../../testing/aws-environment";
+import { BlobStoreError } from "./errors";
+import { openBlobStore } from "./open-blob-store";
+import { s3Place, type S3Place } from "./s3-place";
 
 const home = mkdtempSync(join(tmpdir(), "quorate-aws-"));
 const [credentialsFile, tokenFile] = [join(home, "credentials"), join(home, "token")];
@@ -22,14 +25,20 @@ afterAll(() => rmSync(home, { recursive: true, force: true }));
 const FILES = { HOME: home, AWS_SHARED_CREDENTIALS_FILE: credentialsFile };
 const KEYS = { AWS_ACCESS_KEY_ID: "k", AWS_SECRET_ACCESS_KEY: "ks" };
 
-async function credentialsOf(environment: Environment): Promise<AwsCredentials | undefined> {
-  const { credentials } = await readAwsSettings(environment);
-  return typeof credentials === "function" ? await credentials() : credentials;
+type Environment = Readonly<Record<string, string>>;
+
+function placeOf(environment: Environment, address = "s3://b"): Promise<S3Place> {
+  useAwsEnvironment(environment);
+  return s3Place(new URL(address));
+}
+
+async function credentialsOf(environment: Environment): ReturnType<S3Place["credentials"]> {
+  return await (await placeOf(environment)).credentials();
 }
 
 describe("the settings of the AWS tools", () => {
   it.each<[Environment, string | undefined, string | undefined]>([
-    [{ HOME: "/nowhere" }, undefined, undefined],
+    [{ HOME: "/nowhere" }, "us-east-1", undefined],
     [FILES, "eu-west-1", undefined],
     [{ ...FILES, AWS_PROFILE: "ops" }, "eu-north-1", "http://files:9000"],
     [{ ...FILES, AWS_DEFAULT_REGION: "a", AWS_ENDPOINT_URL: "http://b" }, "a", "http://b"],
@@ -42,20 +51,47 @@ describe("the settings of the AWS tools", () => {
       "http://d",
     ],
   ])("give region and endpoint with %j", async (environment, region, endpoint) => {
-    expect(await readAwsSettings(environment)).toMatchObject({ region, endpoint });
+    expect(await placeOf(environment)).toMatchObject({ region, endpoint });
   });
 
   it.each<[Environment, string | undefined]>([
-    [{ HOME: "/nowhere" }, undefined],
     [FILES, "d"],
     [{ ...FILES, AWS_PROFILE: "ops" }, "o"],
     [{ ...FILES, AWS_PROFILE: "ops", ...KEYS }, "k"],
   ])("give credentials with %j", async (environment, accessKeyId) => {
-    expect((await credentialsOf(environment))?.accessKeyId).toBe(accessKeyId);
+    expect((await credentialsOf(environment)).accessKeyId).toBe(accessKeyId);
+  });
+
+  it("give no credentials if there are none", async () => {
+    await expect(credentialsOf({})).rejects.toMatchObject({ name: "CredentialsProviderError" });
+  });
+
+  it("give the credentials of a container", async () => {
+    const agent = createServer(({ headers }, response) => {
+      const Expiration = new Date(Date.now() + 3_600_000).toISOString();
+      response.end(
+        JSON.stringify({ AccessKeyId: "c", SecretAccessKey: "cs", Token: headers.authorization, Expiration }),
+      );
+    });
+    await new Promise<void>((resolve) => void agent.listen(0, "127.0.0.1", resolve));
+    try {
+      const credentials = await credentialsOf({
+        AWS_CONTAINER_CREDENTIALS_FULL_URI: `http://127.0.0.1:${(agent.address() as AddressInfo).port}/`,
+        AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: tokenFile,
+      });
+      expect(credentials).toMatchObject({
+        accessKeyId: "c",
+        secretAccessKey: "cs",
+        sessionToken: "the-token",
+      });
+    } finally {
+      agent.closeAllConnections();
+      agent.close();
+    }
   });
 
   it("name a profile that doesn't exist", async () => {
-    await expect(readAwsSettings({ ...FILES, AWS_PROFILE: "opps" })).rejects.toThrow(
+    await expect(placeOf({ ...FILES, AWS_PROFILE: "opps" })).rejects.toThrow(
       `there is no profile "opps" (AWS_PROFILE) in ${credentialsFile}`,
     );
   });
@@ -92,5 +128,36 @@ describe("the settings of the AWS tools", () => {
       exchange.closeAllConnections();
       exchange.close();
     }
+  });
+});
+
+describe("an address of S3", () => {
+  it("has endpoint, region and prefix", async () => {
+    const address = "s3://b/a/c/?endpoint=http://127.0.0.1:9000&region=eu-north-1";
+    expect(await placeOf({ AWS_REGION: "x", AWS_ENDPOINT_URL: "x" }, address)).toMatchObject({
+      bucket: "b",
+      prefix: "a/c/",
+      endpoint: "http://127.0.0.1:9000",
+      region: "eu-north-1",
+    });
+    for (const amazon of ["s3://b", "s3://b?endpoint=https://s3.amazonaws.com"])
+      expect(await placeOf({}, amazon)).toMatchObject({
+        prefix: "",
+        endpoint: undefined,
+      });
+  });
+
+  it.each([
+    ["s3://user:secret@b", /belong into/],
+    ["s3://b?endpoint=nonsense", /endpoint/],
+    ["s3://b?ssl=no", /no parameter "ssl"/],
+  ])("is refused: %s", async (address, why) => {
+    const refusal = await placeOf({}, address).catch(String);
+    expect(refusal).toMatch(why);
+    expect(refusal).not.toContain("secret");
+  });
+
+  it.each(["ftp://host/x", "http://host", "file://host/x"])("is none: %s", async (address) => {
+    await expect(openBlobStore(address)).rejects.toThrow(BlobStoreError);
   });
 });

@@ -1,0 +1,82 @@
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { defaultProvider } from "@aws-sdk/credential-provider-node";
+import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
+import { loadSharedConfigFiles } from "@smithy/core/config";
+import { BlobStoreError } from "./errors";
+
+export interface S3Place {
+  readonly bucket: string;
+  /** A prefix for all names, with a slash at the end; empty: none. */
+  readonly prefix: string;
+  /** `undefined`: Amazon's own, which depends on the region. */
+  readonly endpoint: string | undefined;
+  readonly region: string;
+  /** Returns the current credentials, and renews them in time. */
+  readonly credentials: ReturnType<typeof fromTokenFile>;
+}
+
+/** These names stand for all regions of Amazon. */
+const AMAZON = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn"];
+/** Limits for the service that exchanges an identity for credentials, in milliseconds. */
+const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
+
+/** Reads an address. What it leaves open comes from the variables and files of the AWS tools. @throws {BlobStoreError} */
+export async function s3Place(url: URL): Promise<S3Place> {
+  const { env } = process;
+  const shown = `s3://${url.host}${url.pathname}`;
+  // Many tools show addresses, so these must not hold credentials.
+  if (url.username !== "" || url.password !== "")
+    throw new BlobStoreError(shown, "credentials belong into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  const unknown = [...url.searchParams.keys()].find((name) => name !== "endpoint" && name !== "region");
+  if (unknown !== undefined) throw new BlobStoreError(shown, `it has no parameter "${unknown}"`);
+  const profile = await readProfile(shown);
+  // The SDK would not read AWS_DEFAULT_REGION, and has no default.
+  const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile["region"] || "us-east-1";
+  const address =
+    url.searchParams.get("endpoint") ??
+    (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || profile["endpoint_url"]);
+  const endpoint = URL.parse(address ?? `https://${AMAZON[0]}`);
+  if (endpoint === null || !/^https?:$/.test(endpoint.protocol))
+    throw new BlobStoreError(shown, "its endpoint is no address such as https://host:port");
+  const path = url.pathname.replace(/^\/+|\/+$/g, "");
+  return {
+    bucket: url.host,
+    prefix: path === "" ? "" : `${path}/`,
+    endpoint: AMAZON.includes(endpoint.host) ? undefined : endpoint.origin,
+    region: url.searchParams.get("region") || region,
+    credentials: credentialsIn(region),
+  };
+}
+
+/** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
+async function readProfile(shown: string): Promise<Readonly<Record<string, string | undefined>>> {
+  const { env } = process;
+  const folder = join(env["HOME"] ?? homedir(), ".aws");
+  const filepath = env["AWS_SHARED_CREDENTIALS_FILE"] || join(folder, "credentials");
+  const configFilepath = env["AWS_CONFIG_FILE"] || join(folder, "config");
+  const { configFile, credentialsFile } = await loadSharedConfigFiles({ filepath, configFilepath });
+  const name = env["AWS_PROFILE"] || "default";
+  if (env["AWS_PROFILE"] && !(name in configFile) && !(name in credentialsFile))
+    throw new BlobStoreError(
+      shown,
+      `there is no profile "${name}" (AWS_PROFILE) in ${filepath} and ${configFilepath}`,
+    );
+  return { ...credentialsFile[name], ...configFile[name] };
+}
+
+/**
+ * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come before `AWS_PROFILE`, and a
+ * web identity comes before the profile `default`.
+ */
+function credentialsIn(region: string): S3Place["credentials"] {
+  const { env } = process;
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
+  const sessionToken = env["AWS_SESSION_TOKEN"];
+  if (accessKeyId && secretAccessKey)
+    return async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) });
+  const clientConfig = { region, requestHandler: EXCHANGE_LIMITS };
+  if (!env["AWS_PROFILE"] && env["AWS_WEB_IDENTITY_TOKEN_FILE"] && env["AWS_ROLE_ARN"])
+    return fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
+  return defaultProvider({ clientConfig });
+}

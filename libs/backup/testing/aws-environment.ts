@@ -1,0 +1,16 @@
+import { isNativeError } from "node:util/types";
+
+// In jest's sandbox the errors of Node's sockets are no instances of `Error`, so the SDK would replace them and drop their codes.
+Object.defineProperty(Error, Symbol.hasInstance, {
+  value(this: unknown, value: unknown): boolean {
+    return (
+      (this === Error && isNativeError(value)) || Function.prototype[Symbol.hasInstance].call(this, value)
+    );
+  },
+});
+
+/** Replaces the variables of the AWS tools in this process. The SDK then reads no file of the user, and never asks the machine's metadata service. */
+export function useAwsEnvironment(variables: Readonly<Record<string, string>>): void {
+  for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) delete process.env[name];
+  Object.assign(process.env, { HOME: "/nowhere" }, variables, { AWS_EC2_METADATA_DISABLED: "true" });
+}
