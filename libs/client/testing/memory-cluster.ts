@@ -1,5 +1,4 @@
-import { copyOf } from "@quorate/base";
-import type { Clock, Timer } from "@quorate/base";
+import { copyOf, type Clock, type Timer } from "@quorate/base";
 import type { Event, KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import {
   STATE_COLUMNS,

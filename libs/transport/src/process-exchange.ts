@@ -1,5 +1,4 @@
-import { copyOf } from "@quorate/base";
-import type { Scheduler } from "@quorate/base";
+import { copyOf, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkReceiver, ShortWay } from "./broker-link";
 import { LinkLayer } from "./link-layer";
 import { inboxOf } from "./subject";

@@ -12,7 +12,7 @@ import { Login } from "./middleware/auth/login";
 import { ClusterVersionWait } from "./middleware/auth/cluster-version-wait";
 import { Passwords } from "./middleware/auth/passwords";
 import { HealthService } from "./api/health-api";
-import { MESSAGE_OVERHEAD_BYTES } from "./call/grpc-messages";
+import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { ActivityMeter } from "./middleware/metrics/activity-meter";
 import type { LimitListener } from "./middleware/limits/limit-counters";
 import { LoginAttempts } from "./middleware/limits/login-attempts";

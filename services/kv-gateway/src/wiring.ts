@@ -16,6 +16,7 @@ import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { parseClusterName, Subjects } from "@quorate/wire";
+import { MESSAGE_OVERHEAD_BYTES, type GrpcStatus } from "@quorate/grpc";
 import { GatewayAudit } from "./monitoring/gateway-audit";
 import type { MemberId } from "./routing/leader-view";
 import { apiMethods } from "./operations/methods";
@@ -23,8 +24,6 @@ import { unquotedText } from "./call/unquoted-text";
 import { Gateway } from "./gateway";
 import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";
-import { MESSAGE_OVERHEAD_BYTES } from "./call/grpc-messages";
-import type { ClientStatus } from "./call/status";
 import { httpApi } from "./front/http/http-api";
 import { bundledPage } from "./front/http/live-page";
 import type { CertificateFiles } from "./monitoring/certificates";
@@ -307,7 +306,7 @@ function identity(options: GatewayProcessOptions): {
 }
 
 /** Logs failed calls. Only an unknown outcome is a warning, because other failures are for the caller to handle. */
-function failureLog(logger: Logger): (method: string, status: ClientStatus, unknownOutcome: boolean) => void {
+function failureLog(logger: Logger): (method: string, status: GrpcStatus, unknownOutcome: boolean) => void {
   return (method, { code, message }, unknownOutcome) => {
     if (unknownOutcome)
       logger.warn("outcome of a request is unknown", { method, code, text: unquotedText(message) });

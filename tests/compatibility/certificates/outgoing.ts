@@ -6,7 +6,7 @@ import { brokerAccess } from "@quorate/transport-nats";
 import { connect } from "nats";
 
 import { endpointSettings } from "../../../services/quorate/src/endpoints/endpoint-settings";
-import { GrpcConnection } from "../../../services/quorate/src/endpoints/grpc-connection";
+import { GrpcConnection } from "../../../libs/grpc/src/client-connection";
 import { dialPeer } from "../../../libs/broker/src/peers/dial-peer";
 import { peerDialerOf } from "../../../libs/broker/src/peers/peer-tls";
 import { HOST, type FileTexts } from "./setups";

@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { concatBytes, utf8 } from "@quorate/base";
-import { framed, MessageReader } from "../../../services/kv-gateway/src/call/grpc-messages";
-import { encodeHeaders, HeaderDecoder } from "@quorate/http2";
+import { framed, MessageReader } from "../../../libs/grpc/src/messages";
+import { encodeHeaders, HeaderDecoder } from "@quorate/grpc";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 
 /** `:authority` as a literal, plain and in Huffman code. */

@@ -2,9 +2,9 @@ import { createHash } from "node:crypto";
 import { Duplex } from "node:stream";
 import { ChunkPool, concatBytes, utf8, VirtualTime } from "@quorate/base";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "@quorate/backup";
-import { encodeHeaders, Http2Connection, PREFACE, type Http2Stream } from "@quorate/http2";
+import { encodeHeaders, Http2Connection, PREFACE, type Http2Stream } from "@quorate/grpc";
 import { decodeData, encodeData } from "../../../libs/backup/src/data-file";
-import { frame } from "../../../libs/http2/testing/raw-client";
+import { frame } from "../../../libs/grpc/testing/raw-client";
 import type { AsyncFuzzTarget } from "../engine/async-fuzz";
 
 const END_HEADERS = 4;

@@ -1,6 +1,7 @@
-import { copyOf } from "@quorate/base";
-import type { Clock, Scheduler } from "@quorate/base";
+import { copyOf, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
+import { MessageTooLargeError } from "../errors";
+import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
 import { DeadlineWheel, WheelEntry } from "./deadline-wheel";
 import {
   ACCEPT_HEADER,
@@ -10,10 +11,8 @@ import {
   type Fragmenter,
   type FragmentPart,
 } from "./fragment";
-import { MessageTooLargeError } from "../errors";
 import { fetchHeld, heldBytesOf } from "./held-answer";
 import { withoutFragment, type Reassembler } from "./reassembler";
-import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
 
 /** The wheel turns once in 5 s. A timeout is reported at most one tick late. */
 const DEADLINE_TICK_MS = 10;

@@ -1,9 +1,8 @@
-import { copyOf } from "@quorate/base";
-import type { Clock, Scheduler } from "@quorate/base";
+import { copyOf, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkReceiver, LinkServiceDefinition, LinkServiceHandle } from "../broker-link";
 import { NotConnectedError, TransportClosedError } from "../errors";
-import type { SubscriptionTable, TableEntry } from "./subscription-table";
 import type { Headers, Subscription, TransportStatus } from "../transport";
+import type { SubscriptionTable, TableEntry } from "./subscription-table";
 
 export interface RoutedMessage {
   readonly subject: string;

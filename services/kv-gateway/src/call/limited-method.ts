@@ -1,4 +1,4 @@
-import { tooLargeText } from "./grpc-messages";
+import { tooLargeText } from "@quorate/grpc";
 import type { ApiMethod } from "./api-method";
 import { definite } from "./request-failure";
 

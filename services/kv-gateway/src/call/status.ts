@@ -1,31 +1,6 @@
 import { ACCESS_STATUS } from "@quorate/wire";
+import { GrpcCode, type GrpcStatus, GO_CODE_NAMES } from "@quorate/grpc";
 import type { FailureCode, RequestFailure } from "./request-failure";
-
-/** The gRPC status codes by name. */
-export const GrpcCode = {
-  OK: 0,
-  CANCELLED: 1,
-  UNKNOWN: 2,
-  INVALID_ARGUMENT: 3,
-  DEADLINE_EXCEEDED: 4,
-  NOT_FOUND: 5,
-  PERMISSION_DENIED: 7,
-  RESOURCE_EXHAUSTED: 8,
-  FAILED_PRECONDITION: 9,
-  OUT_OF_RANGE: 11,
-  UNIMPLEMENTED: 12,
-  INTERNAL: 13,
-  UNAVAILABLE: 14,
-  DATA_LOSS: 15,
-  UNAUTHENTICATED: 16,
-} as const;
-
-export interface ClientStatus {
-  readonly code: number;
-  readonly message: string;
-  /** After how many milliseconds the client may repeat the request. */
-  readonly retryMs?: number;
-}
 
 /** Stands for a text that comes from the failure itself. */
 const DETAIL = Symbol("the failure's detail");
@@ -161,27 +136,27 @@ const STATUS: Readonly<Record<FailureCode, readonly [code: number, text: string 
 };
 
 /** Returns the status that a client sees for `failure`. */
-export function statusOf(failure: RequestFailure): ClientStatus {
+export function statusOf(failure: RequestFailure): GrpcStatus {
   const [code, text] = STATUS[failure.code];
   const message = text === DETAIL ? (failure.detail ?? failure.code) : text;
   const status = { code: failure.indirect === true ? GrpcCode.UNKNOWN : code, message };
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
 }
 
-/** Go's names of the codes that a caller is refused with. */
-const GO_NAMES: ReadonlyMap<number, string> = new Map([
-  [GrpcCode.INVALID_ARGUMENT, "InvalidArgument"],
-  [GrpcCode.PERMISSION_DENIED, "PermissionDenied"],
-  [GrpcCode.UNAUTHENTICATED, "Unauthenticated"],
+/** The codes that a caller is refused with. */
+const CALLER_REFUSALS: ReadonlySet<number> = new Set([
+  GrpcCode.INVALID_ARGUMENT,
+  GrpcCode.PERMISSION_DENIED,
+  GrpcCode.UNAUTHENTICATED,
 ]);
 
 /** Returns the text that a Go program prints for the status of a refused caller. */
-export function goErrorText({ code, message }: ClientStatus): string {
-  return `rpc error: code = ${GO_NAMES.get(code) ?? "Unknown"} desc = ${message}`;
+export function goErrorText({ code, message }: GrpcStatus): string {
+  return `rpc error: code = ${CALLER_REFUSALS.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
 }
 
 /** Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls that INTERNAL. */
-export function grpcStatusOf(failure: RequestFailure): ClientStatus {
+export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
   const status = statusOf(failure);
   if (failure.code !== "malformed") return status;
   return { code: GrpcCode.INTERNAL, message: `grpc: error unmarshalling request: ${status.message}` };

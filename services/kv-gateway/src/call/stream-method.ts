@@ -1,6 +1,6 @@
 import type { CallContext } from "./api-method";
 import type { RequestFailure } from "./request-failure";
-import type { SharedResponses } from "./shared-responses";
+import type { SharedMessages } from "@quorate/grpc";
 
 /**
  * Starts one stream of the API, such as a watch, over gRPC or HTTP. Its messages are encoded protobuf in both cases.
@@ -19,8 +19,8 @@ export interface StreamSink {
    * {@link StreamCall.drained} before it sends more.
    */
   send(response: Uint8Array): boolean;
-  /** Sends responses until none is {@link SharedResponses.left}, or until `send` would return false. */
-  sendShared(responses: SharedResponses): boolean;
+  /** Sends responses until none is {@link SharedMessages.left}, or until `send` would return false. */
+  sendShared(responses: SharedMessages): boolean;
   /** Stops reading requests until {@link resume}, which slows the caller down. Requests that were already read still come. */
   pause(): void;
   resume(): void;

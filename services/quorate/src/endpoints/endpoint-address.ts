@@ -1,12 +1,5 @@
+import type { GrpcAddress } from "@quorate/grpc";
 import { usageError } from "../terminal/command-error";
-
-/** Where a client address leads. */
-export interface EndpointAddress {
-  /** As the user wrote it. */
-  readonly text: string;
-  readonly isTls: boolean;
-  readonly target: { readonly host: string; readonly port: number } | { readonly path: string };
-}
 
 const HOST_AND_PORT = /^(?:(https?):\/\/)?(\[[\da-fA-F:.%\w]+\]|[^\s:/@[\]]+):(\d{1,5})\/?$/;
 const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
@@ -17,11 +10,11 @@ const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
  * @param usesTls Whether addresses that don't say it use TLS.
  * @throws {CommandError}
  */
-export function parseEndpoints(list: string, usesTls: boolean): EndpointAddress[] {
+export function parseEndpoints(list: string, usesTls: boolean): GrpcAddress[] {
   return list.split(",").map((part) => parseEndpoint(part.trim(), usesTls));
 }
 
-function parseEndpoint(text: string, usesTls: boolean): EndpointAddress {
+function parseEndpoint(text: string, usesTls: boolean): GrpcAddress {
   const [, secure, path] = SOCKET.exec(text) ?? [];
   if (path !== undefined) return { text, isTls: secure === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT.exec(text) ?? [];

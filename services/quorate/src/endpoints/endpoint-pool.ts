@@ -1,8 +1,7 @@
 import { messageOf } from "@quorate/base";
+import { type GrpcAddress, GrpcConnection } from "@quorate/grpc";
 import { CommandError } from "../terminal/command-error";
-import type { EndpointAddress } from "./endpoint-address";
 import type { EndpointSettings } from "./endpoint-settings";
-import { GrpcConnection } from "./grpc-connection";
 
 /** Keeps a connection to one of the client addresses, and opens one to another address when it is lost. */
 export class EndpointPool implements Disposable {
@@ -11,7 +10,7 @@ export class EndpointPool implements Disposable {
 
   constructor(private readonly settings: EndpointSettings) {}
 
-  get addresses(): readonly EndpointAddress[] {
+  get addresses(): readonly GrpcAddress[] {
     return this.settings.addresses;
   }
 
@@ -23,7 +22,7 @@ export class EndpointPool implements Disposable {
   }
 
   /** Opens a connection that belongs to the caller. Rejects with the reason why the address can't be reached. */
-  open(address: EndpointAddress, signal?: AbortSignal): Promise<GrpcConnection> {
+  open(address: GrpcAddress, signal?: AbortSignal): Promise<GrpcConnection> {
     return GrpcConnection.open(address, this.settings, signal);
   }
 
@@ -48,13 +47,13 @@ export class EndpointPool implements Disposable {
     );
   }
 
-  #connect(addresses: readonly EndpointAddress[]): Promise<GrpcConnection> {
+  #connect(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
     this.#current = this.#first(addresses);
     return this.#current;
   }
 
   /** Connects to all addresses at once, and keeps the first one that answers. */
-  async #first(addresses: readonly EndpointAddress[]): Promise<GrpcConnection> {
+  async #first(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
     const losers = new AbortController();
     const attempts = addresses.map((address) => this.open(address, losers.signal));
     try {

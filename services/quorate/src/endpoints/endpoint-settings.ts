@@ -1,12 +1,13 @@
 import { TlsDialer, type TlsDialerOptions } from "@quorate/tls";
 import { TlsFilesError } from "@quorate/service";
-import { usageError } from "../terminal/command-error";
 import { goBoolean, goDurationMs } from "@quorate/member";
-import { parseEndpoints, type EndpointAddress } from "./endpoint-address";
+import type { GrpcAddress } from "@quorate/grpc";
+import { usageError } from "../terminal/command-error";
+import { parseEndpoints } from "./endpoint-address";
 import type { EndpointFlags } from "./endpoint-flags";
 
 export interface EndpointSettings {
-  readonly addresses: readonly EndpointAddress[];
+  readonly addresses: readonly GrpcAddress[];
   readonly dialTimeoutMs: number;
   /** `undefined` if no address has TLS. */
   readonly tls: TlsDialer | undefined;

@@ -2,16 +2,19 @@ import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import type { EndpointConnection, RequestLogin, WatchListener, WatchStream } from "@quorate/client";
 import type { RequestOptions, RequestResult } from "@quorate/transport";
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer } from "@quorate/wire";
+import { type CallOptions, type GrpcConnection, type GrpcStatus, GrpcCode } from "@quorate/grpc";
 import { BATCHED, METHODS } from "./endpoint-operations";
 import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch } from "./endpoint-watch";
-import type { CallOptions, GrpcConnection, GrpcStatus } from "./grpc-connection";
 
-const FAILED_PRECONDITION = 9;
-const UNAVAILABLE = 14;
-const UNIMPLEMENTED = 12;
-/** CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE: a write may have taken effect. */
-const UNSURE: ReadonlySet<number> = new Set([1, 2, 4, 13, UNAVAILABLE]);
+/** After these a write may have taken effect. */
+const UNSURE: ReadonlySet<number> = new Set([
+  GrpcCode.CANCELLED,
+  GrpcCode.UNKNOWN,
+  GrpcCode.DEADLINE_EXCEEDED,
+  GrpcCode.INTERNAL,
+  GrpcCode.UNAVAILABLE,
+]);
 const NO_LEADER = "etcdserver: no leader";
 const NOT_LEADER = "etcdserver: not leader";
 
@@ -45,7 +48,7 @@ export class EndpointTransport implements EndpointConnection {
     const path = METHODS[operation];
     if (path === undefined) {
       return resultOf(
-        failed(UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
+        failed(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
       );
     }
     const answer = await this.#call(path, payload, options);
@@ -59,10 +62,10 @@ export class EndpointTransport implements EndpointConnection {
     try {
       connection = await this.pool.connection();
     } catch (error) {
-      return failed(UNAVAILABLE, messageOf(error), false);
+      return failed(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
     const answer = await callAt(connection, path, request, options);
-    if (!answer.ok && answer.code === UNAVAILABLE) this.pool.leave(connection);
+    if (!answer.ok && answer.code === GrpcCode.UNAVAILABLE) this.pool.leave(connection);
     return answer;
   }
 
@@ -76,7 +79,7 @@ export class EndpointTransport implements EndpointConnection {
       if (answer.ok || answer.message !== NOT_LEADER) return answer;
     }
     const text = "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
-    return failed(FAILED_PRECONDITION, text, false);
+    return failed(GrpcCode.FAILED_PRECONDITION, text, false);
   }
 }
 

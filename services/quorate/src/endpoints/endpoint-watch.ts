@@ -9,9 +9,9 @@ import {
   type WatchStream,
 } from "@quorate/client";
 import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId, wireId } from "@quorate/wire";
+import { type GrpcConnection, type GrpcStatus, type GrpcStream, GrpcCode } from "@quorate/grpc";
 import { WATCH } from "./endpoint-operations";
 import type { EndpointPool } from "./endpoint-pool";
-import type { GrpcConnection, GrpcStatus, GrpcStream } from "./grpc-connection";
 
 type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0];
@@ -32,7 +32,6 @@ export interface EndpointWatchDependencies {
 }
 
 const RETRY_MS = { first: 50, max: 1000 };
-const UNAVAILABLE = 14;
 /** A pause of the stream lets the server wait while this many bytes are not consumed. */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 
@@ -124,7 +123,7 @@ export class EndpointWatch implements WatchStream {
   #ended(connection: GrpcConnection, { code, message }: GrpcStatus): void {
     this.#stream = undefined;
     if (this.#isClosed) return;
-    if (code !== 0 && code !== UNAVAILABLE) return this.#fail(message);
+    if (code !== 0 && code !== GrpcCode.UNAVAILABLE) return this.#fail(message);
     this.dependencies.pool.leave(connection);
     this.#openLater();
   }

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, type WatchRequest } from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../../call/request-failure";
-import type { SharedResponses } from "../../call/shared-responses";
+import type { SharedMessages } from "@quorate/grpc";
 import { acceptAll } from "../../../testing/scripted-node";
 import { testGateway } from "../../../testing/test-gateway";
 import type { WatchStream } from "./watch-stream";
@@ -32,7 +32,7 @@ class Bench {
       this.responses.push(etcdserverpb.WatchResponse.decode(Uint8Array.from(response)));
       return this.reads;
     };
-    const writeShared = (responses: SharedResponses): boolean => responses.sendWhole(write);
+    const writeShared = (responses: SharedMessages): boolean => responses.sendWhole(write);
     const fail = (failure: RequestFailure): void => void (this.failure = failure);
     this.stream = gateway.watch.open({ write, writeShared, fail }, requireLeader)!;
   }

@@ -15,7 +15,7 @@ import type { WatchableRanges } from "../../call/api-method";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { AnswerBudget } from "../answer-budget";
-import { SharedResponses } from "../../call/shared-responses";
+import { SharedMessages } from "@quorate/grpc";
 import { fragmentsOf } from "./fragments";
 import { LargeRevision } from "./large-revision";
 import { WaitingLine, type Wait } from "./waiting-line";
@@ -25,7 +25,7 @@ export interface WatchSink {
   /** Takes an encoded WatchResponse. @returns false if the stream should wait for `drained`. */
   write(response: Uint8Array): boolean;
   /** Takes as many of the responses as there is room for. @returns The same as `write`. */
-  writeShared(responses: SharedResponses): boolean;
+  writeShared(responses: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
   /** Called with true when many requests wait for their check, so that no more should be read. */
@@ -93,7 +93,7 @@ type PendingCreate =
 /** An entry of the output queue: a response, or an action for when everything before it was written. */
 type Outgoing =
   | { readonly response: Uint8Array }
-  | { readonly shared: SharedResponses }
+  | { readonly shared: SharedMessages }
   | { readonly consumed: number }
   | PartOfRevision
   /** The client has read the whole revision. */
@@ -424,7 +424,7 @@ export class WatchStream {
     }
     if (idBytes.length === 0) return;
     const rest = encodeWatchResponse({ origin: this.#origin, revision, watchId: SHARED_ID, events });
-    this.#outgoing.push({ shared: new SharedResponses(idBytes, rest) });
+    this.#outgoing.push({ shared: new SharedMessages(idBytes, rest) });
   }
 
   #takePart(watcher: ClientWatcher, part: EventsItem): void {
@@ -467,7 +467,7 @@ export class WatchStream {
     responses.forEach((events, at) => {
       const fragment = at < responses.length - 1;
       const head = encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment });
-      this.#outgoing.push({ shared: new SharedResponses([head], events) });
+      this.#outgoing.push({ shared: new SharedMessages([head], events) });
     });
     const timer = this.dependencies.clock.setTimer(UNREAD_MS, () => large.release());
     this.#outgoing.push({ sent: large, timer });

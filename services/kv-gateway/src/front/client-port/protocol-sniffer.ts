@@ -1,4 +1,4 @@
-import { PREFACE } from "@quorate/http2";
+import { PREFACE } from "@quorate/grpc";
 
 export type SniffedProtocol = "http1" | "http2" | "tls";
 

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { startTimer } from "@quorate/base";
-import { refuseConnection } from "@quorate/http2";
+import { refuseConnection } from "@quorate/grpc";
 import type { SniffedProtocol } from "./protocol-sniffer";
 
 const REASON = "too many connections";

@@ -1,15 +1,21 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import { type Instant, startTimer, type Timer } from "@quorate/base";
+import {
+  type Http2Stream,
+  encodingFault,
+  MessageReader,
+  RESPONSE_HEADERS,
+  trailersOf,
+  GrpcCode,
+  type GrpcStatus,
+} from "@quorate/grpc";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallMeter } from "../../middleware/metrics/call-meter";
-import type { Http2Stream } from "@quorate/http2";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
-import { RESPONSE_HEADERS, trailersOf } from "./headers";
-import { encodingFault, MessageReader } from "../../call/grpc-messages";
-import { GrpcCode, grpcStatusOf, type ClientStatus } from "../../call/status";
+import { grpcStatusOf } from "../../call/status";
 
 /** Called for each call that failed. */
-export type FailureListener = (method: string, status: ClientStatus, unknownOutcome: boolean) => void;
+export type FailureListener = (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
 
 export interface GrpcCallOptions {
   /** `etcdserverpb.KV/Range` */
@@ -45,7 +51,7 @@ export class GrpcCall implements IncompleteRequest {
   #open = true;
   /** True while a message has arrived only in part. */
   #isIncomplete = false;
-  #status: ClientStatus = { code: GrpcCode.OK, message: "" };
+  #status: GrpcStatus = { code: GrpcCode.OK, message: "" };
 
   constructor(
     private readonly options: GrpcCallOptions,
@@ -70,13 +76,13 @@ export class GrpcCall implements IncompleteRequest {
     const { stream, headers } = this.dependencies;
     const encoding = String(headers["grpc-encoding"] ?? "");
     const fault = encodingFault(encoding);
-    if (fault !== undefined) return this.#abort(fault);
+    if (fault !== undefined) return this.#abort(definite(fault.code, fault.detail));
     const reader = new MessageReader(encoding, this.options.messageBytesMax);
     stream.on("data", (chunk: Buffer) => {
       reader.push(chunk);
       for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
         if (next instanceof Uint8Array) handler.receive(next);
-        else this.#abort(next);
+        else this.#abort(definite(next.code, next.detail));
       }
       if (this.#open && (reader.isPartial || this.#isIncomplete)) this.#noteIncomplete(reader.partialBytes);
     });
@@ -128,7 +134,7 @@ export class GrpcCall implements IncompleteRequest {
     else incomplete?.release(this);
   }
 
-  #finish(status: ClientStatus, last: Uint8Array | undefined): void {
+  #finish(status: GrpcStatus, last: Uint8Array | undefined): void {
     const { stream } = this.dependencies;
     this.#close(status.code);
     this.#status = status;

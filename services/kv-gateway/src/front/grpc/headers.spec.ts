@@ -1,13 +1,6 @@
-import { contextOf, encodeStatusMessage, trailersOf } from "./headers";
+import { contextOf } from "./headers";
 
 describe("headers of gRPC", () => {
-  it("carry texts as percent-encoded UTF-8", () => {
-    expect(encodeStatusMessage("etcdserver: 100% of ä key\n")).toBe("etcdserver: 100%25 of %C3%A4 key%0A");
-    expect(encodeStatusMessage("\ud800")).toBe("%EF%BF%BD");
-    expect(encodeStatusMessage(" unknown service  ")).toBe("%20unknown service%20%20");
-    expect(trailersOf({ code: 0, message: "" })).toEqual({ "grpc-status": "0" });
-  });
-
   it.each([
     ["5S", 5000],
     ["1H", 3_600_000],

@@ -6,7 +6,7 @@ import { IncompleteRequests } from "../../middleware/limits/incomplete-requests"
 import { CallMeters } from "../../middleware/metrics/call-meters";
 import { testPort } from "../../../testing/test-port";
 import { GrpcServer } from "./server";
-import { framed } from "../../call/grpc-messages";
+import { framed } from "@quorate/grpc";
 
 const PATH = "/etcdserverpb.KV/Put";
 const TIMEOUT_MS = 1000;

@@ -5,7 +5,7 @@ import { lendMemory } from "@quorate/base";
 import type { ClientPort } from "../client-port/client-port";
 import { grpcServer } from "../../../testing/grpc-server";
 import { testPort } from "../../../testing/test-port";
-import { framed } from "../../call/grpc-messages";
+import { framed } from "@quorate/grpc";
 import type { GrpcServer } from "./server";
 
 const PATH = "/etcdserverpb.KV/Range";

@@ -4,10 +4,8 @@ import { definite } from "../../call/request-failure";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
 import type { AnswerParts } from "../../call/answer-parts";
 import type { GrpcCall } from "./call";
-import type { Http2Stream } from "@quorate/http2";
+import { type Http2Stream, MessageWriter, framed, prefixOf } from "@quorate/grpc";
 import { SEND_BYTES_MAX } from "./headers";
-import { MessageWriter } from "./message-writer";
-import { framed, prefixOf } from "../../call/grpc-messages";
 
 /** Runs one call of a method. */
 export type GrpcMethod = (call: GrpcCall, stream: Http2Stream, context: CallContext) => void;

@@ -9,9 +9,9 @@ import { testGateway, type TestGateway } from "../../../testing/test-gateway";
 import type { ClientPort } from "../client-port/client-port";
 import { testPort } from "../../../testing/test-port";
 import { grpcServer } from "../../../testing/grpc-server";
-import { resetCall, HTTP2_PREFACE } from "../../../testing/http2-frames";
+import { resetCall, HTTP2_PREFACE } from "../../../../../libs/grpc/testing/http2-frames";
 import { apiMethods } from "../../operations/methods";
-import { framed } from "../../call/grpc-messages";
+import { framed } from "@quorate/grpc";
 import type { GrpcServer } from "./server";
 
 const {

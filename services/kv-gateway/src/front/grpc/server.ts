@@ -1,21 +1,30 @@
 import { TLSSocket } from "node:tls";
 import { constants, type IncomingHttpHeaders } from "node:http2";
-import { commonNameOf } from "@quorate/tls";
 import type { Duplex } from "node:stream";
+import { commonNameOf } from "@quorate/tls";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
+import {
+  Http2Connection,
+  type Http2Limit,
+  type Http2Stream,
+  KEEPALIVE,
+  keepAlive,
+  type KeepaliveOptions,
+  RESPONSE_HEADERS,
+  trailersOf,
+  isGrpc,
+} from "@quorate/grpc";
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallMeter } from "../../middleware/metrics/call-meter";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
-import { GrpcCall, type FailureListener } from "./call";
-import { Http2Connection, type Http2Limit, type Http2Stream } from "@quorate/http2";
-import { contextOf, RESPONSE_HEADERS, trailersOf } from "./headers";
 import { HEADERS_MS, type IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
-import { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
-import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 import { grpcStatusOf } from "../../call/status";
+import { GrpcCall, type FailureListener } from "./call";
+import { contextOf } from "./headers";
+import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 
 export interface GrpcServerOptions {
   /** The largest message that a client may send. */
@@ -73,7 +82,7 @@ const STREAMS_UNLIMITED = 2 ** 32 - 1;
 /** Added to the deadline of a method, so that the gRPC server notices a late call first and answers with gRPC's own error. */
 const DEADLINE_MARGIN_MS = 1000;
 
-const { HTTP2_HEADER_METHOD, HTTP2_HEADER_PATH, HTTP2_HEADER_CONTENT_TYPE, HTTP2_HEADER_STATUS } = constants;
+const { HTTP2_HEADER_METHOD, HTTP2_HEADER_PATH, HTTP2_HEADER_STATUS } = constants;
 
 /**
  * Serves HTTP/2 connections: gRPC calls itself, other requests by `others`. It does not listen: `ClientPort` hands it connections, plain or
@@ -141,7 +150,7 @@ export class GrpcServer implements AsyncDisposable {
     const client: ClientOrigin = { protocol: "grpc", address };
     const { clock, others = refuseRequest } = this.dependencies;
     this.#sessions.add(session);
-    keepAlive(session, this.options.keepalive ?? KEEPALIVE, { clock, isEncrypted });
+    keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
     session.on("close", () => this.#sessions.delete(session));
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));
     session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
@@ -186,11 +195,6 @@ function certifiedNameOf(socket: Duplex): string | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;
   const certificate = socket.getPeerX509Certificate();
   return (certificate && commonNameOf(certificate)) || undefined;
-}
-
-function isGrpc(headers: IncomingHttpHeaders): boolean {
-  const type = String(headers[HTTP2_HEADER_CONTENT_TYPE]);
-  return headers[HTTP2_HEADER_METHOD] === "POST" && type.startsWith("application/grpc");
 }
 
 function refuseRequest(stream: Http2Stream, headers: IncomingHttpHeaders): void {

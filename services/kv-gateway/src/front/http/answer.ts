@@ -1,14 +1,14 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import { utf8 } from "@quorate/base";
 import { answerJson, CORS_HEADERS, type HttpResponse } from "@quorate/service";
-import type { ClientStatus } from "../../call/status";
+import type { GrpcStatus } from "@quorate/grpc";
 
 /** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */
 const HTTP_STATUS = [
   200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
 ] as const;
 
-export function httpStatusOf({ code }: ClientStatus): number {
+export function httpStatusOf({ code }: GrpcStatus): number {
   return HTTP_STATUS[code] ?? 500;
 }
 
@@ -17,7 +17,7 @@ export function httpStatusOf({ code }: ClientStatus): number {
  */
 export function answerError(
   response: HttpResponse,
-  status: ClientStatus,
+  status: GrpcStatus,
   headers?: OutgoingHttpHeaders,
   httpStatus = httpStatusOf(status),
 ): void {

@@ -1,5 +1,5 @@
 import { pageHandler, pathOf, type HttpHandler, type HttpResponse } from "@quorate/service";
-import { GrpcCode } from "../../call/status";
+import { GrpcCode } from "@quorate/grpc";
 import { answerError, httpStatusOf } from "./answer";
 
 /**

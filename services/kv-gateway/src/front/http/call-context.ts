@@ -1,8 +1,8 @@
 import { tokenOf } from "@quorate/tokens";
 import type { HttpRequest } from "@quorate/service";
+import { invalidTimeoutText, timeoutMsOf } from "@quorate/grpc";
 import type { CallContext } from "../../call/api-method";
 import { addressOf } from "../../call/client-origin";
-import { invalidTimeoutText, timeoutMsOf } from "../../call/grpc-timeout";
 
 /** The standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
 const STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;

@@ -4,7 +4,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { testCertificate, testKey } from "@quorate/testing";
 import { utf8 } from "@quorate/base";
 import { etcdserverpb } from "@quorate/wire";
-import { framed } from "../../call/grpc-messages";
+import { framed } from "@quorate/grpc";
 import { FakeStreams } from "../../../testing/fake-stream";
 import { TestHttpApi } from "../../../testing/test-http-api";
 import { VersionedClient, type HttpVersion } from "../../../testing/versioned-client";

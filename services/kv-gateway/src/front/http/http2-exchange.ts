@@ -1,6 +1,6 @@
 import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
 import type { HttpRequest, HttpResponse } from "@quorate/service";
-import type { Http2Stream } from "@quorate/http2";
+import type { Http2Stream } from "@quorate/grpc";
 import type { OtherRequest } from "../grpc/server";
 import type { ConnectionHandler } from "./access-control";
 

@@ -1,16 +1,16 @@
 import { type Instant, utf8 } from "@quorate/base";
 import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/service";
 import { messageFromJson, messageToJson, parseJson, rpcSchemaOf, type RpcSchema } from "@quorate/wire";
+import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
-import type { SharedResponses } from "../../call/shared-responses";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
-import { GrpcCode, statusOf, type ClientStatus } from "../../call/status";
+import { statusOf } from "../../call/status";
 import type { CallMeter } from "../../middleware/metrics/call-meter";
+import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { beginStream, httpStatusOf } from "./answer";
 import { contextOf } from "./call-context";
 import { JsonSplitter, JsonStreamError } from "./json-splitter";
-import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { RouteDependencies } from "./route";
 
 /** How long a client may still send after the stream ended, in milliseconds. */
@@ -34,7 +34,7 @@ export function streamRoute(
   const schema = rpcSchemaOf(name);
   const meter = meters.ofRpc(name);
   return (request, response) => {
-    const ended = (status: ClientStatus): void => {
+    const ended = (status: GrpcStatus): void => {
       openStreams.delete(stream);
       if (status.code !== GrpcCode.OK) failed(name, status, false);
     };
@@ -62,7 +62,7 @@ interface HttpStreamDependencies {
   readonly meter: CallMeter;
   /** The largest JSON object in the request, in bytes. */
   readonly bytesMax: number;
-  readonly ended: (status: ClientStatus) => void;
+  readonly ended: (status: GrpcStatus) => void;
   readonly incomplete: IncompleteRequests;
 }
 
@@ -112,7 +112,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     return this.response.write(`${JSON.stringify(line)}\n`);
   }
 
-  sendShared(responses: SharedResponses): boolean {
+  sendShared(responses: SharedMessages): boolean {
     return responses.sendWhole((response) => this.send(response));
   }
 
@@ -177,7 +177,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     else incomplete.release(this);
   }
 
-  #close(status: ClientStatus): void {
+  #close(status: GrpcStatus): void {
     this.#open = false;
     this.dependencies.incomplete.release(this);
     this.#call = undefined;
@@ -206,7 +206,7 @@ function unreadable(type: string, error: unknown): RequestFailure | undefined {
 }
 
 /** Has the fields of all etcd versions: 3.5 and earlier send the first three, later versions the last ones. */
-function errorLine(status: ClientStatus): Uint8Array {
+function errorLine(status: GrpcStatus): Uint8Array {
   const { code, message } = status;
   const error = { grpc_code: code, http_code: httpStatusOf(status), message, code, details: [] };
   return utf8(`${JSON.stringify({ error })}\n`);

@@ -8,19 +8,19 @@ import {
   type Transport,
 } from "@quorate/transport";
 import { SERVICE_NAME, SERVICE_QUEUE, type ApiService, type Subjects } from "@quorate/wire";
+import { invalidTimeoutText, timeoutMsOf, type GrpcStatus } from "@quorate/grpc";
+import { QUORATE_VERSION } from "@quorate/service";
+import { tokenOf } from "@quorate/tokens";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { inboxOf } from "../../call/client-origin";
-import { invalidTimeoutText, timeoutMsOf } from "../../call/grpc-timeout";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import { unquotedText } from "../../call/unquoted-text";
 import type { CallOutcome } from "../../call/routed-call";
-import { statusOf, type ClientStatus } from "../../call/status";
+import { statusOf } from "../../call/status";
 import { retryAfter } from "../http/answer";
-import { QUORATE_VERSION } from "@quorate/service";
-import { tokenOf } from "@quorate/tokens";
+import { jsonMethod } from "../../call/json-method";
 import type { NatsMethod } from "./api-methods";
 import { CONTENT_TYPE_NAMES, contentTypeOf } from "./content-type";
-import { jsonMethod } from "../../call/json-method";
 import { callerOf, type NatsCaller } from "./nats-caller";
 import { requestFieldsOf } from "./request-fields";
 import { endlessAnswer, unsendableAnswer } from "./unsendable-answer";
@@ -32,7 +32,7 @@ export interface NatsApiDependencies {
   readonly subjects: Subjects;
   readonly methods: readonly NatsMethod[];
   /** Called for each call that failed. */
-  readonly failed: (method: string, status: ClientStatus, unknownOutcome: boolean) => void;
+  readonly failed: (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
 }
 
 /** All gateways of a cluster share the calls in this queue group. */

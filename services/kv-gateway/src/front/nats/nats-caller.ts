@@ -1,5 +1,4 @@
-import type { InboundMessage } from "@quorate/transport";
-import { takesParts } from "@quorate/transport";
+import { type InboundMessage, takesParts } from "@quorate/transport";
 
 /** The sender of a request, as far as its answer needs it. */
 export interface NatsCaller {

@@ -6,29 +6,9 @@ import {
   type Labels,
   type MetricRegistry,
 } from "@quorate/service";
+import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
 import type { ApiMethod } from "../../call/api-method";
-import { GrpcCode, statusOf } from "../../call/status";
-
-/** The names of the gRPC codes in metrics, by number. */
-const CODE_NAMES = [
-  "OK",
-  "Canceled",
-  "Unknown",
-  "InvalidArgument",
-  "DeadlineExceeded",
-  "NotFound",
-  "AlreadyExists",
-  "PermissionDenied",
-  "ResourceExhausted",
-  "FailedPrecondition",
-  "Aborted",
-  "OutOfRange",
-  "Unimplemented",
-  "Internal",
-  "Unavailable",
-  "DataLoss",
-  "Unauthenticated",
-] as const;
+import { statusOf } from "../../call/status";
 
 /** The parts of the metric names that differ between gRPC and NATS. */
 export interface CallMetricNames {
@@ -64,7 +44,7 @@ export class CallMeter {
       labels,
     );
     this.#handledAs(GrpcCode.OK); // shows the metric with 0 before the first call
-    if (names.showsAllCodes) for (const code of CODE_NAMES.keys()) this.#handledAs(code);
+    if (names.showsAllCodes) for (const code of GO_CODE_NAMES.keys()) this.#handledAs(code);
   }
 
   /** @returns The start time, for {@link end}. */
@@ -83,7 +63,7 @@ export class CallMeter {
     const known = this.#handled[code];
     if (known !== undefined) return known;
     const { prefix, codeLabel } = this.names;
-    const labels = { ...this.labels, [codeLabel]: CODE_NAMES[code] ?? `Code(${code})` };
+    const labels = { ...this.labels, [codeLabel]: GO_CODE_NAMES[code] ?? `Code(${code})` };
     const counter = this.dependencies.registry.counter(
       `${prefix}_handled_total`,
       "Calls that ended, by status code.",

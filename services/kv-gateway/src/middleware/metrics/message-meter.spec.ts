@@ -1,7 +1,7 @@
 import { Counter } from "@quorate/service";
 import type { StreamSink } from "../../call/stream-method";
 import { AnswerParts } from "../../call/answer-parts";
-import { SharedResponses } from "../../call/shared-responses";
+import { SharedMessages } from "@quorate/grpc";
 import { countedMethod, countedStream, MessageMeter } from "./message-meter";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
@@ -53,7 +53,7 @@ describe("countedStream", () => {
     call.receive(new Uint8Array(4));
     sink!.send(new Uint8Array(6));
     const heads = [1, 1, 1].map((length) => new Uint8Array(length));
-    expect(sink!.sendShared(new SharedResponses(heads, new Uint8Array(10)))).toBe(false);
+    expect(sink!.sendShared(new SharedMessages(heads, new Uint8Array(10)))).toBe(false);
     expect(counted()).toEqual([1, 4, 3, 6 + 22]);
   });
 });

@@ -1,8 +1,8 @@
 import { Writable } from "node:stream";
 import { ChunkPool, utf8 } from "@quorate/base";
-import { SharedResponses } from "../../call/shared-responses";
+import { SharedMessages } from "./shared-messages";
 import { MessageWriter } from "./message-writer";
-import { MessageReader } from "../../call/grpc-messages";
+import { MessageReader } from "./messages";
 
 /** A stream whose reader reads only when the spec says so. */
 class SlowStream extends Writable {
@@ -82,7 +82,7 @@ describe("MessageWriter", () => {
       const rest = Uint8Array.from({ length: bytes }, (_, at) => at % 251);
       const heads = Array.from({ length: 500 }, (_, at) => utf8(at === 0 ? "" : String(at * 7)));
       writer.write(Uint8Array.of(1, 2, 3));
-      const shared = new SharedResponses(heads, rest);
+      const shared = new SharedMessages(heads, rest);
       expect(writer.writeShared(shared)).toBe(true);
       expect(shared.left).toBe(0);
       writer.write(Uint8Array.of(4));
@@ -103,7 +103,7 @@ describe("MessageWriter", () => {
     const stream = new SlowStream(1);
     let drained = 0;
     const writer = new MessageWriter(stream, { chunks: new ChunkPool(), drained: () => (drained += 1) });
-    const shared = new SharedResponses(
+    const shared = new SharedMessages(
       Array.from({ length: 1000 }, () => Uint8Array.of(1)),
       new Uint8Array(200),
     );

@@ -1,3 +1,5 @@
+import type { Duplex } from "node:stream";
+
 /** Frame types (RFC 9113, section 6). */
 export const FrameType = {
   DATA: 0,
@@ -79,4 +81,15 @@ export function uint32s(...values: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(4 * values.length);
   values.forEach((value, at) => bytes.writeUInt32BE(value, 4 * at));
   return bytes;
+}
+
+/**
+ * Tells a client why its connection isn't served, and ends it. No SETTINGS come first: a gRPC client that has got them takes the connection
+ * for a good one, and would connect again at once. Without them it waits longer after each attempt.
+ */
+export function refuseConnection(socket: Duplex, reason: string): void {
+  const payload = Buffer.concat([uint32s(0, ErrorCode.ENHANCE_YOUR_CALM), Buffer.from(reason)]);
+  const head = Buffer.alloc(FRAME_HEAD_BYTES);
+  writeFrameHead(head, 0, payload.length, FrameType.GOAWAY, 0, 0);
+  socket.end(Buffer.concat([head, payload]));
 }

@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { Http2Connection } from "./connection";
 import { ErrorCode, Flag, FrameType, PREFACE, uint32s } from "./frames";
 import type { Http2Stream } from "./stream";
-import { fieldBlock, frame, POST, RawClient } from "../testing/raw-client";
+import { fieldBlock, frame, POST, RawClient } from "../../testing/raw-client";
 
 const HEADERS = { ":status": 200 };
 const RESETS = { burst: 20, perSecond: 1 };

@@ -1,17 +1,17 @@
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectSocket, type Socket } from "node:net";
 import { startTimer, messageOf } from "@quorate/base";
-import type { EndpointAddress } from "./endpoint-address";
-import type { EndpointSettings } from "./endpoint-settings";
-import { framed, MessageReader } from "./message-reader";
+import type { TlsDialer } from "@quorate/tls";
+import { type GrpcStatus, GrpcCode } from "./status";
+import { framed, MessageReader } from "./messages";
+import { statusIn } from "./headers";
 
-/** How a call or a stream ended. */
-export interface GrpcStatus {
-  /** The number of the gRPC status code. 0: it succeeded. */
-  readonly code: number;
-  readonly message: string;
-  /** False if the connection broke before the server had told a status. */
-  readonly isFromServer: boolean;
+/** Where a client address leads. */
+export interface GrpcAddress {
+  /** As the user wrote it. */
+  readonly text: string;
+  readonly isTls: boolean;
+  readonly target: { readonly host: string; readonly port: number } | { readonly path: string };
 }
 
 export interface CallOptions {
@@ -33,8 +33,6 @@ export interface StreamListener {
   readonly ended: (status: GrpcStatus) => void;
 }
 
-const UNKNOWN = 2;
-const UNAVAILABLE = 14;
 const WINDOW_BYTES = 1024 * 1024;
 /** Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends at once. */
 const SESSION_MEGABYTES = 256;
@@ -42,7 +40,7 @@ const SESSION_MEGABYTES = 256;
 /** A gRPC connection to one client address. */
 export class GrpcConnection implements Disposable {
   private constructor(
-    readonly address: EndpointAddress,
+    readonly address: GrpcAddress,
     private readonly session: ClientHttp2Session,
   ) {}
 
@@ -52,8 +50,8 @@ export class GrpcConnection implements Disposable {
    * @param signal Ends the attempt. It has no effect on an open connection.
    */
   static async open(
-    address: EndpointAddress,
-    { tls, dialTimeoutMs }: Pick<EndpointSettings, "tls" | "dialTimeoutMs">,
+    address: GrpcAddress,
+    { tls, dialTimeoutMs }: { readonly tls: TlsDialer | undefined; readonly dialTimeoutMs: number },
     signal?: AbortSignal,
   ): Promise<GrpcConnection> {
     const { target, isTls } = address;
@@ -103,7 +101,7 @@ export class GrpcConnection implements Disposable {
     let answer: Uint8Array | undefined;
     const stream = this.#open(
       path,
-      { "grpc-timeout": `${Math.ceil(timeoutMs)}m`, ...tokenHeader(token) },
+      { "grpc-timeout": `${Math.ceil(timeoutMs)}m`, token },
       {
         message: (message) => (answer = message),
         ended: (status) => done(status, answer),
@@ -113,7 +111,7 @@ export class GrpcConnection implements Disposable {
   }
 
   openStream(path: string, token: string | undefined, listener: StreamListener): GrpcStream {
-    const stream = this.#open(path, tokenHeader(token), listener);
+    const stream = this.#open(path, { token }, listener);
     return {
       send: (message) => void stream.write(framed(message)),
       pause: () => void stream.pause(),
@@ -128,53 +126,32 @@ export class GrpcConnection implements Disposable {
 
   #open(
     path: string,
-    headers: Readonly<Record<string, string>>,
+    headers: Readonly<Record<string, string | undefined>>,
     listener: StreamListener,
   ): ReturnType<ClientHttp2Session["request"]> {
-    const reader = new MessageReader();
+    const reader = new MessageReader("", Infinity); // no request accepts a compression
     let status: GrpcStatus | undefined;
     let failure: Error | undefined;
-    const read = (received: IncomingHttpHeaders): void => void (status ??= statusOf(received));
+    const read = (received: IncomingHttpHeaders): void => void (status ??= statusIn(received));
     const stream = this.session.request(
       { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers", ...headers },
       { endStream: false },
     );
     stream.on("response", read);
     stream.on("trailers", read);
-    stream.on("data", (chunk: Buffer) => reader.push(chunk).forEach(listener.message));
+    stream.on("data", (chunk: Buffer) => {
+      reader.push(chunk);
+      for (let next = reader.next(); next !== undefined; next = reader.next()) {
+        if (!(next instanceof Uint8Array)) return void stream.destroy(new Error(next.detail));
+        listener.message(next);
+      }
+    });
     stream.on("error", (error: Error) => (failure = error));
     stream.on("close", () => {
       const why = failure === undefined ? "" : `: ${messageOf(failure)}`;
       const message = `the connection to ${this.address.text} broke before the answer came${why}`;
-      listener.ended(status ?? { code: UNAVAILABLE, message, isFromServer: false });
+      listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message });
     });
     return stream;
-  }
-}
-
-function tokenHeader(token: string | undefined): Readonly<Record<string, string>> {
-  return token === undefined ? {} : { token };
-}
-
-function statusOf(headers: IncomingHttpHeaders): GrpcStatus | undefined {
-  const code = headers["grpc-status"];
-  if (code !== undefined) {
-    const message = String(headers["grpc-message"] ?? "");
-    return { code: Number(code), message: decoded(message), isFromServer: true };
-  }
-  const http = headers[":status"];
-  if (http === undefined || Number(http) === 200) return undefined; // the status comes in the trailers
-  return {
-    code: UNKNOWN,
-    message: `the server answers with HTTP status ${String(http)}`,
-    isFromServer: true,
-  };
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
   }
 }

@@ -1,7 +1,6 @@
 import { constants } from "node:http2";
-import type { Clock, Timer } from "@quorate/base";
-import type { Http2Connection } from "@quorate/http2";
-import { PingGuard } from "./ping-guard";
+import type { Clock, Timer, Instant } from "@quorate/base";
+import type { Http2Connection } from "./http2/connection";
 
 /** etcd's `--grpc-keepalive-*`, in milliseconds. */
 export interface KeepaliveOptions {
@@ -11,12 +10,6 @@ export interface KeepaliveOptions {
   readonly intervalMs: number;
   /** How long the client may take to answer before it is disconnected. */
   readonly timeoutMs: number;
-}
-
-export interface KeepaliveDependencies {
-  readonly clock: Clock;
-  /** True for connections with TLS. */
-  readonly isEncrypted: boolean;
 }
 
 const HOUR_MS = 60 * 60 * 1000;
@@ -40,7 +33,8 @@ const IDLE_MIN_TIME_MS = 2 * HOUR_MS;
 export function keepAlive(
   connection: Http2Connection,
   options: KeepaliveOptions,
-  { clock, isEncrypted }: KeepaliveDependencies,
+  clock: Clock,
+  isEncrypted: boolean,
 ): void {
   const { intervalMs, timeoutMs } = options;
   const isSet = intervalMs > 0 && timeoutMs > 0;
@@ -78,4 +72,41 @@ function probe(connection: Http2Connection, clock: Clock, options: KeepaliveOpti
   };
   wait();
   connection.on("close", () => timer.cancel());
+}
+
+export interface PingGuardOptions {
+  /** The shortest interval between pings of a client with running calls, in milliseconds. */
+  readonly minMs: number;
+  /** The same for a client without running calls. */
+  readonly idleMinMs: number;
+}
+
+/** The number of early pings that are tolerated. The next one closes the connection. */
+const STRIKES_MAX = 2;
+
+/**
+ * Counts a client's pings, as grpc-go does for etcd. A client that pings too often wastes the server's time, so its connection is closed
+ * with `too_many_pings`. gRPC libraries then ping less often.
+ */
+export class PingGuard {
+  #strikes = 0;
+  #pingedAt: Instant | undefined;
+
+  constructor(private readonly options: PingGuardOptions) {}
+
+  /** Called when data was sent. Resets the count, because clients may ping then to measure the connection. */
+  sent(): void {
+    this.#strikes = 0;
+    this.#pingedAt = undefined;
+  }
+
+  /** @returns True if the connection must be closed. */
+  pinged(now: Instant, hasCalls: boolean): boolean {
+    const { minMs, idleMinMs } = this.options;
+    const before = this.#pingedAt;
+    this.#pingedAt = now;
+    if (before === undefined || now - before >= (hasCalls ? minMs : idleMinMs)) return false;
+    this.#strikes += 1;
+    return this.#strikes > STRIKES_MAX;
+  }
 }

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { ChunkPool, VirtualTime } from "@quorate/base";
-import { Http2Connection, type Http2ConnectionOptions } from "../src/connection";
-import { ErrorCode, Flag, FRAME_HEAD_BYTES, FrameType, PREFACE, writeFrameHead } from "../src/frames";
-import type { Http2Stream } from "../src/stream";
+import { Http2Connection, type Http2ConnectionOptions } from "../src/http2/connection";
+import { ErrorCode, Flag, FRAME_HEAD_BYTES, FrameType, PREFACE, writeFrameHead } from "../src/http2/frames";
+import type { Http2Stream } from "../src/http2/stream";
 
 const LIMITS: Http2ConnectionOptions = {
   streamWindowBytes: 100_000,

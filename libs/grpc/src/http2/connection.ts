@@ -18,12 +18,11 @@ import {
   WINDOW_BYTES,
   WINDOW_BYTES_MAX,
 } from "./frames";
-import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault } from "./header-decoder";
+import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalOf } from "./header-decoder";
 import { encodeHeaders, NO_TABLE } from "./header-encoder";
 import { PSEUDO, Role } from "./header-field";
 import { Output } from "./output";
 import { RateLimit, type RateLimitOptions } from "./rate-limit";
-import { BAD_REQUEST, refusalOf } from "./request";
 import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream";
 
 export interface Http2ConnectionOptions {

@@ -1,10 +1,10 @@
 /**
- * Encoded responses that consist of different heads and the same rest. Events for thousands of watchers of a stream are encoded
- * once, and a response is joined only when the client reads it.
+ * Encoded messages that consist of different heads and the same rest. Events for thousands of watchers of a stream are encoded
+ * once, and a message is joined only when the client reads it.
  */
-export class SharedResponses {
+export class SharedMessages {
   #taken = 0;
-  /** The bytes of all responses that were taken. */
+  /** The bytes of all messages that were taken. */
   takenBytes = 0;
 
   constructor(
@@ -12,7 +12,7 @@ export class SharedResponses {
     readonly rest: Uint8Array,
   ) {}
 
-  /** The number of responses not taken yet. */
+  /** The number of messages not taken yet. */
   get left(): number {
     return this.heads.length - this.#taken;
   }
@@ -29,13 +29,13 @@ export class SharedResponses {
     return this.heads.slice(from, at);
   }
 
-  /** The length of the next response. */
+  /** The length of the next message. */
   get nextLength(): number {
     return this.heads[this.#taken]!.length + this.rest.length;
   }
 
-  /** Joins and sends responses one by one until `send` returns false. @returns false if it did. */
-  sendWhole(send: (response: Uint8Array) => boolean): boolean {
+  /** Joins and sends messages one by one until `send` returns false. @returns false if it did. */
+  sendWhole(send: (message: Uint8Array) => boolean): boolean {
     while (this.left > 0) {
       const [head] = this.takeAlike(1);
       if (!send(Buffer.concat([head!, this.rest]))) return false;

@@ -1,5 +1,5 @@
 import { ErrorCode, Flag, FrameType, PREFACE, Setting, settingsPayload, uint32s } from "./frames";
-import { fieldBlock, frame, GET, POST, RawClient, type Fields } from "../testing/raw-client";
+import { fieldBlock, frame, GET, POST, RawClient, type Fields } from "../../testing/raw-client";
 import type { Http2Stream } from "./stream";
 
 const {

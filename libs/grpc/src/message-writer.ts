@@ -1,6 +1,6 @@
-import type { SharedResponses } from "../../call/shared-responses";
+import type { SharedMessages } from "./shared-messages";
 import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
-import { framed, PREFIX_BYTES, writePrefix } from "../../call/grpc-messages";
+import { framed, PREFIX_BYTES, writePrefix } from "./messages";
 
 /** An HTTP/2 stream, as far as the writer needs it. */
 export interface MessageSink {
@@ -59,7 +59,7 @@ export class MessageWriter {
    * Writes many messages, until none is left or the reader is too slow. Messages that differ only in their heads are copied in bulk, and
    * their heads are written afterwards. That takes a few nanoseconds for each message instead of most of a microsecond.
    */
-  writeShared(messages: SharedResponses): boolean {
+  writeShared(messages: SharedMessages): boolean {
     while (messages.left > 0) {
       const length = PREFIX_BYTES + messages.nextLength;
       this.#makeRoom(length);

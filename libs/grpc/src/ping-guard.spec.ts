@@ -1,4 +1,4 @@
-import { PingGuard } from "./ping-guard";
+import { PingGuard } from "./keepalive";
 
 describe("PingGuard", () => {
   const guard = (): PingGuard => new PingGuard({ minMs: 5000, idleMinMs: 7_200_000 });

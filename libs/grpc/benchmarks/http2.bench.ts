@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { createServer as createNodeServer, type ServerHttp2Stream } from "node:http2";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { ChunkPool, systemClock } from "@quorate/base";
-import { Http2Connection } from "../src/connection";
+import { Http2Connection } from "../src/http2/connection";
 import {
   Flag,
   FRAME_HEAD_BYTES,
@@ -20,10 +20,10 @@ import {
   WINDOW_BYTES,
   WINDOW_BYTES_MAX,
   writeFrameHead,
-} from "../src/frames";
-import type { Http2Stream } from "../src/stream";
+} from "../src/http2/frames";
+import type { Http2Stream } from "../src/http2/stream";
 
-const IMPLEMENTATIONS = ["node:http2", "@quorate/http2"] as const;
+const IMPLEMENTATIONS = ["node:http2", "@quorate/grpc"] as const;
 type Implementation = (typeof IMPLEMENTATIONS)[number];
 
 const IN_FLIGHT = 64;
@@ -62,7 +62,7 @@ const SERVERS: Readonly<Record<Implementation, () => Server>> = {
         stream.end(message);
       });
     }),
-  "@quorate/http2": () => {
+  "@quorate/grpc": () => {
     const chunks = new ChunkPool();
     const options = {
       streamWindowBytes: 1024 * 1024,

@@ -1,5 +1,4 @@
 import { gunzipSync, inflateSync } from "node:zlib";
-import { definite, type RequestFailure } from "./request-failure";
 
 /** A message may be larger than the largest request by this much, as in etcd. Larger messages are answered RESOURCE_EXHAUSTED. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
@@ -9,6 +8,12 @@ export const PREFIX_BYTES = 5;
 
 /** The first byte of the prefix of a compressed message. */
 const COMPRESSED = 1;
+
+/** Why a message can't be read. `detail` is grpc-go's text. */
+export interface MessageFault {
+  readonly code: "message-too-large" | "unreadable-message" | "unimplemented";
+  readonly detail: string;
+}
 
 /** The text is grpc-go's. */
 export function tooLargeText(length: number, bytesMax: number): string {
@@ -26,9 +31,12 @@ const DECOMPRESSORS: ReadonlyMap<string, Decompress> = new Map([
 ]);
 
 /** As in grpc-go, an unknown `grpc-encoding` fails the call even if no message is compressed. */
-export function encodingFault(encoding: string): RequestFailure | undefined {
+export function encodingFault(encoding: string): MessageFault | undefined {
   if (encoding === "" || encoding === "identity" || DECOMPRESSORS.has(encoding)) return undefined;
-  return definite("unimplemented", `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`);
+  return {
+    code: "unimplemented",
+    detail: `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`,
+  };
 }
 
 /** Reads messages from the chunks of one stream. A message that is too long is refused as soon as its length is known. */
@@ -37,7 +45,7 @@ export class MessageReader {
   #bytes = 0;
 
   /**
-   * @param encoding The caller's `grpc-encoding`; it must have passed {@link encodingFault}.
+   * @param encoding The sender's `grpc-encoding`; it must have passed {@link encodingFault}.
    * @param bytesMax The largest message.
    */
   constructor(
@@ -61,11 +69,12 @@ export class MessageReader {
   }
 
   /** Returns a copy of the next message; `undefined` until it is complete. */
-  next(): Uint8Array | RequestFailure | undefined {
+  next(): Uint8Array | MessageFault | undefined {
     if (this.#bytes < PREFIX_BYTES) return undefined;
     const prefix = this.#joined(PREFIX_BYTES);
     const length = prefix.readUInt32BE(1);
-    if (length > this.bytesMax) return definite("message-too-large", tooLargeText(length, this.bytesMax));
+    if (length > this.bytesMax)
+      return { code: "message-too-large", detail: tooLargeText(length, this.bytesMax) };
     const end = PREFIX_BYTES + length;
     if (this.#bytes < end) return undefined;
     const all = this.#joined(end);
@@ -76,7 +85,7 @@ export class MessageReader {
     const format = prefix[0]!;
     if (format === 0) return new Uint8Array(message);
     if (format === COMPRESSED) return this.#decompressed(message);
-    return definite("unreadable-message", `grpc: received unexpected payload format ${format}`);
+    return { code: "unreadable-message", detail: `grpc: received unexpected payload format ${format}` };
   }
 
   /** Returns the first chunk. Joins all chunks if it has fewer than `bytes` bytes. */
@@ -87,19 +96,22 @@ export class MessageReader {
     return Buffer.from(buffer, byteOffset, length);
   }
 
-  #decompressed(message: Uint8Array): Uint8Array | RequestFailure {
+  #decompressed(message: Uint8Array): Uint8Array | MessageFault {
     const decompress = DECOMPRESSORS.get(this.encoding);
     if (decompress === undefined)
-      return definite("unreadable-message", "grpc: compressed flag set with identity or empty encoding");
+      return {
+        code: "unreadable-message",
+        detail: "grpc: compressed flag set with identity or empty encoding",
+      };
     try {
       return decompress(message, { maxOutputLength: this.bytesMax });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE")
-        return definite("message-too-large", tooLargeText(this.bytesMax + 1, this.bytesMax));
-      return definite(
-        "unreadable-message",
-        `grpc: failed to decompress the received message: ${String(error)}`,
-      );
+        return { code: "message-too-large", detail: tooLargeText(this.bytesMax + 1, this.bytesMax) };
+      return {
+        code: "unreadable-message",
+        detail: `grpc: failed to decompress the received message: ${String(error)}`,
+      };
     }
   }
 }

@@ -1,6 +1,6 @@
 import { deflateSync, gzipSync } from "node:zlib";
 import { utf8 } from "@quorate/base";
-import { encodingFault, framed, MessageReader } from "./grpc-messages";
+import { encodingFault, framed, MessageReader } from "./messages";
 
 const BYTES_MAX = 2 * 1024 * 1024;
 
@@ -33,6 +33,18 @@ describe("MessageReader", () => {
       expect(all).toEqual(["one", "", "three"]);
       expect(reader.isPartial).toBe(false);
     }
+  });
+
+  it.each([1, 2, 5, 7, 64, 1000])("returns the same messages from chunks of %i bytes", (size) => {
+    const messages = ["first", "", "7".repeat(300), "last"];
+    const bytes = Buffer.concat(messages.map((text) => framed(utf8(text))));
+    const reader = new MessageReader("", Infinity);
+    const all: string[] = [];
+    for (let at = 0; at < bytes.length; at += size) {
+      reader.push(bytes.subarray(at, at + size));
+      all.push(...read(reader));
+    }
+    expect(all).toEqual(messages);
   });
 
   it("copies messages out of their chunks", () => {

@@ -1,0 +1,86 @@
+import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
+import { ACCEPTED_ENCODINGS } from "./messages";
+import { type GrpcStatus, GrpcCode } from "./status";
+
+const { HTTP2_HEADER_STATUS, HTTP2_HEADER_CONTENT_TYPE, HTTP2_HEADER_METHOD } = constants;
+
+/** The headers of every answer. All answers share this object, so don't change it. */
+export const RESPONSE_HEADERS: OutgoingHttpHeaders = {
+  [HTTP2_HEADER_STATUS]: 200,
+  [HTTP2_HEADER_CONTENT_TYPE]: "application/grpc",
+  "grpc-accept-encoding": ACCEPTED_ENCODINGS,
+};
+
+const OK_TRAILERS: OutgoingHttpHeaders = { "grpc-status": "0" };
+
+/** Returns the trailers of an answer. Most answers share one object, so don't change it. */
+export function trailersOf({ code, message, retryMs }: GrpcStatus): OutgoingHttpHeaders {
+  if (message !== "") {
+    const trailers = { "grpc-status": `${code}`, "grpc-message": encodeStatusMessage(message) };
+    // gRPC's name for it, which its clients obey when they repeat calls.
+    return retryMs === undefined ? trailers : { ...trailers, "grpc-retry-pushback-ms": `${retryMs}` };
+  }
+  return code === GrpcCode.OK ? OK_TRAILERS : { "grpc-status": `${code}` };
+}
+
+/**
+ * Percent-encodes a text as gRPC demands: printable ASCII except "%" stays, and other characters become their UTF-8 bytes. So do spaces at
+ * both ends, which HTTP/2 forbids (RFC 9113, section 8.2.1).
+ */
+export function encodeStatusMessage(text: string): string {
+  return text
+    .toWellFormed()
+    .replace(/[^ -$&-~]+|^ +| +$/gu, (part) =>
+      Array.from(Buffer.from(part), (byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`).join(
+        "",
+      ),
+    );
+}
+
+/** Reads the status in the headers or trailers of an answer. `undefined`: it comes later. */
+export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
+  const code = headers["grpc-status"];
+  if (code !== undefined)
+    return { code: Number(code), message: decodeStatusMessage(String(headers["grpc-message"] ?? "")) };
+  const http = headers[HTTP2_HEADER_STATUS];
+  if (http === undefined || Number(http) === 200) return undefined;
+  return { code: GrpcCode.UNKNOWN, message: `the server answers with HTTP status ${String(http)}` };
+}
+
+function decodeStatusMessage(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+export function isGrpc(headers: IncomingHttpHeaders): boolean {
+  const type = String(headers[HTTP2_HEADER_CONTENT_TYPE]);
+  return headers[HTTP2_HEADER_METHOD] === "POST" && type.startsWith("application/grpc");
+}
+
+const MS_OF_UNIT: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+};
+
+/**
+ * Reads the header `Grpc-Timeout`: digits and a unit, such as `500m` for half a second (gRPC over HTTP/2).
+ *
+ * @returns Milliseconds; Infinity if there is no header, `undefined` if it is malformed.
+ */
+export function timeoutMsOf(header: string | undefined): number | undefined {
+  if (header === undefined) return Infinity;
+  const [, digits, unit] = /^(\d{1,8})([HMSmun])$/.exec(header) ?? [];
+  if (digits === undefined || unit === undefined) return undefined;
+  return Number(digits) * MS_OF_UNIT[unit]!;
+}
+
+export function invalidTimeoutText(header: string | undefined): string {
+  return `invalid grpc-timeout: ${header ?? ""}`;
+}

@@ -1,0 +1,25 @@
+export {
+  Http2Connection,
+  type Http2ConnectionDependencies,
+  type Http2ConnectionOptions,
+} from "./http2/connection";
+export type { Http2Limit } from "./http2/errors";
+export { PREFACE } from "./http2/frames";
+export { HeaderDecoder } from "./http2/header-decoder";
+export { encodeHeaders } from "./http2/header-encoder";
+export { refuseConnection } from "./http2/frames";
+export { Http2Stream } from "./http2/stream";
+export { GrpcConnection, type CallOptions, type GrpcAddress, type GrpcStream } from "./client-connection";
+export { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
+export { MessageWriter } from "./message-writer";
+export {
+  tooLargeText,
+  encodingFault,
+  MessageReader,
+  framed,
+  prefixOf,
+  MESSAGE_OVERHEAD_BYTES,
+} from "./messages";
+export { SharedMessages } from "./shared-messages";
+export { invalidTimeoutText, isGrpc, RESPONSE_HEADERS, timeoutMsOf, trailersOf } from "./headers";
+export { GO_CODE_NAMES, GrpcCode, type GrpcStatus } from "./status";
