@@ -1,12 +1,11 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
-
 import type { MemberId } from "@quorate/raft";
 import type { MembershipChange } from "@quorate/state-machine";
 import {
   decodeMembershipResult,
   decodeNodeStatus,
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeMembershipOrder,
   parseClusterName,
   Subjects,
@@ -191,7 +190,7 @@ describe("the membership of a running cluster", () => {
       if (leader === undefined) return undefined;
       const data = encodeMembershipOrder({ order, skipHealthCheck: false });
       const { data: answered } = await caller.request(subject(leader, "membership"), { data }, 10_000);
-      const answer = decodeProposeResponse(answered);
+      const answer = decodeNodeAnswer(answered);
       return answer.kind === "refused" ? undefined : answer;
     });
   }

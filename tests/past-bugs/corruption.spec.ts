@@ -6,7 +6,7 @@ import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   decodeMaintenanceRequest,
-  encodeReadResponse,
+  encodeNodeAnswer,
   etcdserverpb,
   parseClusterName,
   Subjects,
@@ -34,7 +34,7 @@ function comparison(hashes: ReadonlyMap<MemberId, number>, compactRevision = () 
       if (hash === undefined || (query.kind !== "hash-kv" && query.kind !== "hash-state")) return;
       const response = { hash, compactRevision: compactRevision(), hashRevision: query.revision };
       const bytes = etcdserverpb.HashKVResponse.encode(response).finish();
-      transport.publish(reply!, encodeReadResponse({ kind: "results", results: [{ ok: true, bytes }] }));
+      transport.publish(reply!, encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] }));
     });
   }
   const verdicts: HashVerdict[] = [];

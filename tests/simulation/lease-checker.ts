@@ -6,7 +6,7 @@ import type { InboundMessage } from "@quorate/transport";
 import {
   decodeCommand,
   decodeLeaseRequest,
-  decodeLeaseResponse,
+  decodeNodeAnswer,
   decodeRawCommandBatch,
   etcdserverpb,
   saturatingNumber,
@@ -102,7 +102,7 @@ export class LeaseChecker {
     const request = this.#requests.get(subject);
     if (request === undefined) return;
     this.#requests.delete(subject);
-    const answer = decodeLeaseResponse(payload);
+    const answer = decodeNodeAnswer(payload);
     if (answer.kind === "refused") return;
     for (const [at, result] of answer.results.entries()) {
       const { kind, id } = request.queries[at]!;

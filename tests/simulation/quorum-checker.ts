@@ -1,6 +1,6 @@
 import type { EntryId, LogIndex, MemberId } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
-import { decodeLeaseResponse, decodeReadRequest, decodeReadResponse, type Subjects } from "@quorate/wire";
+import { decodeNodeAnswer, decodeReadRequest, type Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { CommitChecker, IsQuorum } from "./commit-checker";
 import type { CheckedMember } from "./checked-member";
@@ -96,7 +96,7 @@ export class QuorumChecker {
     const hasSpoken = this.#since(this.#spokenAt, id, askedAt);
     if (node!.status().term !== term || request.isQuorum(hasSpoken)) return;
     if (this.dependencies.commits.isQuorum(hasSpoken)) return;
-    const answer = kind === "read" ? decodeReadResponse(payload) : decodeLeaseResponse(payload);
+    const answer = kind === "read" ? decodeNodeAnswer(payload) : decodeNodeAnswer(payload);
     if (answer.kind === "results")
       throw new HistoryViolation(
         `${name} answers a ${kind} of ${askedAt} as the leader of term ${term}, but has not heard from a quorum since`,

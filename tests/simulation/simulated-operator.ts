@@ -3,7 +3,7 @@ import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeMembershipOrder,
   type MembershipChangeRequest,
   type NodeMember,
@@ -114,7 +114,7 @@ export class SimulatedOperator {
     const payload = encodeMembershipOrder({ order, skipHealthCheck: false });
     transport.request(subjects.node(to, "membership"), payload, { timeoutMs: 3000 }, (result) => {
       if (result.kind !== "answer") return;
-      const answer = decodeProposeResponse(result.payload);
+      const answer = decodeNodeAnswer(result.payload);
       if (answer.kind === "refused" || answer.results[0]?.ok !== true) this.#refused += 1;
       else if (order.kind === "change") this.#changes += 1;
       else this.#transfers += 1;

@@ -199,7 +199,7 @@ export class MemoryCluster {
     lease.timer.cancel();
     this.#expiries.delete(id);
     this.#apply({ kind: "lease-revoke", request: { id: id as LeaseId } });
-    return this.#encoder.leaseRevoke({ revision: this.#machine.position.revision }, TERM);
+    return this.#encoder.compact({ revision: this.#machine.position.revision }, TERM);
   }
 
   #expiry(id: bigint, ttlSeconds: number): Timer {

@@ -15,6 +15,9 @@ export const CLUSTER_VERSION_FIRST = 1;
 /** The highest version that this build can apply. */
 export const CLUSTER_VERSION_MAX = 7;
 
+/** A member works only beside builds that can apply at least this version. Stored data may have any version. */
+export const PEER_VERSION_MIN = 6;
+
 /** The cluster version with which each behaviour begins. */
 export const SINCE = {
   /** Members also publish the highest cluster version that they can apply. */
@@ -22,8 +25,8 @@ export const SINCE = {
   /** An alarm CORRUPT refuses changes only if no majority of sound members is left. Before, every such alarm did. */
   corruptByMember: 2,
   /**
-   * Members report entries that they can't apply. These reports are needed while the log is stuck, so they are written as soon as
-   * all running members know the version, before it is raised.
+   * Members report entries that they can't apply. These reports are needed while the log is stuck, so they are written
+   * under every version.
    */
   applyReports: 3,
   /** Large values are not in rows of `latest`: state format 2. */

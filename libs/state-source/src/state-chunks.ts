@@ -3,7 +3,6 @@ import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
   chainChunk,
-  DecodeError,
   decodeSnapshotChunk,
   decodeSnapshotRows,
   encodeBackupRequest,
@@ -11,6 +10,7 @@ import {
   type SnapshotChunk,
   type SnapshotSummary,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 
 export interface StateChunksOptions {
@@ -200,10 +200,5 @@ export class StateLostError extends Error {
 
 /** An answer in an unknown format counts as "gone", because the state can't be read from this member. */
 function decoded(payload: Uint8Array): Answer {
-  try {
-    return decodeSnapshotChunk(Uint8Array.from(payload)); // the payload is reused after this call
-  } catch (error) {
-    if (error instanceof DecodeError) return "gone";
-    throw error;
-  }
+  return tryDecode(decodeSnapshotChunk, Uint8Array.from(payload)) ?? "gone"; // the payload is reused after this call
 }

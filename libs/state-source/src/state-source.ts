@@ -4,11 +4,12 @@ import type { Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
   decodeNodeStatus,
-  decodeReadResponse,
   encodeMaintenanceRequest,
   etcdserverpb,
   type NodeStatus,
   type Subjects,
+  tryDecode,
+  decodeHashAnswer,
 } from "@quorate/wire";
 import { NoSourceError, TwoClustersError } from "./errors";
 import { StateChunks } from "./state-chunks";
@@ -104,15 +105,13 @@ export class StateSource {
     member: MemberId,
     revision: number,
     timeoutMs: number,
-  ): Promise<
-    { readonly hash: number; readonly revision: number; readonly compactRevision: number } | undefined
-  > {
+  ): Promise<ReturnType<typeof decodeHashAnswer>> {
     const { transport, subjects } = this.dependencies;
     const bytes = etcdserverpb.HashKVRequest.encode({ revision }).finish();
     const request = encodeMaintenanceRequest({ kind: "hash-kv", bytes }, timeoutMs);
     return new Promise((resolve) => {
       transport.request(subjects.node(member, "maintenance"), request, { timeoutMs }, (result) => {
-        resolve(result.kind === "answer" ? hashIn(result.payload) : undefined);
+        resolve(result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined);
       });
     });
   }
@@ -122,12 +121,8 @@ export class StateSource {
     const { transport, subjects, clock } = this.dependencies;
     const heard = new Set<MemberId>();
     const subscription = transport.subscribe(subjects.leader, ({ payload }) => {
-      if (payload.length === 0) return;
-      try {
-        heard.add(decodeLeaderNotice(payload).sender);
-      } catch {
-        // Ignores answers that can't be decoded. The others are enough.
-      }
+      const notice = payload.length > 0 ? tryDecode(decodeLeaderNotice, payload) : undefined;
+      if (notice !== undefined) heard.add(notice.sender);
     });
     try {
       for (let calls = 0; calls < CALLS_MAX && heard.size === 0; calls += 1) {
@@ -144,11 +139,9 @@ export class StateSource {
     const { transport, subjects } = this.dependencies;
     return new Promise((resolve) => {
       transport.request(subjects.node(member, "status"), EMPTY_BYTES, { timeoutMs: STATUS_MS }, (result) => {
-        try {
-          resolve(result.kind === "answer" ? decodeNodeStatus(Uint8Array.from(result.payload)) : undefined);
-        } catch {
-          resolve(undefined);
-        }
+        resolve(
+          result.kind === "answer" ? tryDecode(decodeNodeStatus, Uint8Array.from(result.payload)) : undefined,
+        );
       });
     });
   }
@@ -168,20 +161,4 @@ function inOrder(members: readonly NodeStatus[], wantedIndex: number): NodeStatu
 
 function isSound({ memberId, repairing, alarms }: NodeStatus): boolean {
   return !repairing && !alarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
-}
-
-function hashIn(payload: Uint8Array): Awaited<ReturnType<StateSource["hashKv"]>> {
-  try {
-    const answer = decodeReadResponse(payload);
-    const [result] = answer.kind === "results" ? answer.results : [];
-    if (result?.ok !== true) return undefined;
-    const { hash, hashRevision, compactRevision } = etcdserverpb.HashKVResponse.decode(result.bytes);
-    return {
-      hash,
-      revision: Number(hashRevision.toString()),
-      compactRevision: Number(compactRevision.toString()),
-    };
-  } catch {
-    return undefined;
-  }
 }

@@ -1,16 +1,15 @@
 import { decodeAnswerPart, encodeAnswerPart } from "./answer-parts";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   decodeReadRequest,
   encodeAnswerPartRequest,
-  encodeProposeResponse,
-  encodeReadResponse,
+  encodeNodeAnswer,
 } from "./node-requests";
 
 describe("large answers", () => {
   it("are announced together with their headers", () => {
     const results = [{ ok: true, bytes: Uint8Array.of(1, 2), large: 2n ** 64n - 1n }] as const;
-    const decoded = decodeProposeResponse(encodeProposeResponse({ kind: "results", results }));
+    const decoded = decodeNodeAnswer(encodeNodeAnswer({ kind: "results", results }));
     expect(decoded).toMatchObject({ kind: "results", results: [{ ok: true, large: 2n ** 64n - 1n }] });
     expect(decoded.kind === "results" && decoded.results[0]!.ok && [...decoded.results[0]!.bytes]).toEqual([
       1, 2,
@@ -26,6 +25,6 @@ describe("large answers", () => {
     const part = { totalBytes: 2 ** 33, content: Uint8Array.of(1, 2, 3) };
     const decoded = decodeAnswerPart(encodeAnswerPart(part));
     expect({ ...decoded, content: [...decoded!.content] }).toEqual({ ...part, content: [1, 2, 3] });
-    expect(decodeAnswerPart(encodeReadResponse({ kind: "results", results: [] }))).toBeUndefined();
+    expect(decodeAnswerPart(encodeNodeAnswer({ kind: "results", results: [] }))).toBeUndefined();
   });
 });

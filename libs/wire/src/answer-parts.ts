@@ -46,5 +46,5 @@ export function encodeAnswerPart({ totalBytes, content }: AnswerPart): Uint8Arra
 export function decodeAnswerPart(bytes: Uint8Array): AnswerPart | undefined {
   const { part } = decodeMessage("ReadResponse", ReadResponse, bytes);
   if (!part) return undefined;
-  return { totalBytes: counterOf(part.totalBytes ?? 0, "total_bytes"), content: part.content ?? EMPTY_BYTES };
+  return { totalBytes: counterOf(part.totalBytes, "total_bytes"), content: part.content ?? EMPTY_BYTES };
 }

@@ -29,8 +29,8 @@ export function wireCaller({ user, revision, since }: Caller): quorate.internal.
 
 /** @throws {DecodeError} */
 export function callerOf(message: quorate.internal.v1.Caller.$Properties): Caller {
-  const revision = counterOf(message.revision ?? 0, "revision");
-  const since = counterOf(message.since ?? 0, "since");
+  const revision = counterOf(message.revision, "revision");
+  const since = counterOf(message.since, "since");
   return { user: message.user ?? "", revision: revision || undefined, since: since || undefined };
 }
 

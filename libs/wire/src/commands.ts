@@ -2,7 +2,7 @@ import { assertNever, EMPTY_BYTES } from "@quorate/base";
 import type { Caller } from "@quorate/auth";
 import { SINCE, type Command, type ReadCommand } from "@quorate/state-machine";
 import { decodeAlarmQuery, decodeAlarmRequest } from "./alarms";
-import { decodeApplyReport } from "./apply-report";
+import { decodeApplyReport } from "./integrity-note";
 import { callerOf, decodeAuthCommand, decodeLeaseAccess, encodeCaller } from "./auth";
 import { DecodeError } from "./errors";
 import {

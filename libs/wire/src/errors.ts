@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 /**
  * The bytes are not a valid encoding of the expected message. The sender made the mistake, so the receiver must not
  * stop.
@@ -19,6 +20,16 @@ export class DecodeError extends Error {
   ) {
     super(`Cannot decode ${subject}: ${reason ?? messageOf(options?.cause)}`, options);
     this.unknownKind = options?.unknownKind ?? false;
+  }
+}
+
+/** Returns `undefined` if `bytes` is malformed. */
+export function tryDecode<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | undefined {
+  try {
+    return decode(bytes);
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
   }
 }
 
@@ -46,8 +57,4 @@ export class ClusterNameError extends Error {
       `Cannot use ${JSON.stringify(given)} as a cluster name: it needs 1 to 64 characters of A-Z, a-z, 0-9, _ and -`,
     );
   }
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }

@@ -1,10 +1,10 @@
 import { utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, ResponseOp, Revision } from "@quorate/mvcc";
-import fc from "fast-check";
 import { wireAlarm } from "./alarms";
 import { ResponseEncoder } from "./etcd-responses";
 import { wireId } from "./int64";
 import { etcdserverpb } from "./protocol";
+import fc from "fast-check";
 
 const { RangeResponse, PutResponse, DeleteRangeResponse, TxnResponse, CompactionResponse } = etcdserverpb;
 const origin = { clusterId: 0xcdf8_1818_e32a_bd24n, memberId: 0x8e9e_05c5_2164_694dn };
@@ -137,7 +137,7 @@ describe("ResponseEncoder", () => {
       etcdserverpb.LeaseKeepAliveResponse.encode({ header, ID }),
     );
     expectBytes(
-      encoder.leaseRevoke({ revision: revision(4) }, 2),
+      encoder.compact({ revision: revision(4) }, 2),
       etcdserverpb.LeaseRevokeResponse.encode({ header }),
     );
     expectBytes(

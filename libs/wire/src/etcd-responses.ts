@@ -14,7 +14,7 @@ import type { AlarmsResponse, LeaseGrantResponse, LeasesResponse } from "@quorat
 import { Writer } from "protobufjs/minimal";
 import { wireAlarm } from "./alarms";
 import { wireId } from "./int64";
-import { etcdserverpb } from "./protocol";
+import { etcdserverpb, BYTES, tag, VARINT } from "./protocol";
 
 /** The answering member. This part of the response header is always the same. */
 export interface ResponseOrigin {
@@ -98,31 +98,24 @@ export class ResponseEncoder {
     writeTxn(writer, response);
     return writer.finish(true);
   }
-
+  /** Also for all other responses that have only a header. */
   compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
     return this.#begin(response.revision, raftTerm).finish(true);
   }
 
   hash(response: { readonly revision: Revision; readonly hash: number }, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
-    writeNumber(writer, 2, response.hash);
-    return writer.finish(true);
+    return etcdserverpb.HashResponse.encode(response, this.#begin(response.revision, raftTerm)).finish(true);
   }
 
   hashKv(response: HashKvResponse, raftTerm: number): Uint8Array {
     const writer = this.#begin(response.revision, raftTerm);
-    writeNumber(writer, 2, response.hash);
-    writeNumber(writer, 3, response.compactRevision);
-    writeNumber(writer, 4, response.upTo);
-    return writer.finish(true);
+    return etcdserverpb.HashKVResponse.encode({ ...response, hashRevision: response.upTo }, writer).finish(
+      true,
+    );
   }
 
   leaseGrant(response: LeaseGrantResponse, raftTerm: number): Uint8Array {
     return this.#leaseTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
-  }
-
-  leaseRevoke(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
-    return this.#begin(response.revision, raftTerm).finish(true);
   }
 
   /** @param response.ttlSeconds 0 means that the lease is gone. */
@@ -150,11 +143,10 @@ export class ResponseEncoder {
   }
 
   alarms(response: AlarmsResponse, raftTerm: number): Uint8Array {
-    const writer = this.#begin(response.revision, raftTerm);
-    for (const alarm of response.alarms) {
-      etcdserverpb.AlarmMember.encode(wireAlarm(alarm), writer.uint32(tag(2, BYTES)).fork()).ldelim();
-    }
-    return writer.finish(true);
+    const alarms = response.alarms.map(wireAlarm);
+    return etcdserverpb.AlarmResponse.encode({ alarms }, this.#begin(response.revision, raftTerm)).finish(
+      true,
+    );
   }
 
   /** An AuthState message. */
@@ -265,11 +257,4 @@ function writeNumber(writer: Writer, field: number, value: number): void {
 
 function writeBool(writer: Writer, field: number, value: boolean): void {
   if (value) writer.uint32(tag(field, VARINT)).bool(true);
-}
-
-const VARINT = 0;
-const BYTES = 2;
-
-function tag(field: number, wireType: number): number {
-  return (field << 3) | wireType;
 }

@@ -1,5 +1,6 @@
 import type { RangeTooLargeError } from "@quorate/mvcc";
 import type { StateError } from "@quorate/state-machine";
+import type { AccessErrorCode } from "@quorate/auth";
 import { quorate } from "./protocol";
 
 const { Code } = quorate.internal.v1.Failure;
@@ -92,3 +93,15 @@ const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.C
 const CODES: ReadonlyMap<number, Failure["code"]> = new Map(
   Object.entries(WIRE_CODES).map(([code, wire]) => [wire, code as Failure["code"]]),
 );
+
+/**
+ * The gRPC status and the text with which a caller without permission is refused. Gateways and fan-outs send the same, and etcd's clients
+ * recognise errors by their text.
+ */
+export const ACCESS_STATUS: Readonly<Record<AccessErrorCode, readonly [code: number, text: string]>> = {
+  "user-name-empty": [3, "etcdserver: user name is empty"],
+  "user-not-found": [9, "etcdserver: user name not found"],
+  "permission-denied": [7, "etcdserver: permission denied"],
+  "auth-revision-old": [3, "etcdserver: revision of auth store is old"],
+  "invalid-auth-token": [16, "etcdserver: invalid auth token"],
+};

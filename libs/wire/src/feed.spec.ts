@@ -13,7 +13,8 @@ import {
   encodeHistoryRequest,
   type FedEvent,
 } from "./feed";
-import { mvccpb } from "./protocol";
+import { mvccpb, quorate } from "./protocol";
+import { DecodeError } from "./errors";
 
 const revision = (value: number): Revision => value as Revision;
 
@@ -97,6 +98,11 @@ describe("a feed batch", () => {
 });
 
 describe("messages between nodes and fan-outs", () => {
+  it("are refused from a fan-out that takes whole revisions only", () => {
+    const request = quorate.internal.v1.HistoryRequest.encode({ from: 3, bytesMax: 1000 }).finish();
+    expect(() => decodeHistoryRequest(request)).toThrow(DecodeError);
+  });
+
   it("are decoded as they were encoded", () => {
     const position = {
       clusterId: 0xffff_ffff_ffff_fff1n,
@@ -112,7 +118,6 @@ describe("messages between nodes and fan-outs", () => {
     const request = {
       from: { main: revision(2 ** 40), sub: 2 ** 31 },
       bytesMax: 1000,
-      parts: true,
       withPrevious: false,
       withUsers: true,
     } as const;

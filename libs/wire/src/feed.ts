@@ -5,8 +5,17 @@ import type { EventPosition, WatchEvent } from "@quorate/watch";
 import { Writer } from "protobufjs/minimal";
 import { writeKeyValue } from "./etcd-responses";
 import { DecodeError } from "./errors";
-import { counterOf, saturatingNumber, unsignedId, wireId, type WireInt64 } from "./int64";
-import { decodeMessage, mvccpb, quorate } from "./protocol";
+import {
+  counterOf,
+  saturatingNumber,
+  unsignedId,
+  wireId,
+  type WireInt64,
+  knownMember,
+  revisionOf,
+  termOf,
+} from "./int64";
+import { decodeMessage, mvccpb, quorate, BYTES, tag, VARINT } from "./protocol";
 
 const wire = quorate.internal.v1;
 
@@ -70,8 +79,7 @@ export interface FeedRequest {
 export interface HistoryRequest {
   readonly from: EventPosition;
   readonly bytesMax: number;
-  /** True if the answer may end within a revision. Fan-outs of earlier versions only accept whole revisions. */
-  readonly parts: boolean;
+
   readonly withPrevious: boolean;
   /** Set if the answer must have the users and roles. */
   readonly withUsers?: true;
@@ -87,10 +95,7 @@ export type HistoryResponse =
       readonly kind: "events";
       readonly revision: Revision;
       readonly compactRevision: Revision;
-      /**
-       * The position of the first event within its revision: the requested one, or 0 if the node doesn't support
-       * parts.
-       */
+      /** The position of the first event within its revision. */
       readonly fromSub: number;
       /**
        * All events before this position are included. If it lies within a revision, all events belong to that
@@ -131,7 +136,7 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
     prevRevision: revisionOf(message.prevRevision),
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
-    term: counterOf(message.term, "term") as Term,
+    term: termOf(message.term),
     events: message.events.map(watchEvent),
     bare: message.bare,
     ...(message.changedPrefixes.length > 0 && { changedPrefixes: message.changedPrefixes }),
@@ -165,12 +170,11 @@ export function encodeFeedPosition(position: FeedPosition): Uint8Array {
 /** @throws {DecodeError} */
 export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
   const message = decodeMessage("FeedPosition", wire.FeedPosition, bytes);
-  const leader = unsignedId(message.leader);
   return {
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
-    term: counterOf(message.term, "term") as Term,
-    leader: leader === 0n ? undefined : (leader as MemberId),
+    term: termOf(message.term),
+    leader: knownMember(message.leader),
     revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     isAuthEnabled: message.authEnabled,
@@ -180,12 +184,12 @@ export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
 }
 
 export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
-  const { from, bytesMax, parts, withPrevious, withUsers = false, linearizable = false } = request;
+  const { from, bytesMax, withPrevious, withUsers = false, linearizable = false } = request;
   return wire.HistoryRequest.encode({
     from: from.main,
     fromSub: from.sub,
     bytesMax,
-    parts,
+    parts: true,
     withoutPrev: !withPrevious,
     withUsers,
     linearizable,
@@ -197,10 +201,11 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
 export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
   const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
+  // Such a fan-out would take a part of a revision for all of it.
+  if (!parts) throw new DecodeError("HistoryRequest", "the build of its sender is too old");
   return {
     from: { main: revisionOf(message.from), sub: fromSub },
     bytesMax,
-    parts,
     withPrevious: !withoutPrev,
     ...(withUsers ? { withUsers } : {}),
     ...(linearizable ? { linearizable } : {}),
@@ -225,17 +230,10 @@ export interface HistoryHead extends AuthStamp {
   readonly users?: Uint8Array | undefined;
 }
 
-/** Writes the fields directly, like {@link encodeFeedBatch}. */
 export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent[]): Uint8Array {
-  const { revision, compactRevision, fromSub, next, users, authVersion } = head;
-  const writer = Writer.create().uint32(tag(2, VARINT)).uint64(next.main);
-  writer.uint32(tag(3, VARINT)).uint64(revision);
-  writer.uint32(tag(4, VARINT)).int64(compactRevision);
+  const { next, users = null } = head;
+  const writer = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users });
   for (const event of events) writeFeedEvent(writer, 5, event);
-  if (next.sub > 0) writer.uint32(tag(6, VARINT)).uint32(next.sub);
-  if (fromSub > 0) writer.uint32(tag(7, VARINT)).uint32(fromSub);
-  if (users !== undefined) writer.uint32(tag(8, BYTES)).bytes(users);
-  if (authVersion !== undefined) writer.uint32(tag(9, VARINT)).uint64(authVersion);
   return writer.finish(true);
 }
 
@@ -291,15 +289,4 @@ function watchEvent(message: quorate.internal.v1.FeedEvent.$Properties): WatchEv
     bytes: event,
     headBytes,
   };
-}
-
-function revisionOf(value: WireInt64): Revision {
-  return counterOf(value, "revision") as Revision;
-}
-
-const VARINT = 0;
-const BYTES = 2;
-
-function tag(field: number, wireType: number): number {
-  return (field << 3) | wireType;
 }

@@ -1,4 +1,3 @@
-export { ACCESS_STATUS } from "./access-status";
 export * from "./alarms";
 export {
   ALL_PARTS,
@@ -7,12 +6,9 @@ export {
   type AnswerPart,
   type AnswerPartRequest,
 } from "./answer-parts";
-export { decodeApplyReport, encodeApplyReport } from "./apply-report";
 export * from "./auth";
-export * from "./backup-requests";
 export * from "./broker-permissions";
 export * from "./batch";
-export { chainChunk } from "./chunk-chain";
 export * from "./commands";
 export { declaredRpcs, type DeclaredRpc } from "./declared-rpcs";
 export * from "./errors";
@@ -27,23 +23,36 @@ export {
 export * from "./event-message";
 export * from "./publisher-election";
 export * from "./feed";
-export { failureOf, type Failure, type LeaderRefusal } from "./failures";
-export { headerRevisionOf } from "./header-revision";
-export * from "./int64";
-export type { Damage, EffectDigest, IntegrityNote } from "./integrity-note";
+export { ACCESS_STATUS, failureOf, type Failure, type LeaderRefusal } from "./failures";
+export { counterOf, saturatingNumber, signedId, unsignedId, wireId, type WireInt64 } from "./int64";
+export {
+  decodeApplyReport,
+  encodeApplyReport,
+  type Damage,
+  type EffectDigest,
+  type IntegrityNote,
+} from "./integrity-note";
 export * from "./json";
 export { jsonPieces } from "./json-pieces";
-export type { JsonValue } from "./json-value";
-export { fieldsByMessage, rpcSchemaOf, type RpcSchema } from "./json-schema";
+export { fieldsByMessage, rpcSchemaOf, type JsonValue, type RpcSchema } from "./json-schema";
 export { encodeLeaseCheckpoint, encodeLeaseExpire } from "./lease-commands";
-export { isLongRange } from "./long-range";
 export * from "./maintenance-requests";
 export * from "./member-waits";
 export * from "./membership";
 export * from "./node-requests";
 export * from "./node-status";
 export * from "./peer";
-export * from "./protocol";
+export {
+  authpb,
+  decodeMessage,
+  etcdserverpb,
+  grpc,
+  mvccpb,
+  NESTING_MAX,
+  quorate,
+  v3electionpb,
+  v3lockpb,
+} from "./protocol";
 export * from "./range-pages";
 export { encodeReadResults, RangeResult } from "./read-results";
 export {

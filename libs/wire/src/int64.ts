@@ -1,4 +1,6 @@
 import Long from "long";
+import type { Revision } from "@quorate/mvcc";
+import type { MemberId, Term } from "@quorate/raft";
 import { DecodeError } from "./errors";
 
 /** The type of a 64-bit field in protobufjs. */
@@ -27,11 +29,26 @@ export function saturatingNumber(value: WireInt64): number {
  * Converts an unsigned 64-bit counter to a number. @throws {DecodeError} It is above 2^53-1, which no correct sender
  * reaches.
  */
-export function counterOf(value: WireInt64, field: string): number {
+export function counterOf(value: WireInt64 | null | undefined, field: string): number {
+  if (value == null) return 0;
   if (typeof value === "number") return value;
   const number = (value.high >>> 0) * TWO_TO_32 + (value.low >>> 0);
   if (number > Number.MAX_SAFE_INTEGER) throw new DecodeError(field, `${value.toString()} is above 2^53-1`);
   return number;
+}
+
+export function termOf(value: WireInt64 | null | undefined): Term {
+  return counterOf(value, "term") as Term;
+}
+
+export function revisionOf(value: WireInt64 | null | undefined): Revision {
+  return counterOf(value, "revision") as Revision;
+}
+
+/** 0 is never a member id and means "unknown". */
+export function knownMember(value: WireInt64): MemberId | undefined {
+  const id = unsignedId(value);
+  return id === 0n ? undefined : (id as MemberId);
 }
 
 /** An unsigned 64-bit id (cluster, member), 0 to 2^64-1. */

@@ -1,7 +1,6 @@
 import type { ApplyReport } from "@quorate/state-machine";
-import { applyReportOf, wireApplyReport } from "./apply-report";
-import { counterOf, type WireInt64 } from "./int64";
-import type { quorate } from "./protocol";
+import { counterOf, unsignedId, wireId } from "./int64";
+import { quorate, decodeMessage } from "./protocol";
 
 /** A hash of the applied state. If two members have different hashes at the same index, their data have diverged. */
 export interface EffectDigest {
@@ -51,9 +50,9 @@ export function encodeIntegrityNote(note: IntegrityNote): Wire {
 /** @returns `undefined` if the envelope has no such note. */
 export function decodeIntegrityNote(wire: Wire): IntegrityNote | undefined {
   const { effects, receiverDamaged, senderDamaged, applyReport } = wire;
-  const effectsWanted = index(wire.effectsWanted);
+  const effectsWanted = counterOf(wire.effectsWanted, "index");
   const note: IntegrityNote = {
-    ...(effects ? { effects: { index: index(effects.index), hash: effects.hash ?? 0 } } : {}),
+    ...(effects ? { effects: { index: counterOf(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
     ...(effectsWanted > 0 ? { effectsWanted } : {}),
     ...(receiverDamaged ? { receiverDamaged: damageOf(receiverDamaged) } : {}),
     ...(senderDamaged ? { senderDamaged: damageOf(senderDamaged) } : {}),
@@ -66,6 +65,27 @@ function damageOf({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Dam
   return { incarnation: incarnation ?? 0, why: why ?? "" };
 }
 
-function index(value: WireInt64 | null | undefined): number {
-  return value == null ? 0 : counterOf(value, "index");
+type WireReport = quorate.raft.v1.ApplyReport.$Properties;
+
+export function encodeApplyReport(report: ApplyReport): Uint8Array {
+  return quorate.raft.v1.ApplyReport.encode(wireApplyReport(report)).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeApplyReport(bytes: Uint8Array): ApplyReport {
+  return applyReportOf(decodeMessage("ApplyReport", quorate.raft.v1.ApplyReport, bytes));
+}
+
+function wireApplyReport({ memberId, failing, ...rest }: ApplyReport): WireReport {
+  return { ...rest, memberId: wireId(memberId), failing: [...failing] };
+}
+
+function applyReportOf(report: WireReport): ApplyReport {
+  return {
+    index: counterOf(report.index, "index"),
+    memberId: unsignedId(report.memberId ?? 0),
+    attempt: report.attempt ?? 0,
+    failing: report.failing ?? [],
+    mayHaveApplied: report.mayHaveApplied ?? false,
+  };
 }

@@ -1,14 +1,13 @@
 import { isUtf8 } from "node:buffer";
 import { Enum, type Field, type Type } from "protobufjs/light";
-import Long from "long";
 import { utf8 } from "@quorate/base";
 import { completeCompare } from "./compare-target";
 import { JsonMappingError } from "./errors";
-import { goOneofsOf, inputFieldsOf, isOneofMember } from "./json-schema";
+import { goOneofsOf, inputFieldsOf, isOneofMember, type JsonValue } from "./json-schema";
 import { NESTING_MAX } from "./protocol";
 import { wireId } from "./int64";
-import type { JsonValue } from "./json-value";
 import { nearestName } from "./nearest-name";
+import Long from "long";
 
 type MessageObject = Record<string, unknown>;
 

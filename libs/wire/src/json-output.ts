@@ -1,8 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { Enum, type Field, type Message, type Type } from "protobufjs/light";
+import { isOneofMember, type JsonValue } from "./json-schema";
 import type Long from "long";
-import { isOneofMember } from "./json-schema";
-import type { JsonValue } from "./json-value";
 
 export interface JsonOutputOptions {
   /** True: bytes become text, or `{"base64":"AAE="}` if they aren't UTF-8. Otherwise they become base64, as in etcd. */

@@ -117,3 +117,7 @@ function lowerCamelCase(name: string): string {
 function goName(name: string): string {
   return lowerCamelCase(`_${name}`);
 }
+
+/** A value of JSON as `parseJson` returns it: integers beyond 2^53 are bigints. */
+export type JsonValue =
+  null | boolean | number | bigint | string | JsonValue[] | { [name: string]: JsonValue };

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
 import { JsonMappingError } from "./errors";
 import { messageFromJson, messageToJson, parseJson } from "./json";
-import type { JsonValue } from "./json-value";
+import type { JsonValue } from "./json-schema";
 import { decodeRangeRequest } from "./etcd-requests";
 import { etcdserverpb } from "./protocol";
 

@@ -1,8 +1,7 @@
 import { decodeMessage } from "./protocol";
-import { findMessageType } from "./json-schema";
+import { findMessageType, type JsonValue } from "./json-schema";
 import { jsonOfMessage, type JsonOutputOptions } from "./json-output";
 import { messageOfJson, type JsonInputOptions } from "./json-input";
-import type { JsonValue } from "./json-value";
 
 // The JSON mapping of proto3 as in etcd's HTTP gateway: names as in the protos, 64-bit integers as strings, bytes in
 // base64, enums by name. It is slower than protobuf, because it uses reflection instead of generated code.

@@ -39,8 +39,8 @@ export function decodeLeaseCheckpoint(bytes: Uint8Array): LeaseCheckpointRequest
     term: counterOf(message.term, "term"),
     checkpoints: message.checkpoints.map(({ lease, sequence, remainingSeconds }) => ({
       id: signedId(lease ?? 0) as LeaseId,
-      sequence: counterOf(sequence ?? 0, "sequence"),
-      remainingSeconds: counterOf(remainingSeconds ?? 0, "remaining_seconds"),
+      sequence: counterOf(sequence, "sequence"),
+      remainingSeconds: counterOf(remainingSeconds, "remaining_seconds"),
     })),
   };
 }

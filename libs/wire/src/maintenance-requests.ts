@@ -2,7 +2,8 @@ import type { Revision } from "@quorate/mvcc";
 import { DecodeError } from "./errors";
 import { decodeHashKvRequest } from "./etcd-requests";
 import { saturatingNumber } from "./int64";
-import { decodeMessage, quorate } from "./protocol";
+import { decodeMessage, quorate, etcdserverpb } from "./protocol";
+import { decodeNodeAnswer } from "./node-requests";
 
 const wire = quorate.internal.v1;
 
@@ -63,11 +64,30 @@ function queryOf(message: quorate.internal.v1.MaintenanceRequest.$Properties): M
   if (message.hashKv) return { kind: "hash-kv", revision: decodeHashKvRequest(message.hashKv) };
   if (message.hash) return { kind: "hash" };
   if (message.usage) return { kind: "usage", ...decodeUsageRequest(message.usage) };
-  if (message.hashState !== undefined && message.hashState !== null) {
+  if (message.hashState != null) {
     return { kind: "hash-state", revision: saturatingNumber(message.hashState) as Revision };
   }
-  if (message.compacted !== undefined && message.compacted !== null) {
+  if (message.compacted != null) {
     return { kind: "compacted", revision: saturatingNumber(message.compacted) as Revision };
   }
   throw new DecodeError("MaintenanceRequest", "its kind is not known");
+}
+
+/** Decodes a member's answer to "hash-kv" or "hash-state". `undefined`: it has no hash. @throws {DecodeError} */
+export function decodeHashAnswer(
+  bytes: Uint8Array,
+): { hash: number; revision: number; compactRevision: number } | undefined {
+  const answer = decodeNodeAnswer(bytes);
+  const result = answer.kind === "results" ? answer.results[0] : undefined;
+  if (result?.ok !== true) return undefined;
+  const { hash, hashRevision, compactRevision } = decodeMessage(
+    "HashKVResponse",
+    etcdserverpb.HashKVResponse,
+    result.bytes,
+  );
+  return {
+    hash,
+    revision: saturatingNumber(hashRevision),
+    compactRevision: saturatingNumber(compactRevision),
+  };
 }

@@ -1,5 +1,4 @@
 import type { LeaseId } from "@quorate/lease";
-import fc from "fast-check";
 import { decodeBatchRequest, decodeBatchResponse, encodeBatchRequest } from "./batch";
 import { decodeCommandBatch, encodeCommandBatch } from "./commands";
 import { encodeLeaseCheckpoint } from "./lease-commands";
@@ -20,17 +19,16 @@ import {
 import { messageToJson } from "./json";
 import {
   decodeLeaseRequest,
-  decodeLeaseResponse,
+  decodeNodeAnswer,
   decodeProposeRequest,
-  decodeProposeResponse,
   decodeReadRequest,
-  decodeReadResponse,
 } from "./node-requests";
 import { decodeLeaderNotice, decodeNodeStatus } from "./node-status";
 import { decodePeerEnvelope } from "./peer";
 import { etcdserverpb, quorate } from "./protocol";
 import { decodeWatchRequest } from "./watch-responses";
 import { decodeWatchControl, decodeWatchDelivery, decodeWatchOpen, decodeWatchOpened } from "./watch-stream";
+import fc from "fast-check";
 
 // All decoders for messages from the broker. Each must return a value or throw DecodeError, because anyone who may
 // publish can send any bytes.
@@ -44,11 +42,9 @@ const decoders: Record<string, (bytes: Uint8Array) => unknown> = {
   decodeRangeRequest,
   decodeTxnRequest,
   decodeLeaseRequest,
-  decodeLeaseResponse,
+  decodeNodeAnswer,
   decodeProposeRequest,
-  decodeProposeResponse,
   decodeReadRequest,
-  decodeReadResponse,
   decodeLeaderNotice,
   decodeNodeStatus,
   decodePeerEnvelope,

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { DecodeError } from "./errors";
-import { counterOf, unsignedId, wireId, type WireInt64 } from "./int64";
+import { unsignedId, wireId, type WireInt64, termOf } from "./int64";
 import { memberOf, wireMember, type NodeMember } from "./node-status";
 import { decodeMessage, quorate } from "./protocol";
 
@@ -76,7 +76,7 @@ export function decodeMembershipResult(bytes: Uint8Array): MembershipResult {
   const { clusterId, raftTerm, members } = decodeMessage("MembershipResult", wire.MembershipResult, bytes);
   return {
     clusterId: unsignedId(clusterId),
-    raftTerm: counterOf(raftTerm, "term") as Term,
+    raftTerm: termOf(raftTerm),
     members: members.map(memberOf),
   };
 }

@@ -5,17 +5,13 @@ import { failureOf, type Failure } from "./failures";
 import { wireId } from "./int64";
 import {
   decodeLeaseRequest,
-  decodeLeaseResponse,
+  decodeNodeAnswer,
   decodeProposeRequest,
-  decodeProposeResponse,
   decodeReadRequest,
-  decodeReadResponse,
   encodeLeaseRequest,
-  encodeLeaseResponse,
+  encodeNodeAnswer,
   encodeProposeRequest,
-  encodeProposeResponse,
   encodeReadRequest,
-  encodeReadResponse,
   type NodeAnswer,
   type RefusalReason,
 } from "./node-requests";
@@ -93,11 +89,20 @@ describe("reads", () => {
   });
 });
 
-describe.each([
-  ["propose", encodeProposeResponse, decodeProposeResponse],
-  ["read", encodeReadResponse, decodeReadResponse],
-  ["lease", encodeLeaseResponse, decodeLeaseResponse],
-])("answers to %s", (_, encode, decode) => {
+describe("the answers of a node", () => {
+  const [encode, decode] = [encodeNodeAnswer, decodeNodeAnswer];
+
+  it("have the same bytes for proposals, reads and leases", () => {
+    const { ProposeResponse, LeaseResponse } = quorate.internal.v1;
+    const results = { results: [{ ok: Uint8Array.of(9) }] };
+    const answer = encode({ kind: "results", results: [{ ok: true, bytes: Uint8Array.of(9) }] });
+    expect(ProposeResponse.encode({ applied: results }).finish()).toEqual(answer);
+    expect(LeaseResponse.encode({ results }).finish()).toEqual(answer);
+    const refusal = encode({ kind: "refused", refusal: { reason: "overloaded", term, leader } });
+    for (const type of [ProposeResponse, LeaseResponse])
+      expect(Number(type.decode(refusal).refused?.term)).toBe(term);
+  });
+
   it("contain one result per request: a response (perhaps empty) or a failure", () => {
     const failure: Failure = { code: "internal", detail: "disk on fire" };
     const answer: NodeAnswer = {
@@ -151,11 +156,11 @@ describe("failures", () => {
   ];
 
   it.each(errors)("keep the code $code", (error) => {
-    const bytes = encodeReadResponse({
+    const bytes = encodeNodeAnswer({
       kind: "results",
       results: [{ ok: false, failure: failureOf(error) }],
     });
-    expect(decodeReadResponse(bytes)).toMatchObject({ results: [{ failure: { code: error.code } }] });
+    expect(decodeNodeAnswer(bytes)).toMatchObject({ results: [{ failure: { code: error.code } }] });
   });
 
   it("with an unknown code become internal ones", () => {
@@ -163,18 +168,13 @@ describe("failures", () => {
     const bytes = quorate.internal.v1.ReadResponse.encode({
       results: { results: [{ failure: { code: nameless, detail: "new" } }] },
     }).finish();
-    expect(decodeReadResponse(bytes)).toMatchObject({
+    expect(decodeNodeAnswer(bytes)).toMatchObject({
       results: [{ failure: { code: "internal", detail: "unknown failure code 99: new" } }],
     });
   });
 });
 
 describe("the status of a node", () => {
-  it("has the first cluster version by default", () => {
-    const { clusterVersion, clusterVersionMax } = decodeNodeStatus(new Uint8Array(0));
-    expect([clusterVersion, clusterVersionMax]).toEqual([1, 1]);
-  });
-
   it("is decoded as it was encoded", () => {
     const status: NodeStatus = {
       clusterId: 2n ** 63n,

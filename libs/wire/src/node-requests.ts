@@ -8,7 +8,7 @@ import type { RawRead } from "./commands";
 import { DecodeError } from "./errors";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "./etcd-requests";
 import { failureFromWire, wireFailure, type Failure } from "./failures";
-import { counterOf, unsignedId, wireId, type WireInt64 } from "./int64";
+import { counterOf, unsignedId, wireId, knownMember, termOf } from "./int64";
 import { decodeMessage, quorate } from "./protocol";
 
 const wire = quorate.internal.v1;
@@ -140,23 +140,9 @@ export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
     batch: message.batch,
     gateway: unsignedId(message.gateway),
     sequence: counterOf(message.sequence, "sequence"),
-    answerAs: answerAsOf(message.answerAs),
+    answerAs: knownMember(message.answerAs),
     takesParts: message.takesParts,
   };
-}
-
-export function encodeProposeResponse(answer: NodeAnswer): Uint8Array {
-  return wire.ProposeResponse.encode(
-    answer.kind === "results"
-      ? { applied: { results: answer.results.map(wireResult) } }
-      : { refused: wireRefusal(answer.refusal) },
-  ).finish();
-}
-
-/** The results are views into `bytes`. @throws {DecodeError} */
-export function decodeProposeResponse(bytes: Uint8Array): NodeAnswer {
-  const message = decodeMessage("ProposeResponse", wire.ProposeResponse, bytes);
-  return nodeAnswer("ProposeResponse", message.applied, message.refused);
 }
 
 export function encodeReadRequest({
@@ -187,11 +173,12 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
   const { serializable, answerAs, takesParts, takesLarge } = message;
   const reads = message.reads.map(rawRead);
-  const request = { reads, serializable, answerAs: answerAsOf(answerAs), takesParts, takesLarge };
+  const request = { reads, serializable, answerAs: knownMember(answerAs), takesParts, takesLarge };
   return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
 }
 
-export function encodeReadResponse(answer: NodeAnswer): Uint8Array {
+/** ProposeResponse and LeaseResponse have the same bytes as a ReadResponse, so one codec serves all three. */
+export function encodeNodeAnswer(answer: NodeAnswer): Uint8Array {
   return wire.ReadResponse.encode(
     answer.kind === "results"
       ? { results: { results: answer.results.map(wireResult) } }
@@ -205,9 +192,11 @@ export function encodeResult(result: Result): Uint8Array {
 }
 
 /** The results are views into `bytes`. @throws {DecodeError} */
-export function decodeReadResponse(bytes: Uint8Array): NodeAnswer {
-  const message = decodeMessage("ReadResponse", wire.ReadResponse, bytes);
-  return nodeAnswer("ReadResponse", message.results, message.refused);
+export function decodeNodeAnswer(bytes: Uint8Array): NodeAnswer {
+  const { results, refused } = decodeMessage("ReadResponse", wire.ReadResponse, bytes);
+  if (results) return { kind: "results", results: (results.results ?? []).map(resultOf) };
+  if (refused) return { kind: "refused", refusal: refusalOf(refused) };
+  throw new DecodeError("ReadResponse", "it has no outcome");
 }
 
 export function encodeLeaseRequest({ queries, answerAs, takesParts = false }: LeaseRequest): Uint8Array {
@@ -237,31 +226,7 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
       return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...check };
     throw new DecodeError("RawLeaseQuery", "its kind is not known");
   });
-  return { queries, answerAs: answerAsOf(message.answerAs), takesParts: message.takesParts };
-}
-
-export function encodeLeaseResponse(answer: NodeAnswer): Uint8Array {
-  return wire.LeaseResponse.encode(
-    answer.kind === "results"
-      ? { results: { results: answer.results.map(wireResult) } }
-      : { refused: wireRefusal(answer.refusal) },
-  ).finish();
-}
-
-/** The results are views into `bytes`. @throws {DecodeError} */
-export function decodeLeaseResponse(bytes: Uint8Array): NodeAnswer {
-  const message = decodeMessage("LeaseResponse", wire.LeaseResponse, bytes);
-  return nodeAnswer("LeaseResponse", message.results, message.refused);
-}
-
-function nodeAnswer(
-  subject: string,
-  results: { results?: WireResult[] | null } | null | undefined,
-  refused: WireRefused | null | undefined,
-): NodeAnswer {
-  if (results) return { kind: "results", results: (results.results ?? []).map(resultOf) };
-  if (refused) return { kind: "refused", refusal: refusalOf(refused) };
-  throw new DecodeError(subject, "it has no outcome");
+  return { queries, answerAs: knownMember(message.answerAs), takesParts: message.takesParts };
 }
 
 function wireRead({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
@@ -337,18 +302,3 @@ const WIRE_REASONS: Readonly<Record<RefusalReason, quorate.internal.v1.Refused.R
 const REASONS: ReadonlyMap<number, RefusalReason> = new Map(
   Object.entries(WIRE_REASONS).map(([reason, number]) => [number, reason as RefusalReason]),
 );
-
-function answerAsOf(value: WireInt64): AnswerAs {
-  const id = unsignedId(value);
-  return id === 0n ? undefined : (id as MemberId);
-}
-
-function termOf(value: WireInt64): Term {
-  return counterOf(value, "term") as Term;
-}
-
-/** 0 is never a member id and means "unknown". */
-function knownMember(value: WireInt64): MemberId | undefined {
-  const id = unsignedId(value);
-  return id === 0n ? undefined : (id as MemberId);
-}

@@ -1,9 +1,18 @@
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
-import { CLUSTER_VERSION_FIRST, type Alarm } from "@quorate/state-machine";
+import type { Alarm } from "@quorate/state-machine";
 import { alarmsFromWire, wireAlarm } from "./alarms";
-import { counterOf, saturatingNumber, signedId, unsignedId, wireId } from "./int64";
+import {
+  counterOf,
+  saturatingNumber,
+  signedId,
+  unsignedId,
+  wireId,
+  knownMember,
+  revisionOf,
+  termOf,
+} from "./int64";
 import { decodeMessage, quorate, type etcdserverpb } from "./protocol";
 
 const wire = quorate.internal.v1;
@@ -169,12 +178,12 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
   return {
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
-    term: counterOf(message.term, "term") as Term,
-    leader: knownMember(unsignedId(message.leader)),
+    term: termOf(message.term),
+    leader: knownMember(message.leader),
     lastIndex: counterOf(message.lastIndex, "last_index") as LogIndex,
     commitIndex: counterOf(message.commitIndex, "commit_index") as LogIndex,
     appliedIndex: counterOf(message.appliedIndex, "applied_index") as LogIndex,
-    revision: counterOf(message.revision, "revision") as Revision,
+    revision: revisionOf(message.revision),
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     dbSizeBytes: counterOf(message.dbSizeBytes, "db_size_bytes"),
     effectHash: message.effectHash,
@@ -185,8 +194,8 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     quotaBytes: counterOf(message.quotaBytes, "quota_bytes"),
     alarms: alarmsFromWire(message.alarms),
     unsafeOptions: message.unsafeOptions,
-    clusterVersion: message.clusterVersion || CLUSTER_VERSION_FIRST,
-    clusterVersionMax: message.clusterVersionMax || CLUSTER_VERSION_FIRST,
+    clusterVersion: message.clusterVersion,
+    clusterVersionMax: message.clusterVersionMax,
     integrity: {
       stateScrubs: message.integrity?.stateScrubs ?? 0,
       logScrubs: message.integrity?.logScrubs ?? 0,
@@ -231,8 +240,8 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
   return {
     sender: unsignedId(message.sender) as MemberId,
-    term: counterOf(message.term, "term") as Term,
-    leader: knownMember(unsignedId(message.leader)),
+    term: termOf(message.term),
+    leader: knownMember(message.leader),
     member: message.member ? memberOf(message.member) : undefined,
   };
 }
@@ -269,9 +278,4 @@ export function memberOf(member: quorate.internal.v1.NodeMember.$Properties): No
     clientUrls: member.clientUrls ?? [],
     learner: member.learner ?? false,
   };
-}
-
-/** 0 is never a member id and means "unknown". */
-function knownMember(id: bigint): MemberId | undefined {
-  return id === 0n ? undefined : (id as MemberId);
 }

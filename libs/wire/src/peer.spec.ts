@@ -1,8 +1,8 @@
 import type { EntryId, EntryType, LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import fc from "fast-check";
 import { DecodeError } from "./errors";
 import { decodePeerEnvelope, encodePeerEnvelope, type PeerEnvelope } from "./peer";
 import { quorate } from "./protocol";
+import fc from "fast-check";
 
 const term = fc.maxSafeNat().map((value) => value as Term);
 const index = fc.nat().map((value) => value as LogIndex);
@@ -157,12 +157,12 @@ describe("peer envelopes", () => {
     expect(decoded).toEqual(appendOfOneEntry);
   });
 
-  it("have format 1 under the first cluster version, and after it format 2, which older versions drop", () => {
+  it("have format 2 under every cluster version", () => {
     const formatOf = (clusterVersion?: number): number => {
       const sent = clusterVersion === undefined ? appendOfOneEntry : { ...appendOfOneEntry, clusterVersion };
       return quorate.raft.v1.PeerEnvelope.decode(encodePeerEnvelope(sent)).version;
     };
-    expect([formatOf(), formatOf(1), formatOf(2), formatOf(3)]).toEqual([1, 1, 2, 2]);
+    expect([formatOf(), formatOf(1), formatOf(2), formatOf(3)]).toEqual([2, 2, 2, 2]);
   });
 
   it("with an unknown format still tell their sender and its cluster version", () => {

@@ -10,20 +10,16 @@ import type {
   LogIndex,
   MemberId,
   Message,
-  Term,
 } from "@quorate/raft";
-import { CLUSTER_VERSION_FIRST } from "@quorate/state-machine";
 import { DecodeError } from "./errors";
-import { counterOf, unsignedId, wireId, type WireInt64 } from "./int64";
+import { counterOf, unsignedId, wireId, type WireInt64, termOf } from "./int64";
 import { decodeIntegrityNote, encodeIntegrityNote, type IntegrityNote } from "./integrity-note";
 import { decodeMessage, quorate } from "./protocol";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;
 
 /**
- * The highest known envelope format. Format 1 is used under the first cluster version, format 2 after it. Their
- * messages are the same. Versions that know only format 1 can't apply entries of later cluster versions, and drop
- * format 2.
+ * The format of the envelopes that this build sends, and the highest that it reads. The messages of format 1 are the same.
  */
 export const PEER_FORMAT_MAX = 2;
 
@@ -59,7 +55,7 @@ export function encodePeerEnvelope(envelope: PeerEnvelope): Uint8Array {
     to: wireId(envelope.to),
     incarnation: envelope.incarnation,
     bootNonce: envelope.bootNonce,
-    version: (envelope.clusterVersion ?? CLUSTER_VERSION_FIRST) === CLUSTER_VERSION_FIRST ? 1 : 2,
+    version: PEER_FORMAT_MAX,
     group: envelope.group,
     messages: envelope.messages.map(encodeMessage),
     receiverRemoved: envelope.receiverRemoved ?? false,
@@ -167,27 +163,32 @@ function decodePeerMessage(wire: Wire): Message {
   if (wire.appendResponse) return decodeAppendResponse(wire.appendResponse);
   if (wire.heartbeat) {
     const { term, round, commit } = wire.heartbeat;
-    return { kind: "heartbeat", term: termOf(term), round: counter(round, "round"), commit: indexOf(commit) };
+    return {
+      kind: "heartbeat",
+      term: termOf(term),
+      round: counterOf(round, "round"),
+      commit: indexOf(commit),
+    };
   }
   if (wire.heartbeatResponse) {
     const { term, round, needsSnapshot } = wire.heartbeatResponse;
     return {
       kind: "heartbeat-response",
       term: termOf(term),
-      round: counter(round, "round"),
+      round: counterOf(round, "round"),
       needsSnapshot: needsSnapshot ?? false,
     };
   }
   if (wire.installSnapshot) return decodeInstallSnapshot(wire.installSnapshot);
   if (wire.readIndex) {
-    return { kind: "read-index", term: termOf(wire.readIndex.term), id: counter(wire.readIndex.id, "id") };
+    return { kind: "read-index", term: termOf(wire.readIndex.term), id: counterOf(wire.readIndex.id, "id") };
   }
   if (wire.readIndexResponse) {
     const { term, id, index } = wire.readIndexResponse;
     return {
       kind: "read-index-response",
       term: termOf(term),
-      id: counter(id, "id"),
+      id: counterOf(id, "id"),
       index: index == null ? undefined : indexOf(index),
     };
   }
@@ -221,7 +222,7 @@ function decodeAppend(wire: quorate.raft.v1.Append.$Properties): AppendMessage {
   return {
     kind: "append",
     term: termOf(wire.term),
-    round: counter(wire.round, "round"),
+    round: counterOf(wire.round, "round"),
     previous,
     previousChain: wire.previousChain ?? 0,
     entries: (wire.entries ?? []).map((entry, place) =>
@@ -252,8 +253,8 @@ function decodeInstallSnapshot(wire: quorate.raft.v1.InstallSnapshot.$Properties
   return {
     kind: "install-snapshot",
     term: termOf(wire.term),
-    round: counter(wire.round, "round"),
-    transfer: counter(wire.transfer, "transfer"),
+    round: counterOf(wire.round, "round"),
+    transfer: counterOf(wire.transfer, "transfer"),
     snapshot: {
       ...entryId(wire.last),
       chain: wire.chain ?? 0,
@@ -288,7 +289,7 @@ function decodeAppendResponse(wire: quorate.raft.v1.AppendResponse.$Properties):
   const head = {
     kind: "append-response",
     term: termOf(wire.term),
-    round: counter(wire.round, "round"),
+    round: counterOf(wire.round, "round"),
   } as const;
   if (wire.accepted) return { ...head, outcome: { kind: "accepted", match: indexOf(wire.accepted.match) } };
   if (wire.rejected) {
@@ -310,19 +311,10 @@ function entryId(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): 
   return { term: termOf(wire?.term), index: indexOf(wire?.index) };
 }
 
-/** Members of older versions don't send it. */
 function hint(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): CommittedHint {
   return wire == null ? undefined : entryId(wire);
 }
 
-function termOf(value: WireInt64 | null | undefined): Term {
-  return counter(value, "term") as Term;
-}
-
 function indexOf(value: WireInt64 | null | undefined): LogIndex {
-  return counter(value, "index") as LogIndex;
-}
-
-function counter(value: WireInt64 | null | undefined, field: string): number {
-  return value == null ? 0 : counterOf(value, field);
+  return counterOf(value, "index") as LogIndex;
 }

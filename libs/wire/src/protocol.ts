@@ -32,3 +32,11 @@ export function decodeMessage<T>(
     throw new DecodeError(subject, undefined, { cause });
   }
 }
+
+/** Wire types, for hot paths that write their fields directly. */
+export const VARINT = 0;
+export const BYTES = 2;
+
+export function tag(field: number, wireType: number): number {
+  return (field << 3) | wireType;
+}

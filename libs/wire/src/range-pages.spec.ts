@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import { ResponseEncoder } from "./etcd-responses";
 import { etcdserverpb } from "./protocol";
-import { encodeRangeChunk, rangePageOf } from "./range-pages";
+import { encodeRangeChunk, rangePageOf, isLongRange } from "./range-pages";
 
 function keyValue(key: string): KeyValue {
   return {
@@ -52,5 +52,25 @@ describe("encodeRangeChunk", () => {
     const expected = etcdserverpb.RangeResponse.decode(whole);
     expect([...chunks[0]!.kvs!, ...chunks[1]!.kvs!]).toEqual(expected.kvs);
     expect(chunks[1]).toMatchObject({ header: expected.header, more: true, count: expected.count });
+  });
+});
+
+describe("isLongRange", () => {
+  const range = { rangeEnd: utf8("b"), limit: 1, countOnly: false };
+
+  it.each([
+    ["one key", { ...range, rangeEnd: undefined, limit: 0 }, false],
+    ["a few keys", range, false],
+    [
+      "a few keys in key order",
+      { ...range, sortOrder: "ascend" as const, sortTarget: "key" as const },
+      false,
+    ],
+    ["a range without a limit", { ...range, limit: 0 }, true],
+    ["a count", { ...range, countOnly: true }, true],
+    ["the last key", { ...range, sortOrder: "descend" as const }, true],
+    ["the oldest key", { ...range, sortTarget: "create" as const }, true],
+  ])("tells whether a range may read many keys: %s", (_what, request, expected) => {
+    expect(isLongRange(request)).toBe(expected);
   });
 });

@@ -1,7 +1,8 @@
 import { Reader, Writer } from "protobufjs/minimal";
+import type { RangeRequest } from "@quorate/mvcc";
 import { DecodeError } from "./errors";
 import { saturatingNumber, type WireInt64 } from "./int64";
-import { etcdserverpb } from "./protocol";
+import { etcdserverpb, BYTES, tag, VARINT } from "./protocol";
 
 /** The parts of an encoded `RangeResponse`. A stream can send its keys on without decoding them. */
 export interface RangePage {
@@ -16,11 +17,10 @@ export interface RangePage {
   readonly header: Uint8Array;
 }
 
-const BYTES = 2;
-const HEADER = (1 << 3) | BYTES;
-const KVS = (2 << 3) | BYTES;
-const MORE = 3 << 3;
-const COUNT = 4 << 3;
+const HEADER = tag(1, BYTES);
+const KVS = tag(2, BYTES);
+const MORE = tag(3, VARINT);
+const COUNT = tag(4, VARINT);
 
 /**
  * Splits a `RangeResponse`. Works only for responses of our own nodes, which write the fields in the order header,
@@ -43,16 +43,16 @@ function pageOf(response: Uint8Array): RangePage {
   let more = false;
   while (reader.pos < reader.len) {
     const at = reader.pos;
-    const tag = reader.uint32();
-    if (tag === KVS) {
+    const found = reader.uint32();
+    if (found === KVS) {
       if (keys === 0) start = at;
       reader.skipType(BYTES);
       end = reader.pos;
       keys += 1;
-    } else if (tag === HEADER) header = reader.bytes();
-    else if (tag === MORE) more = reader.bool();
-    else if (tag === COUNT) count = saturatingNumber(reader.int64() as WireInt64);
-    else reader.skipType(tag & 7);
+    } else if (found === HEADER) header = reader.bytes();
+    else if (found === MORE) more = reader.bool();
+    else if (found === COUNT) count = saturatingNumber(reader.int64() as WireInt64);
+    else reader.skipType(found & 7);
   }
   return {
     kvs: response.subarray(start, end),
@@ -75,11 +75,10 @@ export interface RangeEnd {
 /** Encodes a `RangeStreamResponse` with these encoded `kvs` fields. Returns new bytes. */
 export function encodeRangeChunk(kvs: Uint8Array, end?: RangeEnd): Uint8Array {
   const writer = Writer.create();
-  writer.uint32((1 << 3) | 2).fork();
+  writer.uint32(tag(1, BYTES)).fork();
   if (end !== undefined) writer.uint32(HEADER).bytes(end.header);
   writer.raw(kvs);
-  if (end?.more === true) writer.uint32(MORE).bool(true);
-  if (end !== undefined && end.count > 0) writer.uint32(COUNT).int64(end.count);
+  if (end !== undefined) writer.raw(encodeRangeTail(end));
   return writer.ldelim().finish();
 }
 
@@ -90,8 +89,29 @@ export function encodeRangeHead(header: Uint8Array): Uint8Array {
 
 /** The fields of a `RangeResponse` after its `kvs`. */
 export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
-  const writer = Writer.create();
-  if (more) writer.uint32(MORE).bool(true);
-  if (count > 0) writer.uint32(COUNT).int64(count);
-  return writer.finish();
+  return etcdserverpb.RangeResponse.encode({ more, count }).finish();
+}
+
+/**
+ * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own nodes,
+ * which write the header first. Returns 0 if there is none, as in answers that aren't about keys.
+ */
+export function headerRevisionOf(response: Uint8Array): number {
+  if (response[0] !== HEADER) return 0;
+  const reader = Reader.create(response);
+  reader.uint32();
+  return saturatingNumber(etcdserverpb.ResponseHeader.decode(reader.bytes()).revision);
+}
+
+/** Reading fewer keys takes less time than the request itself. */
+const SHORT_KEYS = 100;
+
+type RangeSize = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
+  Partial<Pick<RangeRequest, "sortOrder" | "sortTarget">>;
+
+/** True if the range may read so many keys that other calls should not wait for it. */
+export function isLongRange({ rangeEnd, limit, countOnly, sortOrder, sortTarget }: RangeSize): boolean {
+  // A sorted range reads all its keys, whatever the limit.
+  const isSorted = sortOrder === "descend" || (sortTarget ?? "key") !== "key";
+  return rangeEnd !== undefined && (countOnly || isSorted || limit <= 0 || limit > SHORT_KEYS);
 }

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { DecodeError } from "./errors";
 import { counterOf, unsignedId, wireId } from "./int64";
 import { decodeMessage, quorate } from "./protocol";
@@ -110,11 +111,51 @@ function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): Sn
     throw new DecodeError("SnapshotSummary", `a newer version sends format ${format}`, { unknownKind: true });
   }
   return {
-    rows: counterOf(summary.rows ?? 0, "rows"),
-    bytes: counterOf(summary.bytes ?? 0, "bytes"),
-    index: counterOf(summary.index ?? 0, "index"),
-    term: counterOf(summary.term ?? 0, "term"),
-    revision: counterOf(summary.revision ?? 0, "revision"),
+    rows: counterOf(summary.rows, "rows"),
+    bytes: counterOf(summary.bytes, "bytes"),
+    index: counterOf(summary.index, "index"),
+    term: counterOf(summary.term, "term"),
+    revision: counterOf(summary.revision, "revision"),
     effectHash: summary.effectHash ?? 0,
   };
+}
+
+/**
+ * Hashes a chunk together with the hash before it. If two sides get the same hash, they saw the same chunks in the
+ * same order.
+ */
+export function chainChunk(before: Uint8Array, rows: Uint8Array): Uint8Array {
+  return createHash("sha256").update(before).update(rows).digest();
+}
+
+/** Asks for chunk `sequence` (from 0) of a member's state, or ends the transfer. */
+export type BackupRequest =
+  | {
+      readonly kind: "read";
+      readonly transfer: number;
+      readonly sequence: number;
+      /** Only changes after this revision; 0: everything. Used only in the request for the first chunk. */
+      readonly since: number;
+    }
+  | { readonly kind: "close"; readonly transfer: number };
+
+/**
+ * Encodes a request to a member. A member that can't serve it answers with {@link encodeSnapshotGone}. For the first
+ * chunk, this means that the member has too many open transfers. For a later one, it means that the transfer was closed.
+ */
+export function encodeBackupRequest(request: BackupRequest): Uint8Array {
+  const { transfer } = request;
+  if (request.kind === "close")
+    return quorate.internal.v1.BackupRequest.encode({ transfer, close: true }).finish();
+  const { sequence, since } = request;
+  return quorate.internal.v1.BackupRequest.encode({ transfer, sequence, sinceRevision: since }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
+  const message = decodeMessage("BackupRequest", quorate.internal.v1.BackupRequest, bytes);
+  const transfer = counterOf(message.transfer, "transfer");
+  if (message.close) return { kind: "close", transfer };
+  const since = counterOf(message.sinceRevision, "since_revision");
+  return { kind: "read", transfer, sequence: message.sequence, since };
 }

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { Writer } from "protobufjs/minimal";
 import { saturatingNumber, signedId, wireId } from "./int64";
-import { decodeMessage, etcdserverpb } from "./protocol";
+import { decodeMessage, etcdserverpb, BYTES, tag, VARINT } from "./protocol";
 import type { WatchOrigin } from "./watch-stream";
 
 // etcd's Watch messages for a gateway. Watch ids use all 64 bits, because clients may choose them.
@@ -109,13 +109,7 @@ function writeEvents(writer: Writer, events: readonly Uint8Array[]): void {
  * may come in any order. So a response for many watchers is encoded once, and only the id differs.
  */
 export function encodeWatchId(watchId: bigint): Uint8Array {
-  if (watchId === 0n) return EMPTY_BYTES;
-  return Writer.create().uint32(tag(2, VARINT)).int64(wireId(watchId)).finish(true);
-}
-
-const VARINT = 0;
-const BYTES = 2;
-
-function tag(field: number, wireType: number): number {
-  return (field << 3) | wireType;
+  return watchId === 0n
+    ? EMPTY_BYTES
+    : etcdserverpb.WatchResponse.encode({ watchId: wireId(watchId) }).finish(true);
 }

@@ -10,7 +10,7 @@ import type {
 } from "@quorate/watch";
 import { DecodeError } from "./errors";
 import { authStampOf, type AuthStamp } from "./feed";
-import { counterOf, saturatingNumber, unsignedId, wireId, type WireInt64 } from "./int64";
+import { counterOf, saturatingNumber, unsignedId, wireId, revisionOf } from "./int64";
 import { decodeMessage, quorate } from "./protocol";
 
 const wire = quorate.api.v1;
@@ -22,7 +22,7 @@ export interface WatchOpen {
   readonly deliver: string;
   readonly windowBytes: number;
   readonly commands: readonly WatchCommand[];
-  /** True if the subscriber accepts a large revision in parts. Older versions don't. */
+  /** True if the subscriber accepts a large revision in parts. Client libraries of the first release don't. */
   readonly parts: boolean;
 }
 
@@ -266,8 +266,4 @@ function subOf({ nextSub }: { readonly nextSub?: number | null | undefined }): {
 
 function watcherOf(value: number | null | undefined): WatcherNumber {
   return (value ?? 0) as WatcherNumber;
-}
-
-function revisionOf(value: WireInt64 | null | undefined): Revision {
-  return counterOf(value ?? 0, "revision") as Revision;
 }

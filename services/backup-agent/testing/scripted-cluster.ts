@@ -6,7 +6,7 @@ import {
   decodeBackupRequest,
   encodeLeaderNotice,
   encodeNodeStatus,
-  encodeReadResponse,
+  encodeNodeAnswer,
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
@@ -74,7 +74,7 @@ export class ScriptedCluster {
       const at = { revision, hash: HASH, compactRevision, upTo: revision };
       const encoder = new ResponseEncoder({ clusterId, memberId: member });
       const bytes = encoder.hashKv(at as Parameters<ResponseEncoder["hashKv"]>[0], 1);
-      const answer = encodeReadResponse({ kind: "results", results: [{ ok: true, bytes }] });
+      const answer = encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] });
       this.clock.setTimer(this.hashMs, () => transport.publish(reply!, answer));
     });
     transport.subscribe(SUBJECTS.node(member, "backup"), ({ payload, reply }) => {

@@ -9,10 +9,8 @@ import {
   decodeReadRequest,
   encodeAnswerPart,
   encodeLeaderNotice,
-  encodeLeaseResponse,
+  encodeNodeAnswer,
   encodeNodeStatus,
-  encodeProposeResponse,
-  encodeReadResponse,
   etcdserverpb,
   PART_BYTES,
   quorate,
@@ -115,32 +113,32 @@ export class ScriptedNode {
       const proposal = { ...request, answerAs, commands, traceparent: headers?.["traceparent"] };
       this.proposals.push(proposal);
       const scripted = this.propose(proposal);
-      answer(reply, scripted && encodeProposeResponse(scripted));
+      answer(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "read"), ({ payload, reply }) => {
       const read = decodeReadRequest(new Uint8Array(payload));
       if (read.part !== undefined) return answer(reply, this.#partOf(read.part));
       this.reads.push(read);
       const scripted = this.read(read);
-      answer(reply, scripted && encodeReadResponse(scripted));
+      answer(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "lease"), ({ payload, reply }) => {
       const ask = decodeLeaseRequest(new Uint8Array(payload));
       this.leaseAsks.push(ask);
       const scripted = this.lease(ask);
-      answer(reply, scripted && encodeLeaseResponse(scripted));
+      answer(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "maintenance"), ({ payload, reply }) => {
       const request = decodeMaintenanceRequest(new Uint8Array(payload));
       this.maintenanceRequests.push(request);
       const scripted = this.maintenance(request);
-      answer(reply, scripted && encodeReadResponse(scripted));
+      answer(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "membership"), ({ payload, reply }) => {
       const order = decodeMembershipOrder(new Uint8Array(payload));
       this.orders.push(order);
       const scripted = this.order(order);
-      answer(reply, scripted && encodeProposeResponse(scripted));
+      answer(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {
       if (this.tellsStatus) answer(reply, encodeNodeStatus(this.status()));

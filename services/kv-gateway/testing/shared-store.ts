@@ -95,7 +95,7 @@ export class SharedStore {
       case "membership":
         throw new Error("a store without members");
       default:
-        return { ok: true, bytes: this.#encoder.leaseRevoke(answer.response, TERM) };
+        return { ok: true, bytes: this.#encoder.compact(answer.response, TERM) };
     }
   }
 

@@ -56,7 +56,7 @@ async function measure(directory: string, { what, keys, valueBytes }: (typeof CA
   for (const withPrevious of [true, false]) {
     const times: number[] = [];
     for (let from: EventPosition = { main: revision, sub: 0 }; from.main <= revision;) {
-      const request = { from, bytesMax: 2 ** 31, parts: true, withPrevious };
+      const request = { from, bytesMax: 2 ** 31, withPrevious };
       const bytes = timed(times, () => encodeHistory(store, request, stateMachine.position));
       const response = decodeHistoryResponse(bytes);
       if (response.kind === "compacted") throw new Error("nothing is compacted");

@@ -29,7 +29,7 @@ export const FORMATS = {
   anchor: ANCHOR_FORMAT,
   /** Chunks of a snapshot. The last one holds the format, which is checked before anything is installed. */
   snapshot: SNAPSHOT_FORMAT,
-  /** Messages between members. Each holds its format: 1 under the first cluster version, 2 afterwards. */
+  /** Messages between members. Each holds its format. */
   peers: PEER_FORMAT_MAX,
   /** The file `founding.json`, which directories of the oldest builds lack. */
   founding: FOUNDING_FORMAT,

@@ -149,7 +149,7 @@ export class RaftNode {
       { ...common, peers },
     );
     this.#integrity.opened(position);
-    this.#applyFailures = new ApplyFailures({ ...options, memberId }, { ...common, peers });
+    this.#applyFailures = new ApplyFailures({ memberId }, common);
     this.#membership = new MembershipTasks(
       { ...options, memberId },
       { ...common, peers, retire: (why) => scheduler.post(() => dependencies.removed(why)) },

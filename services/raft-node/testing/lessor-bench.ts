@@ -6,7 +6,7 @@ import type { AppliedPosition, Command, LeaseChange } from "@quorate/state-machi
 import { NO_TRACER } from "@quorate/service";
 import {
   decodeCommandBatch,
-  decodeLeaseResponse,
+  decodeNodeAnswer,
   etcdserverpb,
   type LeaseQuery,
   type NodeAnswer,
@@ -72,7 +72,7 @@ export class LessorBench {
 
   ask(...queries: LeaseQuery[]): { answer: NodeAnswer | undefined } {
     const seen: { answer: NodeAnswer | undefined } = { answer: undefined };
-    const answer = (response: Uint8Array): void => void (seen.answer = decodeLeaseResponse(response));
+    const answer = (response: Uint8Array): void => void (seen.answer = decodeNodeAnswer(response));
     this.lessor.receive({ kind: "query", queries, requester: { answer, span: undefined } });
     return seen;
   }

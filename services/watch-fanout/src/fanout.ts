@@ -22,12 +22,12 @@ import type { SourceId } from "@quorate/watch";
 import {
   ANONYMOUS_INBOX,
   isServiceInbox,
-  DecodeError,
   decodeWatchControl,
   decodeWatchOpen,
   SERVICE_NAME,
   SERVICE_QUEUE,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
@@ -331,10 +331,5 @@ function applicationOf({ headers }: InboundMessage): Application {
 
 /** Decodes a copy, because the result is kept and the receive buffer is reused. */
 function decoded<T>(payload: Uint8Array, decode: (bytes: Uint8Array) => T): T | undefined {
-  try {
-    return decode(new Uint8Array(payload));
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return tryDecode(decode, new Uint8Array(payload));
 }

@@ -1,7 +1,7 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeMembershipOrder,
   type MembershipChangeRequest,
   type Subjects,
@@ -134,7 +134,7 @@ export class LeaderRequests {
   }
 
   #judge(request: PendingRequest, leader: MemberId, payload: Uint8Array): void {
-    const answer = readableAnswer(payload, decodeProposeResponse, 1);
+    const answer = readableAnswer(payload, decodeNodeAnswer, 1);
     if (answer === undefined) return this.#unanswered(request);
     if (answer.kind === "refused") {
       const { refusal } = answer;

@@ -1,7 +1,7 @@
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
   decodeNodeStatus,
-  decodeReadResponse,
+  decodeNodeAnswer,
   encodeMaintenanceRequest,
   encodeNodeStatusRequest,
   encodeReadRequest,
@@ -62,7 +62,7 @@ export class NodeQueries {
   confirm(member: MemberId, timeoutMs: number, reply: (confirmed: boolean) => void): void {
     const nothing = encodeReadRequest({ reads: [], serializable: false });
     this.#ask(member, "read", nothing, timeoutMs, (payload) => {
-      reply(readable(payload, decodeReadResponse)?.kind === "results");
+      reply(readable(payload, decodeNodeAnswer)?.kind === "results");
     });
   }
 
@@ -80,7 +80,7 @@ export class NodeQueries {
     const { transport, subjects } = this.dependencies;
     const payload = encodeMaintenanceRequest(query, timeoutMs);
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      if (result.kind === "answer") reply(readable(result.payload, decodeReadResponse));
+      if (result.kind === "answer") reply(readable(result.payload, decodeNodeAnswer));
       else reply(result.kind === "no-responders" ? "absent" : undefined);
     });
   }

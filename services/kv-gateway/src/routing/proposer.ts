@@ -2,7 +2,7 @@ import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Scheduler } f
 import { traceHeaders } from "@quorate/service";
 import type { RequestResult, Subscription, Transport } from "@quorate/transport";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeCommandBatch,
   encodeProposeRequest,
   type AnswerAs,
@@ -204,7 +204,7 @@ export class Proposer implements ActorRef<WriteCall> {
   }
 
   #settle(batch: Batch, payload: Uint8Array): void {
-    const answer = readableAnswer(payload, decodeProposeResponse, batch.calls.length);
+    const answer = readableAnswer(payload, decodeNodeAnswer, batch.calls.length);
     // The leader answered, so it may have carried out the batch.
     if (answer === undefined) return this.#failUnknown(batch, undefined);
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);

@@ -2,8 +2,7 @@ import { keepMemory, type ActorRef, type Clock, type Scheduler, type Timer } fro
 import { traceHeaders } from "@quorate/service";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
-  decodeLeaseResponse,
-  decodeReadResponse,
+  decodeNodeAnswer,
   encodeLeaseRequest,
   encodeReadRequest,
   type AnswerAs,
@@ -42,21 +41,21 @@ function encodeRead(reads: readonly ReadCall[], answerAs: AnswerAs, serializable
 export const LINEARIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
   encode: (reads, answerAs) => encodeRead(reads, answerAs, false),
-  decode: decodeReadResponse,
+  decode: decodeNodeAnswer,
 };
 
 /** Reads the state that a member has applied. */
 export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
   encode: (reads, answerAs) => encodeRead(reads, answerAs, true),
-  decode: decodeReadResponse,
+  decode: decodeNodeAnswer,
 };
 
 /** Lease queries and renewals, which only the leader can answer. A renewal is safe to repeat: it only extends the lease. */
 export const LEASE_QUERY: NodeRequestType<LeaseQueryCall> = {
   operation: "lease",
   encode: (queries, answerAs) => encodeLeaseRequest({ queries, answerAs, takesParts: true }),
-  decode: decodeLeaseResponse,
+  decode: decodeNodeAnswer,
 };
 
 /** Why a request to a member failed. "absent": it isn't connected. "silent": it didn't answer in time. */

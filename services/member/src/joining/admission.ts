@@ -105,7 +105,7 @@ export function admitFounder(
     );
   };
   const without = founders.filter((founder) => options.without.includes(founder.name)).map(({ id }) => id);
-  const clusterIdOf = (directories?: ReadonlyMap<bigint, string>): bigint =>
+  const clusterIdOf = (directories: ReadonlyMap<bigint, string>): bigint =>
     foundedClusterId(ids, directories);
   return awaitFounding(
     {

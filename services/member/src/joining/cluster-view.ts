@@ -4,7 +4,7 @@ import type { Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
   decodeNodeStatus,
-  decodeReadResponse,
+  decodeNodeAnswer,
   encodeNodeStatusRequest,
   encodeReadRequest,
   Subjects,
@@ -41,7 +41,7 @@ export function clusterViewOf(cluster: ClusterName, transport: Transport): Clust
     // A read without keys confirms that it still leads.
     const nothing = encodeReadRequest({ reads: [], serializable: false });
     const confirmation = await answerOf(subjects.node(leader, "read"), nothing);
-    if (confirmation === undefined || decodeReadResponse(confirmation).kind !== "results") return undefined;
+    if (confirmation === undefined || decodeNodeAnswer(confirmation).kind !== "results") return undefined;
     return statusOf(leader);
   };
   return {

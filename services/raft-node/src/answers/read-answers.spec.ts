@@ -4,7 +4,7 @@ import type { LogIndex, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import {
-  decodeReadResponse,
+  decodeNodeAnswer,
   encodeReadRequest,
   etcdserverpb,
   ResponseEncoder,
@@ -49,7 +49,7 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
     reports: {
       tell: (report) => {
         if (report.kind !== "read-result") throw new Error(report.why);
-        const answer = decodeReadResponse(report.response);
+        const answer = decodeNodeAnswer(report.response);
         answered.set(report.id, answer.kind === "results" ? answer.results : []);
       },
     },

@@ -3,7 +3,7 @@ import { NO_LEASE } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn, type StateView } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
-import { decodeReadResponse, encodeReadRequest, etcdserverpb, type RawRead } from "@quorate/wire";
+import { decodeNodeAnswer, encodeReadRequest, etcdserverpb, type RawRead } from "@quorate/wire";
 import { ReaderActor, type ReaderReport } from "./reader-actor";
 
 const TERM = 3 as Term;
@@ -58,7 +58,7 @@ function build() {
       const request = encodeReadRequest({ reads: [read], serializable: true });
       actor.receive({ kind: "read", id: 1, minIndex: minIndex as LogIndex, raftTerm: TERM, request });
       const report = reports.shift();
-      const answer = report && decodeReadResponse(report.response);
+      const answer = report && decodeNodeAnswer(report.response);
       const result = answer?.kind === "results" ? answer.results[0] : undefined;
       if (result?.ok !== true) return undefined;
       const { kvs, header } = etcdserverpb.RangeResponse.decode(result.bytes);

@@ -27,7 +27,7 @@ export function encodeOutcome(encoder: ResponseEncoder, outcome: CommandOutcome,
     case "lease-grant":
       return { ok: true, bytes: encoder.leaseGrant(response.response, raftTerm) };
     case "lease-revoke":
-      return { ok: true, bytes: encoder.leaseRevoke(response.response, raftTerm) };
+      return { ok: true, bytes: encoder.compact(response.response, raftTerm) };
     case "alarm":
       return { ok: true, bytes: encoder.alarms(response.response, raftTerm) };
     case "auth":

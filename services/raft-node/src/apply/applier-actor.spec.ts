@@ -13,8 +13,7 @@ import {
 import {
   decodeFeedBatch,
   decodeHistoryResponse,
-  decodeProposeResponse,
-  decodeReadResponse,
+  decodeNodeAnswer,
   encodeCommandBatch,
   encodeHistoryRequest,
   encodeReadRequest,
@@ -118,7 +117,7 @@ describe("ApplierActor", () => {
     expect(applied).toMatchObject({ position: { index: 3, term: 3, revision: 5 } });
     if (answers?.kind !== "answers") throw new Error("no answers");
     expect(answers.answers.map(({ index, term }) => [index, term])).toEqual([[2, 3]]);
-    const response = decodeProposeResponse(answers.answers[0]!.response);
+    const response = decodeNodeAnswer(answers.answers[0]!.response);
     if (response.kind !== "results") throw new Error("no results");
     const revisions = response.results.map((result) => {
       if (!result.ok) throw new Error("a put failed");
@@ -185,7 +184,6 @@ describe("ApplierActor", () => {
         const query = {
           from: { main: 3 as Revision, sub: 0 },
           bytesMax: 1000,
-          parts: true,
           withPrevious: false,
         };
         const request = encodeHistoryRequest({ ...query, ...(wasSynced && { wasSynced }) });
@@ -242,7 +240,7 @@ describe("ApplierActor", () => {
     actor.turnEnded();
     const result = reports.at(-1);
     if (result?.kind !== "read-result") throw new Error("no result");
-    const response = decodeReadResponse(result.response);
+    const response = decodeNodeAnswer(result.response);
     if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
     expect(result.id).toBe(7);
     expect(etcdserverpb.RangeResponse.decode(response.results[0].bytes).kvs[0]?.value).toEqual(
@@ -258,7 +256,7 @@ describe("ApplierActor", () => {
     const [answers] = reports;
     if (answers?.kind !== "answers") throw new Error("no answers");
     const named = answers.answers.map(({ response }) => {
-      const decoded = decodeProposeResponse(response);
+      const decoded = decodeNodeAnswer(response);
       if (decoded.kind !== "results" || !decoded.results[0]?.ok) throw new Error("no results");
       return etcdserverpb.PutResponse.decode(decoded.results[0].bytes).header?.memberId;
     });
@@ -273,7 +271,7 @@ describe("ApplierActor", () => {
     actor.turnEnded();
     const result = reports.at(-1);
     if (result?.kind !== "read-result") throw new Error("no result");
-    const response = decodeReadResponse(result.response);
+    const response = decodeNodeAnswer(result.response);
     if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
     const { header } = etcdserverpb.RangeResponse.decode(response.results[0].bytes);
     expect(String(header?.memberId)).toBe("8");
@@ -286,7 +284,7 @@ describe("ApplierActor", () => {
     const [answers, applied] = reports;
     expect(applied).toMatchObject({ position: { index: 1, revision: 1 } });
     if (answers?.kind !== "answers") throw new Error("no answers");
-    expect(decodeProposeResponse(answers.answers[0]!.response)).toEqual({ kind: "results", results: [] });
+    expect(decodeNodeAnswer(answers.answers[0]!.response)).toEqual({ kind: "results", results: [] });
   });
 
   it("answers a physical compaction at once too, so that other writes in the batch do not wait", () => {
@@ -380,7 +378,7 @@ describe("an exception while one answer is made", () => {
     actor.turnEnded();
     const result = reports.at(-1);
     if (result?.kind !== "read-result") throw new Error("no result");
-    expect(decodeReadResponse(result.response)).toMatchObject({
+    expect(decodeNodeAnswer(result.response)).toMatchObject({
       results: [
         { ok: false, failure: { code: "internal", detail: "the answer could not be made: planted" } },
       ],

@@ -2,7 +2,7 @@ import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@qu
 import type { Entry, LogIndex, MemberId } from "@quorate/raft";
 import type { CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
-import { encodeProposeResponse, ResponseEncoder, type Result } from "@quorate/wire";
+import { encodeNodeAnswer, ResponseEncoder, type Result } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
 import { EntryApplier, type Applied } from "./entry-applier";
@@ -272,7 +272,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return { ok: false, failure: { code: "internal", detail } };
       }
     });
-    return { index, term, response: encodeProposeResponse({ kind: "results", results }) };
+    return { index, term, response: encodeNodeAnswer({ kind: "results", results }) };
   }
 
   #answerReads(): void {

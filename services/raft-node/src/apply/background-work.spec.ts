@@ -4,7 +4,7 @@ import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import {
-  decodeReadResponse,
+  decodeNodeAnswer,
   etcdserverpb,
   ResponseEncoder,
   saturatingNumber,
@@ -77,7 +77,7 @@ class Bench {
     const results = this.reports.filter((report) => report.kind === "maintenance-result");
     const report = results.find((each) => each.id === id);
     if (report === undefined) return undefined;
-    const answer = decodeReadResponse(report.response);
+    const answer = decodeNodeAnswer(report.response);
     if (answer.kind === "refused") return answer.refusal.reason;
     const [result] = answer.results;
     return result!.ok ? result!.bytes : result!.failure.code;

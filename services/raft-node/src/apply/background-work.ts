@@ -1,7 +1,7 @@
 import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer } from "@quorate/base";
 import type { HashRun, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
-import { encodeReadResponse, failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
+import { encodeNodeAnswer, failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type {
   AnswerFailedReport,
@@ -259,13 +259,13 @@ export class BackgroundWork {
   }
 
   #answer(id: number, result: Result): void {
-    const response = encodeReadResponse({ kind: "results", results: [result] });
+    const response = encodeNodeAnswer({ kind: "results", results: [result] });
     this.dependencies.reports.tell({ kind: "maintenance-result", id, response });
   }
 
   #refuse({ id, raftTerm: term }: { readonly id: number; readonly raftTerm: Term }): void {
     const refusal = { reason: "overloaded", term, leader: undefined } as const;
-    const response = encodeReadResponse({ kind: "refused", refusal });
+    const response = encodeNodeAnswer({ kind: "refused", refusal });
     this.dependencies.reports.tell({ kind: "maintenance-result", id, response });
   }
 }

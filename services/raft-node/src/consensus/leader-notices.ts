@@ -2,12 +2,11 @@ import { hexId } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
 import {
-  DecodeError,
   decodeLeaderNotice,
   encodeLeaderNotice,
-  type LeaderNotice,
   type NodeMember,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 
 export interface LeaderNoticesOptions {
@@ -99,14 +98,8 @@ export class LeaderNotices {
   }
 
   #learn(payload: Uint8Array): void {
-    let notice: LeaderNotice;
-    try {
-      notice = decodeLeaderNotice(payload);
-    } catch (error) {
-      if (error instanceof DecodeError) return; // any client may publish here, and a malformed notice only costs an entry in the list
-      throw error;
-    }
-    const { member } = notice;
+    // Any client may publish here, and a malformed notice only costs an entry in the list.
+    const member = tryDecode(decodeLeaderNotice, payload)?.member;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);
   }
 }

@@ -2,9 +2,9 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { LogIndex, MemberId, Raft, Term, TransferOutcome } from "@quorate/raft";
 import type { ClusterMember, Membership, MembershipRequest } from "@quorate/state-machine";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeMembershipEntry,
-  encodeProposeResponse,
+  encodeNodeAnswer,
   type LeaderRefusal,
   type MembershipChangeRequest,
 } from "@quorate/wire";
@@ -30,7 +30,7 @@ export interface MembershipChangesDependencies {
 /** The leader's own proposals need no answer. */
 const NOBODY: Requester = { answer: () => undefined, span: undefined };
 
-const DONE = encodeProposeResponse({ kind: "results", results: [{ ok: true, bytes: EMPTY_BYTES }] });
+const DONE = encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes: EMPTY_BYTES }] });
 
 /**
  * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other members
@@ -74,7 +74,7 @@ export class MembershipChanges {
   }
 
   #foundingAnswered(response: Uint8Array): void {
-    if (decodeProposeResponse(response).kind === "refused") this.#foundedIn = undefined;
+    if (decodeNodeAnswer(response).kind === "refused") this.#foundedIn = undefined;
   }
 
   /** Called on the leader, once every member can apply `version`. A second call does no harm. */
@@ -165,5 +165,5 @@ export class MembershipChanges {
 }
 
 function failure(code: LeaderRefusal): Uint8Array {
-  return encodeProposeResponse({ kind: "results", results: [{ ok: false, failure: { code, detail: "" } }] });
+  return encodeNodeAnswer({ kind: "results", results: [{ ok: false, failure: { code, detail: "" } }] });
 }

@@ -34,7 +34,7 @@ function build() {
       heard: (_from: MemberId, _incarnation: number, note: IntegrityNote) => void notes.push(note),
     };
     const peer = new PeerLink(
-      { clusterId: 0xcn, memberId, incarnation: 1, bootNonce: 5, publishBytesMax, clusterVersionMax: 2 },
+      { clusterId: 0xcn, memberId, incarnation: 1, bootNonce: 5, publishBytesMax, clusterVersionMax: 7 },
       {
         subjects: SUBJECTS,
         transport: network.connect(`node ${memberId}`),
@@ -57,6 +57,7 @@ function envelope(fields: Partial<PeerEnvelope>): Uint8Array {
     clusterId: 0xcn,
     from: A,
     to: B,
+    clusterVersionMax: 6,
     incarnation: 1,
     bootNonce: 5,
     group: 0,
@@ -194,6 +195,8 @@ describe("PeerLink", () => {
     ["for another member", envelope({ to: A }), SUBJECTS.raft(A, B)],
     ["of another group", envelope({ group: 1 }), SUBJECTS.raft(A, B)],
     ["whose sender is not the one of its subject", envelope({}), SUBJECTS.raft(0xccn, B)],
+    ["of too old a build", envelope({ clusterVersionMax: 5 }), SUBJECTS.raft(A, B)],
+    ["of a build without cluster versions", envelope({ clusterVersionMax: 0 }), SUBJECTS.raft(A, B)],
     ["that is no envelope", Uint8Array.of(1, 2, 3), SUBJECTS.raft(A, B)],
   ])("drops and counts what is %s", (_what, payload, subject) => {
     const { time, network, b } = build();
@@ -203,26 +206,36 @@ describe("PeerLink", () => {
     expect(b.peer.dropped).toBe(1);
   });
 
+  it("hears of the damage of a member that can't start, and so tells no version", () => {
+    const { time, network, b } = build();
+    const integrity = { senderDamaged: { incarnation: 1, why: "a checksum differs" } };
+    network
+      .connect("someone")
+      .publish(SUBJECTS.raft(A, B), envelope({ clusterVersionMax: 0, messages: [], integrity }));
+    time.advance(10);
+    expect(b.notes).toEqual([integrity]);
+  });
+
   it("knows the highest cluster version of each member's newest start", () => {
     const { time, network, a, b } = build();
     expect(b.peer.clusterVersionMaxOf(A)).toBeUndefined();
     a.peer.send([{ to: B, message: HEARTBEAT }]);
     time.advance(10);
-    expect(b.peer.clusterVersionMaxOf(A)).toBe(2);
-    // A restart with a build that has no cluster versions yet.
+    expect(b.peer.clusterVersionMaxOf(A)).toBe(7);
+    // A restart with the oldest build that may take part.
     network.connect("someone").publish(SUBJECTS.raft(A, B), envelope({ incarnation: 2 }));
     time.advance(10);
-    expect(b.peer.clusterVersionMaxOf(A)).toBe(1);
+    expect(b.peer.clusterVersionMaxOf(A)).toBe(6);
   });
 
   it("reports a cluster version that this member can't apply, and drops the message", () => {
     const { time, network, b } = build();
-    const foreign = envelope({ clusterId: 0xdn, clusterVersion: 3 });
+    const foreign = envelope({ clusterId: 0xdn, clusterVersion: 8 });
     const sender = network.connect("someone");
-    for (const payload of [foreign, envelope({ clusterVersion: 2 }), envelope({ clusterVersion: 3 })])
+    for (const payload of [foreign, envelope({ clusterVersion: 7 }), envelope({ clusterVersion: 8 })])
       sender.publish(SUBJECTS.raft(A, B), payload);
     time.advance(10);
-    expect(b.outdatedBy).toEqual([[A, 3]]);
+    expect(b.outdatedBy).toEqual([[A, 8]]);
     expect(b.heard).toHaveLength(1);
   });
 

@@ -1,6 +1,6 @@
 import { type ActorRef, hexId } from "@quorate/base";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
-import { CLUSTER_VERSION_FIRST } from "@quorate/state-machine";
+import { CLUSTER_VERSION_FIRST, PEER_VERSION_MIN } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
@@ -228,7 +228,10 @@ export class PeerLink {
     const seen = this.#senders.get(envelope.from);
     if (subject !== (seen?.subject ?? this.dependencies.subjects.raft(envelope.from, memberId)))
       return "its sender does not match its subject";
-    const { clusterVersionMax = CLUSTER_VERSION_FIRST } = envelope;
+    const { clusterVersion = 0, clusterVersionMax = clusterVersion } = envelope;
+    // A member that is too damaged to start tells no version.
+    if (clusterVersionMax < PEER_VERSION_MIN && envelope.integrity?.senderDamaged === undefined)
+      return "the build of its sender is too old to work beside this one: stop that member, and start it with this build";
     if (seen !== undefined && envelope.incarnation < seen.incarnation)
       return "its sender has restarted since";
     if (seen?.incarnation === envelope.incarnation) {

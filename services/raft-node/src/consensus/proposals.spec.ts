@@ -1,5 +1,5 @@
 import type { EntryId, LogIndex, Term } from "@quorate/raft";
-import { decodeProposeResponse, type NodeAnswer } from "@quorate/wire";
+import { decodeNodeAnswer, type NodeAnswer } from "@quorate/wire";
 import { Proposals } from "./proposals";
 import type { LeadershipView } from "../messages/raft-messages";
 
@@ -22,7 +22,7 @@ function accepted(proposals: Proposals, { term, index }: EntryId): Uint8Array[] 
 
 function refusedBy(answers: readonly Uint8Array[]): NodeAnswer {
   expect(answers).toHaveLength(1);
-  return decodeProposeResponse(answers[0]!);
+  return decodeNodeAnswer(answers[0]!);
 }
 
 describe("Proposals", () => {

@@ -1,6 +1,6 @@
 import type { EntryId, LogIndex, RefusalReason, Term } from "@quorate/raft";
 import type { TraceContext } from "@quorate/service";
-import { encodeProposeResponse, type RefusalReason as WireReason } from "@quorate/wire";
+import { encodeNodeAnswer, type RefusalReason as WireReason } from "@quorate/wire";
 import type { RequestSteps } from "../meters/request-span";
 import type { Answer, PendingAnswer } from "../messages/applier-messages";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
@@ -144,7 +144,7 @@ function refusalOf(reason: RefusalReason, view: LeadershipView): Uint8Array {
 }
 
 export function refusal(reason: WireReason, view: LeadershipView): Uint8Array {
-  return encodeProposeResponse({
+  return encodeNodeAnswer({
     kind: "refused",
     refusal: { reason, term: view.term, leader: view.leader },
   });

@@ -1,6 +1,6 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { LogIndex, Term } from "@quorate/raft";
-import { encodeReadResponse } from "@quorate/wire";
+import { encodeNodeAnswer } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import type { ApplierMessage } from "../messages/applier-messages";
 
@@ -121,7 +121,7 @@ export class Reads {
       if (this.#early?.id === id) this.#early = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
       waiting.span?.end(reason);
-      waiting.answer(encodeReadResponse({ kind: "refused", refusal: { reason, ...view } }));
+      waiting.answer(encodeNodeAnswer({ kind: "refused", refusal: { reason, ...view } }));
     }
   }
 

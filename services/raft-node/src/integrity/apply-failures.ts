@@ -1,6 +1,6 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
-import { membersOf, votersOf, type MemberId } from "@quorate/raft";
-import { SINCE, type Alarm, type ApplyReport } from "@quorate/state-machine";
+import { votersOf, type MemberId } from "@quorate/raft";
+import type { Alarm, ApplyReport } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import { encodeApplyReport, encodeCommandBatch, type IntegrityNote } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
@@ -8,7 +8,7 @@ import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier
 
 export interface ApplyFailuresDependencies {
   readonly raft: ActorRef<RaftMessage>;
-  readonly peers: { clusterVersionMaxOf(member: MemberId): number | undefined };
+
   readonly view: () => NodeView;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -28,7 +28,7 @@ export class ApplyFailures {
   readonly #begun = new Map<string, number>();
 
   constructor(
-    private readonly options: { readonly memberId: MemberId; readonly clusterVersionMax: number },
+    private readonly options: { readonly memberId: MemberId },
     private readonly dependencies: ApplyFailuresDependencies,
   ) {}
 
@@ -133,22 +133,12 @@ export class ApplyFailures {
   #write(report: ApplyReport): void {
     const { memberId, index, attempt } = report;
     const { raft, view } = this.dependencies;
-    if (!this.#isKnownToAll() || !this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
+    if (!this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
     raft.tell({
       kind: "propose",
       expectedTerm: view().raft.term,
       data: encodeCommandBatch([{ kind: "apply-report", bytes: encodeApplyReport(report) }]),
       requester: { answer: () => undefined, span: undefined },
-    });
-  }
-
-  /** A member of an older build would end at such an entry. */
-  #isKnownToAll(): boolean {
-    const { view, peers } = this.dependencies;
-    const { memberId, clusterVersionMax } = this.options;
-    return membersOf(view().raft.configuration).every((member) => {
-      const version = member === memberId ? clusterVersionMax : peers.clusterVersionMaxOf(member);
-      return (version ?? 0) >= SINCE.applyReports;
     });
   }
 

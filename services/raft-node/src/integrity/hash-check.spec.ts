@@ -5,7 +5,7 @@ import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
   decodeMaintenanceRequest,
-  encodeReadResponse,
+  encodeNodeAnswer,
   etcdserverpb,
   parseClusterName,
   Subjects,
@@ -50,7 +50,7 @@ class Bench {
           hashRevision: query.revision,
         }).finish();
         const result = { ok: true, bytes } as const;
-        transport.publish(reply!, encodeReadResponse({ kind: "results", results: [result] }));
+        transport.publish(reply!, encodeNodeAnswer({ kind: "results", results: [result] }));
       });
     }
     this.check = new HashCheck(

@@ -2,13 +2,12 @@ import type { MemberId } from "@quorate/raft";
 import type { Revision } from "@quorate/mvcc";
 import type { Transport } from "@quorate/transport";
 import {
-  DecodeError,
-  decodeReadResponse,
   encodeMaintenanceRequest,
   etcdserverpb,
-  saturatingNumber,
   type RawMaintenanceQuery,
   type Subjects,
+  tryDecode,
+  decodeHashAnswer,
 } from "@quorate/wire";
 
 /** The range that a hash covers. Hashes of different ranges can't be compared. */
@@ -46,30 +45,11 @@ export function askHashes(
   let open = members.length;
   for (const member of members) {
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      const hash = result.kind === "answer" ? hashIn(result.payload, kind, place) : undefined;
-      if (hash !== undefined) hashes.set(member, hash);
+      const told = result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined;
+      const hasSameHistory = kind === "hash-state" || told?.compactRevision === place.compactRevision;
+      if (told?.revision === revision && hasSameHistory) hashes.set(member, told.hash);
       open -= 1;
       if (open === 0) done(hashes);
     });
-  }
-}
-
-function hashIn(
-  payload: Uint8Array,
-  kind: HashKind,
-  { revision, compactRevision }: HashPlace,
-): number | undefined {
-  try {
-    const answer = decodeReadResponse(payload);
-    const result = answer.kind === "results" ? answer.results[0] : undefined;
-    if (result?.ok !== true) return undefined;
-    const told = etcdserverpb.HashKVResponse.decode(result.bytes);
-    const isSamePlace =
-      saturatingNumber(told.hashRevision) === revision &&
-      (kind === "hash-state" || saturatingNumber(told.compactRevision) === compactRevision);
-    return isSamePlace ? told.hash : undefined;
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
   }
 }

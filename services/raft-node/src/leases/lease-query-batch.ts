@@ -1,6 +1,6 @@
 import type { LogIndex } from "@quorate/raft";
 import {
-  encodeLeaseResponse,
+  encodeNodeAnswer,
   type AnswerAs,
   type LeaseQuery,
   type RefusalReason,
@@ -40,14 +40,14 @@ export class LeaseQueryBatch {
     this.#missing -= 1;
     if (this.#missing > 0) return false;
     this.requester.span?.end(undefined);
-    this.requester.answer(encodeLeaseResponse({ kind: "results", results: this.#results }));
+    this.requester.answer(encodeNodeAnswer({ kind: "results", results: this.#results }));
     return true;
   }
 
   /** Refuses all queries. The gateway may send them again. */
   refuse(reason: RefusalReason, { term, leader }: LeadershipView): void {
     this.requester.span?.end(`refused: ${reason}`);
-    this.requester.answer(encodeLeaseResponse({ kind: "refused", refusal: { reason, term, leader } }));
+    this.requester.answer(encodeNodeAnswer({ kind: "refused", refusal: { reason, term, leader } }));
   }
 }
 

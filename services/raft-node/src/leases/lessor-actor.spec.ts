@@ -1,7 +1,7 @@
 import type { LeaseId } from "@quorate/lease";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { Command, LeaseChange } from "@quorate/state-machine";
-import { encodeProposeResponse, etcdserverpb, type LeaseQuery } from "@quorate/wire";
+import { encodeNodeAnswer, etcdserverpb, type LeaseQuery } from "@quorate/wire";
 import { LEASE, LessorBench as Bench, SELF, TERM, TTL_MS, ttlOf } from "../../testing/lessor-bench";
 
 const keepAlive: LeaseQuery = { kind: "keep-alive", id: LEASE };
@@ -108,7 +108,7 @@ describe("LessorActor", () => {
     bench.fail();
     bench.tick();
     bench.confirm();
-    const refused = encodeProposeResponse({
+    const refused = encodeNodeAnswer({
       kind: "refused",
       refusal: { reason: "overloaded", term: TERM, leader: SELF },
     });
@@ -124,7 +124,7 @@ describe("LessorActor", () => {
     bench.tick();
     bench.confirm();
     const failure = { code: "corrupt-cluster", detail: "" } as const;
-    const response = encodeProposeResponse({ kind: "results", results: [{ ok: false, failure }] });
+    const response = encodeNodeAnswer({ kind: "results", results: [{ ok: false, failure }] });
     bench.proposals[0]!.requester.answer(response);
     bench.tick();
     bench.confirm();

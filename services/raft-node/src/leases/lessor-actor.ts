@@ -4,7 +4,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
 import type { Tracer } from "@quorate/service";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeCommandBatch,
   encodeLeaseCheckpoint,
   encodeLeaseExpire,
@@ -298,7 +298,7 @@ export class LessorActor implements Actor<LessorMessage> {
   /** @param refused Called if the entry certainly has no effect, while this member still leads the term. */
   #propose(term: Term, commands: readonly RawCommand[], refused?: () => void, span?: RequestSpan): void {
     const answer = (response: Uint8Array): void => {
-      if (term === this.#leading && hasFailed(decodeProposeResponse(response))) refused?.();
+      if (term === this.#leading && hasFailed(decodeNodeAnswer(response))) refused?.();
     };
     this.dependencies.raft.tell({
       kind: "propose",

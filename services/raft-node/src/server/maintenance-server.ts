@@ -4,7 +4,7 @@ import type { InboundMessage, Subscription, Transport } from "@quorate/transport
 import {
   decodeMaintenanceRequest,
   DecodeError,
-  encodeReadResponse,
+  encodeNodeAnswer,
   type MaintenanceRequest,
   type RefusalReason,
   type Subjects,
@@ -71,7 +71,7 @@ export class MaintenanceServer {
   #refuse(reply: string, reason: RefusalReason): void {
     const { term, leader } = this.dependencies.view().raft;
     const refusal = { reason, term, leader };
-    this.dependencies.transport.publish(reply, encodeReadResponse({ kind: "refused", refusal }));
+    this.dependencies.transport.publish(reply, encodeNodeAnswer({ kind: "refused", refusal }));
   }
 }
 

@@ -3,7 +3,7 @@ import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import { MemoryNetwork } from "@quorate/transport";
 import {
-  decodeProposeResponse,
+  decodeNodeAnswer,
   encodeCommandBatch,
   encodeProposeRequest,
   etcdserverpb,
@@ -55,7 +55,7 @@ function build(startedIn = 2) {
     let answer: NodeAnswer | undefined;
     const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence: 1, batch });
     gateway.request(subjects.node(MEMBER, "propose"), payload, { timeoutMs: 100 }, (result) => {
-      if (result.kind === "answer") answer = decodeProposeResponse(result.payload);
+      if (result.kind === "answer") answer = decodeNodeAnswer(result.payload);
     });
     time.advance(200);
     return answer;

@@ -9,18 +9,15 @@ import {
   decodeNodeStatusRequest,
   decodeProposeRequest,
   decodeReadRequest,
-  DecodeError,
-  encodeLeaseResponse,
+  encodeNodeAnswer,
   encodeNodeStatus,
-  encodeProposeResponse,
-  encodeReadResponse,
   isApplicable,
   wireId,
   type AgedNote,
   type AnswerPartRequest,
-  type NodeAnswer,
   type NodeStatus,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import { Notes } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
@@ -52,11 +49,6 @@ export interface NodeServerDependencies {
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
 }
-
-const MALFORMED: NodeAnswer = {
-  kind: "refused",
-  refusal: { reason: "malformed", term: 0 as Term, leader: undefined },
-};
 
 export interface NodeServerOptions {
   readonly memberId: MemberId;
@@ -106,8 +98,8 @@ export class NodeServer {
 
   #propose(message: InboundMessage): void {
     const requester = this.#requester(message, "propose");
-    const request = decoded(() => decodeProposeRequest(message.payload));
-    if (request === undefined) return requester.answer(encodeProposeResponse(MALFORMED));
+    const request = tryDecode(decodeProposeRequest, message.payload);
+    if (request === undefined) return requester.answer(malformed());
     // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
     // accepted.
     if (!this.#deliveries.first(request.gateway, request.sequence)) return;
@@ -116,7 +108,7 @@ export class NodeServer {
     if (request.expectedTerm <= this.options.startedIn) return this.#refuseRestarted(requester);
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, this.dependencies.clusterVersion()))
-      return requester.answer(encodeProposeResponse(MALFORMED));
+      return requester.answer(malformed());
     this.dependencies.raft.tell({
       kind: "propose",
       expectedTerm: request.expectedTerm,
@@ -128,15 +120,13 @@ export class NodeServer {
   #refuseRestarted(requester: Requester): void {
     const { term, leader } = this.dependencies.status();
     requester.span?.end("restarted");
-    requester.answer(
-      encodeProposeResponse({ kind: "refused", refusal: { reason: "restarted", term, leader } }),
-    );
+    requester.answer(encodeNodeAnswer({ kind: "refused", refusal: { reason: "restarted", term, leader } }));
   }
 
   #read(message: InboundMessage): void {
     const requester = this.#requester(message, "read");
-    const request = decoded(() => decodeReadRequest(message.payload));
-    if (request === undefined) return requester.answer(encodeReadResponse(MALFORMED));
+    const request = tryDecode(decodeReadRequest, message.payload);
+    if (request === undefined) return requester.answer(malformed());
     const { serializable, part } = request;
     if (part !== undefined) return this.#answerPart(part, message.reply);
     this.reads += request.reads.length;
@@ -157,10 +147,10 @@ export class NodeServer {
 
   #lease(message: InboundMessage): void {
     const requester = this.#requester(message, "lease");
-    const request = decoded(() => decodeLeaseRequest(message.payload));
-    if (request === undefined) return requester.answer(encodeLeaseResponse(MALFORMED));
+    const request = tryDecode(decodeLeaseRequest, message.payload);
+    if (request === undefined) return requester.answer(malformed());
     const { queries, answerAs, takesParts = false } = request;
-    if (queries.length === 0) return requester.answer(encodeLeaseResponse({ kind: "results", results: [] }));
+    if (queries.length === 0) return requester.answer(encodeNodeAnswer({ kind: "results", results: [] }));
     this.dependencies.lessor.tell({
       kind: "query",
       queries,
@@ -170,14 +160,14 @@ export class NodeServer {
 
   #membership(message: InboundMessage): void {
     const requester: Requester = { answer: this.#answerTo(message), span: undefined };
-    const order = decoded(() => decodeMembershipOrder(message.payload));
-    if (order === undefined) return requester.answer(encodeProposeResponse(MALFORMED));
+    const order = tryDecode(decodeMembershipOrder, message.payload);
+    if (order === undefined) return requester.answer(malformed());
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }
 
   #status(message: InboundMessage): void {
     const { transport, status, directPeers, metrics, expiredLeases } = this.dependencies;
-    const wanted = decoded(() => decodeNodeStatusRequest(message.payload));
+    const wanted = tryDecode(decodeNodeStatusRequest, message.payload);
     if (wanted?.note !== undefined) this.#notes.put(wanted.note);
     if (message.reply === undefined) return;
     const answer: NodeStatus = {
@@ -210,12 +200,9 @@ export class NodeServer {
   }
 }
 
-/** Returns `undefined` if the payload is malformed. The sender gets an error. */
-function decoded<T>(decode: () => T): T | undefined {
-  try {
-    return decode();
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+function malformed(): Uint8Array {
+  return encodeNodeAnswer({
+    kind: "refused",
+    refusal: { reason: "malformed", term: 0 as Term, leader: undefined },
+  });
 }

@@ -2,13 +2,7 @@ import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
 import type { MemberId, RaftEffect } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { RequestResult, Transport } from "@quorate/transport";
-import {
-  DecodeError,
-  decodeSnapshotChunk,
-  encodeSnapshotChunkRequest,
-  type SnapshotChunk,
-  type Subjects,
-} from "@quorate/wire";
+import { decodeSnapshotChunk, encodeSnapshotChunkRequest, type Subjects, tryDecode } from "@quorate/wire";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 export interface SnapshotFetcherOptions {
@@ -180,7 +174,7 @@ export class SnapshotFetcher {
     { payload }: Extract<RequestResult, { kind: "answer" }>,
   ): void {
     const bytes = Uint8Array.from(payload); // a copy, because the receive buffer is reused and the chunk moves to another thread
-    const chunk = decoded(bytes);
+    const chunk = tryDecode(decodeSnapshotChunk, bytes);
     if (chunk === undefined || chunk === "gone" || chunk.sequence !== sequence)
       return this.#fail(
         transfer,
@@ -212,14 +206,5 @@ export class SnapshotFetcher {
   #stop(): void {
     this.#transfer?.timer?.cancel();
     this.#transfer = undefined;
-  }
-}
-
-function decoded(bytes: Uint8Array): SnapshotChunk | "gone" | undefined {
-  try {
-    return decodeSnapshotChunk(bytes);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
   }
 }

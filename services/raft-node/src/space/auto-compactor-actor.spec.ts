@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { Role, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/service";
-import { decodeCommandBatch, encodeProposeResponse, type NodeAnswer } from "@quorate/wire";
+import { decodeCommandBatch, encodeNodeAnswer, type NodeAnswer } from "@quorate/wire";
 import { compactionSchedule, type AutoCompaction } from "./auto-compaction";
 import { Ticker } from "../messages/ticker";
 import { AutoCompactorActor } from "./auto-compactor-actor";
@@ -32,7 +32,7 @@ class Bench {
         tell: (message) => {
           if (message.kind !== "propose") throw new Error(`unexpected ${message.kind}`);
           this.proposals.push(message);
-          if (this.outcome !== undefined) message.requester.answer(encodeProposeResponse(this.outcome));
+          if (this.outcome !== undefined) message.requester.answer(encodeNodeAnswer(this.outcome));
         },
       },
     });

@@ -1,7 +1,7 @@
 import type { Actor, ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Logger } from "@quorate/service";
-import { decodeProposeResponse, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
+import { decodeNodeAnswer, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
 import { compactionSchedule, type AutoCompaction, type CompactionSchedule } from "./auto-compaction";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";
@@ -69,7 +69,7 @@ export function autoCompactionTicker(
 
 /** Returns `undefined` if the store is compacted, by this leader or by a client. */
 function failureOf(response: Uint8Array): string | undefined {
-  const answer = decodeProposeResponse(response);
+  const answer = decodeNodeAnswer(response);
   if (answer.kind === "refused") return answer.refusal.reason;
   const [result] = answer.results;
   if (result === undefined) return "no result";

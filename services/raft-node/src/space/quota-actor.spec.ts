@@ -3,7 +3,7 @@ import type { Alarm, StoreCondition } from "@quorate/state-machine";
 import {
   decodeCommandBatch,
   encodeCommandBatch,
-  encodeProposeResponse,
+  encodeNodeAnswer,
   etcdserverpb,
   type RawCommand,
 } from "@quorate/wire";
@@ -75,7 +75,7 @@ const deletion: RawCommand = {
   kind: "delete-range",
   bytes: etcdserverpb.DeleteRangeRequest.encode({ key: new Uint8Array(500) }).finish(),
 };
-const refusal = encodeProposeResponse({
+const refusal = encodeNodeAnswer({
   kind: "refused",
   refusal: { reason: "overloaded", term: TERM, leader: undefined },
 });

@@ -1,6 +1,6 @@
 import type { RequestOp } from "@quorate/mvcc";
 import type { Command } from "@quorate/state-machine";
-import { decodeCommandBatch, DecodeError } from "@quorate/wire";
+import { decodeCommandBatch, tryDecode } from "@quorate/wire";
 
 /** The fixed cost of a put and of a lease, as in etcd (server/storage/quota.go). */
 const PUT_BYTES = 256;
@@ -13,14 +13,9 @@ export function costOfBatchMax(data: Uint8Array): number {
   return data.length * COST_PER_BYTE_MAX;
 }
 
-/** Returns the bytes that the commands of a proposal count against the quota. 0 if it can't be decoded. */
+/** Returns the bytes that the commands of a proposal count against the quota. 0 if it can't be decoded: the applier ignores it. */
 export function costOfBatch(data: Uint8Array): number {
-  try {
-    return decodeCommandBatch(data).reduce((sum, command) => sum + costOf(command), 0);
-  } catch (error) {
-    if (error instanceof DecodeError) return 0; // the applier will ignore it
-    throw error;
-  }
+  return (tryDecode(decodeCommandBatch, data) ?? []).reduce((sum, command) => sum + costOf(command), 0);
 }
 
 function costOf(command: Command | RequestOp): number {

@@ -1,7 +1,7 @@
 import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
-import { DecodeError, decodeNodeStatus, type NodeStatus, type Subjects } from "@quorate/wire";
+import { decodeNodeStatus, type NodeStatus, type Subjects, tryDecode } from "@quorate/wire";
 
 export interface ReadinessOptions {
   readonly memberId: MemberId;
@@ -53,7 +53,8 @@ export function nodeReadiness(options: ReadinessOptions, dependencies: Readiness
       if (leader === memberId) return verdict(lagFault(commitIndex));
       const ask = subjects.node(leader, "status");
       transport.request(ask, new Uint8Array(0), { timeoutMs: answerMs }, (result) => {
-        const committed = result.kind === "answer" ? committedOf(result.payload) : undefined;
+        const committed =
+          result.kind === "answer" ? tryDecode(decodeNodeStatus, result.payload)?.commitIndex : undefined;
         verdict(committed === undefined ? "the leader does not answer" : lagFault(committed));
       });
     },
@@ -64,14 +65,4 @@ export function nodeReadiness(options: ReadinessOptions, dependencies: Readiness
       : "its log or its state is incomplete, or is still being compared with the other members",
   );
   return { broker: brokerCheck(() => transport.status), member: [serving, caughtUp] };
-}
-
-/** Returns the commit index of the sender. `undefined` if its answer is malformed. */
-function committedOf(payload: Uint8Array): number | undefined {
-  try {
-    return decodeNodeStatus(payload).commitIndex;
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
 }

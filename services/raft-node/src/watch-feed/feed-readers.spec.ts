@@ -15,7 +15,7 @@ describe("FeedReaders", () => {
     expect(readers.subjects(21)).toEqual({ withEvents: [], withoutEvents: [b] });
   });
 
-  it("lets fan-outs of earlier builds, and too many of them, share a subject", () => {
+  it("lets fan-outs that name no subject, and too many of them, share a subject", () => {
     const readers = new FeedReaders("shared");
     expect(readers.renew("", true, 0, 10)).toBe(false);
     const own = Array.from({ length: 20 }, (_, at) => `_INBOX.${at}.s.1`);

@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { NO_TRACER } from "@quorate/service";
+import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
 import type { MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "@quorate/transport";
 import {
@@ -9,7 +9,7 @@ import {
   encodeFeedBatch,
   encodeHistoryEvents,
   encodeHistoryRequest,
-  encodeReadResponse,
+  encodeNodeAnswer,
   type NodeAnswer,
   encodeFeedRequest,
   parseClusterName,
@@ -39,6 +39,7 @@ function start() {
       transport: network.connect("node"),
       subjects,
       clock: time,
+      logger: SILENT_LOGGER,
       tracer: NO_TRACER,
       applier: { tell: (message: ApplierMessage) => void modes.push(message) },
       raft: { tell: (message) => void (message.kind === "read" && reads.push(message)) },
@@ -88,7 +89,6 @@ describe("FeedServer", () => {
       const request = encodeHistoryRequest({
         from,
         bytesMax: 1,
-        parts: true,
         withPrevious: false,
         linearizable: true,
       });
@@ -101,7 +101,7 @@ describe("FeedServer", () => {
         });
       time.advance(1);
       expect([modes, reads]).toMatchObject([[], [{ serializable: false }]]);
-      reads[0]!.requester.answer(encodeReadResponse(read));
+      reads[0]!.requester.answer(encodeNodeAnswer(read));
       expect(modes).toMatchObject([{ kind: "history", id: 1 }]);
       const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from }, []);
       server.report({ kind: "history-result", id: 1, response });

@@ -1,23 +1,30 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
-import { traceContextOf, traceHeaders, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import {
+  traceContextOf,
+  traceHeaders,
+  type Span,
+  type TraceContext,
+  type Tracer,
+  type Logger,
+} from "@quorate/service";
 import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   DecodeError,
   decodePublisherElectionRequest,
   decodeFeedRequest,
   decodeHistoryRequest,
-  decodeReadResponse,
+  decodeNodeAnswer,
   encodeBareBatch,
   encodePublisherElectionAnswer,
   encodeFeedPosition,
   encodeReadRequest,
   unconfirmedHistory,
-  type FeedRequest,
   type FeedSpan,
   type PublisherElectionAnswer,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { PublisherElection } from "./publisher-election";
@@ -54,6 +61,7 @@ export interface FeedServerDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly tracer: Tracer;
   readonly applier: ActorRef<ApplierMessage>;
   readonly raft: ActorRef<RaftMessage>;
@@ -90,6 +98,7 @@ export class FeedServer {
   #fullUntil = -Infinity;
   #mode: FeedMode = "off";
   #expiry: Timer | undefined;
+  #hasWarned = false;
 
   constructor(
     private readonly options: FeedServerOptions,
@@ -157,7 +166,8 @@ export class FeedServer {
     const { clusterId, memberId } = this.options;
     const now = clock.now();
     const until = now + INTEREST_MS;
-    const { events, ownSubject } = requestOf(payload);
+    // A request that can't be decoded counts as one without events, which costs least.
+    const { events = false, ownSubject = "" } = tryDecode(decodeFeedRequest, payload) ?? {};
     this.#held.flush(); // before this fan-out may get events, which come after what is held
     const atOwnSubject = this.#readers.renew(ownSubject, events, now, until);
     this.#bareUntil = until;
@@ -205,12 +215,8 @@ export class FeedServer {
     const { view, clock } = this.dependencies;
     const { role, term } = view().raft;
     if (role !== "leader") return { holder: undefined, published: 0 as Revision };
-    try {
-      return this.#election.ask(decodePublisherElectionRequest(payload), term, clock.now());
-    } catch (error) {
-      if (error instanceof DecodeError) return undefined;
-      throw error;
-    }
+    const request = tryDecode(decodePublisherElectionRequest, payload);
+    return request && this.#election.ask(request, term, clock.now());
   }
 
   #history({ payload, reply, headers }: InboundMessage): void {
@@ -226,8 +232,11 @@ export class FeedServer {
     try {
       ({ linearizable } = decodeHistoryRequest(request));
     } catch (error) {
-      if (error instanceof DecodeError) return;
-      throw error;
+      if (!(error instanceof DecodeError)) throw error;
+      if (!this.#hasWarned)
+        this.dependencies.logger.warn("a fan-out gets no history", { why: error.message });
+      this.#hasWarned = true;
+      return;
     }
     const id = this.#nextHistory;
     this.#nextHistory += 1;
@@ -236,7 +245,7 @@ export class FeedServer {
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });
     const answer = (response: Uint8Array): void => {
-      asked.isUnconfirmed = decodeReadResponse(response).kind === "refused";
+      asked.isUnconfirmed = decodeNodeAnswer(response).kind === "refused";
       applier.tell({ kind: "history", id, request });
     };
     // A request without reads is answered when this member has applied the read index.
@@ -253,15 +262,5 @@ export class FeedServer {
     const { tracer } = this.dependencies;
     if (!tracer.enabled || headers === undefined) return undefined;
     return tracer.startSpan("raft-node history", traceContextOf(headers), undefined, { kind: "server" });
-  }
-}
-
-/** A request that can't be decoded counts as one without events, which costs least. */
-function requestOf(payload: Uint8Array): FeedRequest {
-  try {
-    return decodeFeedRequest(payload);
-  } catch (error) {
-    if (error instanceof DecodeError) return { events: false, ownSubject: "" };
-    throw error;
   }
 }

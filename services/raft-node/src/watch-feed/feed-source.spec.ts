@@ -83,7 +83,7 @@ describe("FeedSource", () => {
     } as const;
     fixture.apply([fixture.entry({ kind: "auth", request })]);
     const from = { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 };
-    const query = { from, bytesMax: 1, parts: true, withPrevious: false } as const;
+    const query = { from, bytesMax: 1, withPrevious: false } as const;
     feed.ask({ kind: "history", id: 1, request: encodeHistoryRequest({ ...query, withUsers: true }) });
     feed.ask({ kind: "history", id: 2, request: encodeHistoryRequest(query) });
     while (feed.answerNext());
@@ -102,7 +102,6 @@ describe("FeedSource", () => {
     const request = encodeHistoryRequest({
       from: { main: 2 as Revision, sub: 0 },
       bytesMax: 1000,
-      parts: true,
       withPrevious: true,
     });
     for (const id of [1, 2]) feed.ask({ kind: "history", id, request });

@@ -51,7 +51,7 @@ function read(
   bytesMax = 1_000_000,
   more: Partial<HistoryRequest> = {},
 ): HistoryResponse {
-  const request = { from: place(from), bytesMax, parts: true, withPrevious: true, ...more };
+  const request = { from: place(from), bytesMax, withPrevious: true, ...more };
   return decodeHistoryResponse(encodeHistory(state.view, request, state.machine.position));
 }
 
@@ -133,14 +133,6 @@ describe("encodeHistory", () => {
     state.apply([state.entry(put("k", "1"))]);
     compact(4);
     expect(describeEvents(read(state, 3, 500, { from: place(3, 2) }))).toEqual(["compacted 4"]);
-  });
-
-  it("returns whole revisions to fan-outs of earlier builds, and reports a too large one as compacted", () => {
-    const old = { parts: false };
-    expect(read(large(10, "k", 1000), 3, 1, old)).toMatchObject({ next: place(4), events: { length: 10 } });
-    const state = large(34, "k", 1_000_000);
-    expect(describeEvents(read(state, 2, 1, old))).toHaveLength(1);
-    expect(read(state, 3, 1, old)).toMatchObject({ kind: "compacted", compactRevision: 4 });
   });
 
   it("returns no events for future revisions, and never goes back", () => {

@@ -21,12 +21,6 @@ const LOOKUP_MICROSECONDS = 4;
 export const FED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
 
 /**
- * Fan-outs of earlier builds can't read a revision in parts. They get up to this much of one at once. A larger revision
- * is reported to them as compacted, and their watchers start again after it.
- */
-const REVISION_BYTES_MAX = 32 * 1024 * 1024;
-
-/**
  * Returns the events from a given place on, as an encoded HistoryResponse. It holds whole revisions, or a part of a
  * revision that is larger than the limit.
  *
@@ -39,7 +33,7 @@ export function encodeHistory(
   auth?: Pick<HistoryHead, "users" | "authVersion">,
 ): Uint8Array {
   const { revision, compactRevision } = position;
-  const { from, parts, withPrevious } = request;
+  const { from, withPrevious } = request;
   if (from.main < compactRevision) return encodeHistoryCompacted(revision, compactRevision);
   const meter = new EventMeter(view, withPrevious ? compactRevision : undefined);
   const bytesMax = Math.min(request.bytesMax, PART_BYTES_MAX);
@@ -53,13 +47,12 @@ export function encodeHistory(
     meter.add(event);
     const isFull = events.length > 0 && meter.exceeds(bytesMax);
     const isRestOver = from.sub > 0 && main > from.main;
-    if (isRestOver || (isFull && (whole > 0 || parts))) {
+    if (isRestOver || isFull) {
       next = whole > 0 ? { main, sub: 0 } : { main, sub };
       if (whole > 0) events.length = whole;
       break;
     }
-    if (isFull && meter.bytes > REVISION_BYTES_MAX)
-      return encodeHistoryCompacted(revision, (main + 1) as Revision);
+
     events.push(event);
   }
   const head = { revision, compactRevision, fromSub: from.sub, next, ...auth };
@@ -98,7 +91,7 @@ function withoutPrevious(event: Event): FedEvent {
 
 /** Adds up the cost of sending events: memory, and time of the applier. */
 class EventMeter {
-  bytes = 0;
+  #bytes = 0;
   #microseconds = 0;
 
   /** @param compactRevision Absent: the events are sent without the versions that they superseded. */
@@ -109,16 +102,16 @@ class EventMeter {
 
   add(event: Event): void {
     const { kv, supersededRevision, historyBytes } = event;
-    this.bytes += EVENT_BYTES + kv.key.length + kv.value.length;
+    this.#bytes += EVENT_BYTES + kv.key.length + kv.value.length;
     this.#microseconds += EVENT_MICROSECONDS;
     if (this.compactRevision === undefined || supersededRevision === 0) return;
     this.#microseconds += LOOKUP_MICROSECONDS;
     // The size is missing in events of earlier builds, and in the second change of a key within a revision.
-    this.bytes +=
+    this.#bytes +=
       historyBytes || (previousKeyValue(this.view, event, this.compactRevision)?.value.length ?? 0);
   }
 
   exceeds(bytesMax: number): boolean {
-    return this.bytes > bytesMax || this.#microseconds > MICROSECONDS_MAX;
+    return this.#bytes > bytesMax || this.#microseconds > MICROSECONDS_MAX;
   }
 }

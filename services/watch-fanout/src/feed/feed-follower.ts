@@ -11,11 +11,11 @@ import {
 import {
   decodeFeedBatch,
   decodeFeedPosition,
-  DecodeError,
   encodeFeedRequest,
   type FeedBatchMessage,
   type FeedPosition,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 
@@ -212,7 +212,7 @@ export class FeedFollower {
   }
 
   #answered(followed: MemberId, result: RequestResult, asked: number): void {
-    const position = result.kind === "answer" ? readable(result.payload, decodeFeedPosition) : undefined;
+    const position = result.kind === "answer" ? tryDecode(decodeFeedPosition, result.payload) : undefined;
     if (position === undefined) {
       this.#checkLost();
       if (result.kind === "not-sent") return; // the connection is down, which is not the node's fault
@@ -235,7 +235,7 @@ export class FeedFollower {
     if (leader !== undefined && leader !== followed) this.#changeNode(followed);
   }
 
-  /** The node is of an earlier build, or sends its feed to many fan-outs already. */
+  /** The node sends its feed to many fan-outs already. */
   #share(followed: MemberId): void {
     const { transport, subjects } = this.dependencies;
     this.#feed = transport.subscribe(subjects.feed(followed), this.#hear);
@@ -260,7 +260,7 @@ export class FeedFollower {
 
   readonly #hear = (message: InboundMessage): void => {
     // The events stay in memory.
-    const batch = readable(lastingPayload(message), decodeFeedBatch);
+    const batch = tryDecode(decodeFeedBatch, lastingPayload(message));
     if (batch === undefined) return this.dependencies.logger.warn("ignored a malformed feed batch", {});
     this.dependencies.fanout.tell({ kind: "feed", batch, trace: traceContextOf(message.headers) });
   };
@@ -270,14 +270,5 @@ export class FeedFollower {
     if (clock.now() - this.#heardAt < this.options.lostAfterMs) return;
     this.#heardAt = clock.now();
     fanout.tell({ kind: "feed-lost" });
-  }
-}
-
-function readable<T>(payload: Uint8Array, decode: (bytes: Uint8Array) => T): T | undefined {
-  try {
-    return decode(payload);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
   }
 }

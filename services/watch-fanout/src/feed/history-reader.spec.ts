@@ -33,7 +33,10 @@ function put(key: string, main: number, sub: number): Event {
 }
 
 /** Returns the message that a reader makes from the answer of a node. */
-function read(query: HistoryQuery, answer: (request: HistoryRequest) => Uint8Array): HistoryMessage["read"] {
+function read(
+  query: HistoryQuery,
+  answer: (request: HistoryRequest) => Uint8Array,
+): HistoryMessage["read"] | undefined {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c1"));
@@ -48,7 +51,7 @@ function read(query: HistoryQuery, answer: (request: HistoryRequest) => Uint8Arr
       transport: network.connect("fanout"),
       subjects,
       clock: time,
-      follower: { followed: member } as unknown as FeedFollower,
+      follower: { checkNode: () => undefined, followed: member } as unknown as FeedFollower,
       fanout: { tell: (message) => void messages.push(message) },
       wanted: () => query,
       trace: () => undefined,
@@ -57,8 +60,8 @@ function read(query: HistoryQuery, answer: (request: HistoryRequest) => Uint8Arr
   reader.readNext();
   time.advance(50);
   reader.close();
-  expect(messages).toHaveLength(1);
-  return messages[0]!.read;
+  expect(messages.length).toBeLessThanOrEqual(1);
+  return messages[0]?.read;
 }
 
 /** Revision 5 changes the keys a to d, and revision 6 changes e. */
@@ -69,22 +72,17 @@ describe("HistoryReader", () => {
   const query = { from: place(5, 2), withPrevious: false };
 
   it("goes on within a revision", () => {
-    const part = read(query, ({ from, parts }) => {
-      expect([from, parts]).toEqual([place(5, 2), true]);
+    const part = read(query, ({ from }) => {
+      expect(from).toEqual(place(5, 2));
       const events = EVENTS.slice(2, 3).map((event) => ({ event, prevKv: undefined }));
       return encodeHistoryEvents({ ...head, fromSub: 2, next: place(5, 3) }, events);
     });
     expect(part).toMatchObject({ ...query, next: place(5, 3), events: [{ key: "c" }] });
   });
 
-  it("takes only the rest of a revision from a node of an earlier build, which returns all of it", () => {
+  it("takes no answer that begins at another position", () => {
     const whole = EVENTS.map((event) => ({ event, prevKv: undefined }));
     const answer = read(query, () => encodeHistoryEvents({ ...head, fromSub: 0, next: place(7) }, whole));
-    expect(answer).toMatchObject({ ...query, next: place(6), events: [{ key: "c" }, { key: "d" }] });
-  });
-
-  it("waits while such a node has not applied the revision yet", () => {
-    const answer = read(query, () => encodeHistoryEvents({ ...head, fromSub: 0, next: place(5) }, []));
-    expect(answer).toMatchObject({ next: place(5, 2), events: [] });
+    expect(answer).toBeUndefined();
   });
 });

@@ -1,15 +1,14 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { traceHeaders, type TraceContext } from "@quorate/service";
-import { lastingPayload, type RequestResult, type Transport } from "@quorate/transport";
+import { lastingPayload, type Transport } from "@quorate/transport";
 import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
 import {
   decodeHistoryResponse,
-  DecodeError,
   encodeHistoryRequest,
   type AuthStamp,
-  type HistoryResponse,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
 
@@ -59,22 +58,24 @@ export class HistoryReader {
     const member = follower.followed;
     if (member === undefined) return this.#later();
     const { chunkBytes: bytesMax, answerMs: timeoutMs } = this.options;
-    const request = encodeHistoryRequest({ ...query, bytesMax, parts: true });
+    const request = encodeHistoryRequest({ ...query, bytesMax });
     this.#isReading = true;
     const headers = traceHeaders(this.dependencies.trace());
     const options = headers === undefined ? { timeoutMs } : { timeoutMs, headers };
     transport.request(subjects.node(member, "history"), request, options, (result) => {
       this.#isReading = false;
       if (this.#closed) return;
-      const response = responseOf(result);
-      if (response === undefined) {
+      const response =
+        result.kind === "answer" ? tryDecode(decodeHistoryResponse, lastingPayload(result)) : undefined;
+      // An answer from another position would repeat events.
+      if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#later();
       }
       const read =
         response.kind === "compacted"
           ? { ...query, compactRevision: response.compactRevision }
-          : chunkOf(query, response);
+          : { ...query, next: response.next, events: response.events };
       const authVersion = response.kind === "events" ? response.authVersion : undefined;
       this.dependencies.fanout.tell({
         kind: "history",
@@ -98,27 +99,6 @@ export class HistoryReader {
   }
 }
 
-function chunkOf(query: HistoryQuery, response: Extract<HistoryResponse, { kind: "events" }>): HistoryChunk {
-  const { from } = query;
-  const { fromSub, next, events } = response;
-  if (fromSub === from.sub) return { ...query, next, events };
-  // A node of an earlier build answers with whole revisions. Only the rest of the first one is needed.
-  if (next.main <= from.main) return { ...query, next: from, events: [] };
-  const ofRevision = events.filter(({ main }) => main === from.main);
-  const behind = { main: (from.main + 1) as Revision, sub: 0 };
-  return { ...query, next: behind, events: ofRevision.slice(from.sub) };
-}
-
 function isBehind(place: EventPosition, other: EventPosition): boolean {
   return place.main > other.main || (place.main === other.main && place.sub > other.sub);
-}
-
-function responseOf(result: RequestResult): HistoryResponse | undefined {
-  if (result.kind !== "answer") return undefined;
-  try {
-    return decodeHistoryResponse(lastingPayload(result));
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
 }

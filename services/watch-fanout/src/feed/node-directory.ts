@@ -1,12 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
-import {
-  decodeLeaderNotice,
-  DecodeError,
-  isLateNotice,
-  type LeaderNotice,
-  type Subjects,
-} from "@quorate/wire";
+import { decodeLeaderNotice, isLateNotice, type LeaderNotice, type Subjects, tryDecode } from "@quorate/wire";
 
 export type MemberId = LeaderNotice["sender"];
 
@@ -52,14 +46,8 @@ export class NodeDirectory {
 
   #hear(payload: Uint8Array): void {
     if (payload.length === 0) return; // an empty message is a request for notices
-    let notice: LeaderNotice;
-    try {
-      notice = decodeLeaderNotice(payload);
-    } catch (error) {
-      if (error instanceof DecodeError) return;
-      throw error;
-    }
-    if (isLateNotice(notice, this.#notices.get(notice.sender))) return;
+    const notice = tryDecode(decodeLeaderNotice, payload);
+    if (notice === undefined || isLateNotice(notice, this.#notices.get(notice.sender))) return;
     const before = this.leader;
     this.#notices.set(notice.sender, notice);
     if (this.leader !== before) this.dependencies.leaderChanged();

@@ -3,10 +3,10 @@ import type { Revision } from "@quorate/mvcc";
 import { lastingPayload, type RequestResult, type Transport } from "@quorate/transport";
 import {
   decodeHistoryResponse,
-  DecodeError,
   encodeHistoryRequest,
   type HistoryRequest,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { ToldUsers } from "../watch-permissions";
 import type { MemberId } from "./node-directory";
@@ -104,7 +104,7 @@ export class RevisionReader {
 const NO_EVENTS: HistoryRequest = {
   from: { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 },
   bytesMax: 1,
-  parts: true,
+
   withPrevious: false,
   withUsers: true,
 };
@@ -113,12 +113,7 @@ function stateOf(
   result: RequestResult,
 ): Pick<RevisionMessage, "revision" | "users" | "isCurrent"> | undefined {
   if (result.kind !== "answer") return undefined;
-  try {
-    const response = decodeHistoryResponse(lastingPayload(result));
-    if (response.kind !== "events") return undefined;
-    return { revision: response.revision, users: response.users, isCurrent: response.isUnconfirmed !== true };
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  const response = tryDecode(decodeHistoryResponse, lastingPayload(result));
+  if (response?.kind !== "events") return undefined;
+  return { revision: response.revision, users: response.users, isCurrent: response.isUnconfirmed !== true };
 }

@@ -4,10 +4,10 @@ import type { RequestResult, Transport } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
 import {
   decodePublisherElectionAnswer,
-  DecodeError,
   encodePublisherElectionRequest,
   type PublisherElectionAnswer,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { PublisherElectionMessage } from "./event-publisher";
 import type { MemberId } from "../feed/node-directory";
@@ -85,11 +85,5 @@ export class PublisherCandidate {
 }
 
 function answerOf(result: RequestResult): PublisherElectionAnswer | undefined {
-  if (result.kind !== "answer") return undefined;
-  try {
-    return decodePublisherElectionAnswer(result.payload);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return result.kind === "answer" ? tryDecode(decodePublisherElectionAnswer, result.payload) : undefined;
 }

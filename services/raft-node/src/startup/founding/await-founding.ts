@@ -18,6 +18,8 @@ const REPEAT_TEXT_MS = 30_000;
 /** Pause between two log lines with different texts. */
 const NEW_TEXT_MS = 3000;
 
+const TOO_OLD = "A founder that runs too old a build is not heard";
+
 /** Asks the other founders until there is an outcome. Logs the names of the missing ones. */
 export async function awaitFounding<T>(
   { situation, settle, remedyFor }: FoundingWait<T>,
@@ -39,7 +41,7 @@ export async function awaitFounding<T>(
     if (text !== undefined && now >= silentUntil && isDue) {
       logged = { text, at: now };
       const remedy = decision.kind === "wait" ? remedyFor(decision.missing) : LOST_DISKS_REMEDY;
-      logger.warn(`waiting ${text}`, { remedy });
+      logger.warn(`waiting ${text}`, { remedy, ...(decision.kind === "wait" && { note: TOO_OLD }) });
     }
     await founders.pause();
   }

@@ -8,7 +8,7 @@ const NAMES = new Map([
   [C, "c"],
 ]);
 
-const empty = (directoryId: string | undefined, ...without: bigint[]): FounderAnswer => ({
+const empty = (directoryId: string, ...without: bigint[]): FounderAnswer => ({
   kind: "empty",
   directoryId,
   without,
@@ -98,10 +98,5 @@ describe("a founder with an empty disk", () => {
     expect(decide({ a: empty("a1"), c: empty("c1") }, { self: B, without: [A] })).toMatchObject({
       kind: "begin",
     });
-  });
-
-  it("takes the id that an earlier build derives, if one takes part", () => {
-    expect(decide({ b: empty(undefined), c: empty("c1") })).toMatchObject({ agreement: { clusterId: 0n } });
-    expect(decide({ a: empty("a1"), c: empty(undefined) }, { self: B })).toMatchObject({ kind: "begin" });
   });
 });

@@ -15,8 +15,8 @@ export interface FoundingSituation {
   /** The founders in `--initial-cluster-without`. This founder may begin although they do not answer. */
   readonly without: readonly bigint[];
   readonly others: readonly AskedFounder[];
-  /** @param directories `undefined`: a founder runs an earlier build, which derives the id from the founders alone. */
-  readonly clusterIdOf: (directories: ReadonlyMap<bigint, string> | undefined) => bigint;
+
+  readonly clusterIdOf: (directories: ReadonlyMap<bigint, string>) => bigint;
 }
 
 /** A member that has data of the cluster. */
@@ -26,7 +26,7 @@ export interface FoundCopy {
 }
 
 export type FoundingDecision =
-  /** `isNew`: no founder has begun yet, and none runs an earlier build. */
+  /** `isNew`: no founder has begun yet. */
   | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
   /** `missing` founders have not answered. Empty while another founder is about to begin. */
   | { readonly kind: "wait"; readonly missing: readonly string[] }
@@ -57,14 +57,7 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   const missing = isMajority ? silent.filter(({ id }) => !leftOut.has(id)) : silent;
   if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
 
-  const directories = new Map(
-    present.flatMap((founder) =>
-      founder.directoryId === undefined ? [] : [[founder.id, founder.directoryId]],
-    ),
-  );
-  // A founder of an earlier build follows no other founder, and reports that it is empty until there is an agreement.
-  if (directories.size < present.length)
-    return { kind: "begin", agreement: { clusterId: clusterIdOf(undefined), directories }, isNew: false };
+  const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));
   const deciding = present.map(({ id }) => id).filter((id) => !leftOut.has(id));
   if (deciding.some((id) => id < self) || !deciding.includes(self)) return { kind: "wait", missing: [] };
   return { kind: "begin", agreement: { clusterId: clusterIdOf(directories), directories }, isNew: true };

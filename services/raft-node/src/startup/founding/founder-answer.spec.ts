@@ -3,7 +3,6 @@ import {
   decodeAnswer,
   decodeQuestion,
   encodeAnswer,
-  encodeEarlierAnswer,
   encodeQuestion,
   type FounderAnswer,
 } from "./founder-answer";
@@ -28,11 +27,10 @@ describe("a message between founders", () => {
     );
   });
 
-  it("is compatible with earlier builds, which ask with an empty message", () => {
+  it("is ignored if it has the form of builds that agree on no directories", () => {
     expect(decodeQuestion(new Uint8Array(0))).toBeUndefined();
-    expect(ANSWERS.map((answer) => textOf(encodeEarlierAnswer(answer)))).toEqual(["new", "new", "has-run"]);
-    expect(decodeAnswer(utf8("new"))).toEqual({ kind: "empty", directoryId: undefined, without: [] });
-    expect(decodeAnswer(utf8("has-run"))).toEqual({ kind: "begun", agreement: undefined, copy: undefined });
+    for (const text of ["new", "has-run", '{"state":"empty"}'])
+      expect(decodeAnswer(utf8(text))).toBeUndefined();
   });
 
   it.each(["", "{", "null", "7", '{"state":"else"}', '{"state":"begun","clusterId":"no id"}'])(

@@ -17,8 +17,7 @@ export interface CopyStatus {
 export type FounderAnswer =
   | {
       readonly kind: "empty";
-      /** `undefined`: an earlier build, which begins as soon as it has found a majority. */
-      readonly directoryId: string | undefined;
+      readonly directoryId: string;
       /** The founders in its `--initial-cluster-without`. */
       readonly without: readonly bigint[];
     }
@@ -26,7 +25,7 @@ export type FounderAnswer =
       readonly kind: "begun";
       /** `undefined`: an earlier build has begun the cluster, or a backup was restored. */
       readonly agreement: Agreement | undefined;
-      /** `undefined`: the member is still starting, or runs an earlier build. */
+      /** `undefined`: the member is still starting. */
       readonly copy: CopyStatus | undefined;
     };
 
@@ -42,16 +41,12 @@ interface AnswerText extends AgreementText {
   readonly copy?: CopyStatus;
 }
 
-/** Earlier builds send an empty question, and know only these two answers. */
-const EARLIER_EMPTY = "new";
-const EARLIER_BEGUN = "has-run";
-
-/** The field is named `asker` on the wire, also in earlier builds. */
+/** The field is named `asker` on the wire. */
 export function encodeQuestion({ requester, hasBegun }: FounderQuestion): Uint8Array {
   return utf8(JSON.stringify({ asker: hexId(requester), hasBegun }));
 }
 
-/** @returns `undefined` for the question of an earlier build, or a malformed one. */
+/** @returns `undefined` if the question is malformed. */
 export function decodeQuestion(payload: Uint8Array): FounderQuestion | undefined {
   return readJson(payload, (given: { readonly asker: string; readonly hasBegun: boolean }) => ({
     requester: parseHexId(given.asker),
@@ -63,20 +58,12 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
   return utf8(JSON.stringify(textForm(answer)));
 }
 
-/** Encodes the answer for an earlier build, which needs to know only whether there is an agreement. */
-export function encodeEarlierAnswer(answer: FounderAnswer): Uint8Array {
-  const hasRun = answer.kind === "begun" && (answer.copy?.appliedIndex ?? 0) > 0;
-  return utf8(hasRun ? EARLIER_BEGUN : EARLIER_EMPTY);
-}
-
 /** @returns `undefined` if the answer is malformed. */
 export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
-  const text = textOf(payload);
-  if (text === EARLIER_EMPTY) return { kind: "empty", directoryId: undefined, without: [] };
-  if (text === EARLIER_BEGUN) return { kind: "begun", agreement: undefined, copy: undefined };
   return readJson(payload, (given: AnswerText): FounderAnswer | undefined => {
     const { state, directoryId, without = [], copy } = given;
-    if (state === "empty") return { kind: "empty", directoryId, without: without.map(parseHexId) };
+    if (state === "empty" && directoryId !== undefined)
+      return { kind: "empty", directoryId, without: without.map(parseHexId) };
     if (state !== "begun") return undefined;
     return { kind: "begun", agreement: agreementOf(given), copy };
   });
@@ -85,7 +72,7 @@ export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
 function textForm(answer: FounderAnswer): AnswerText {
   if (answer.kind === "empty") {
     const { directoryId, without } = answer;
-    return { state: "empty", ...(directoryId !== undefined && { directoryId }), without: without.map(hexId) };
+    return { state: "empty", directoryId, without: without.map(hexId) };
   }
   const { agreement, copy } = answer;
   return { state: "begun", ...agreementText(agreement), ...(copy && { copy }) };

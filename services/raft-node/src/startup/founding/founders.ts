@@ -1,12 +1,11 @@
 import { hexId, type Clock, type Timer } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
-import { DecodeError, decodeLeaderNotice, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, type Subjects, tryDecode } from "@quorate/wire";
 import type { AskedFounder } from "./decide-founding";
 import {
   decodeAnswer,
   decodeQuestion,
   encodeAnswer,
-  encodeEarlierAnswer,
   encodeQuestion,
   type FounderAnswer,
 } from "./founder-answer";
@@ -45,10 +44,8 @@ export class Founders implements Disposable {
     const { transport, subjects } = dependencies;
     this.#answering = transport.subscribe(subjects.founding(options.self), ({ payload, reply }) => {
       const question = decodeQuestion(payload);
-      const answer = options.answer();
-      if (reply !== undefined)
-        transport.publish(reply, question === undefined ? encodeEarlierAnswer(answer) : encodeAnswer(answer));
       if (question === undefined) return;
+      if (reply !== undefined) transport.publish(reply, encodeAnswer(options.answer()));
       const kind = question.hasBegun ? "begun" : "empty";
       if (this.#heard.get(question.requester) === kind) return;
       this.#heard.set(question.requester, kind);
@@ -67,9 +64,10 @@ export class Founders implements Disposable {
   findMember(): Promise<string | undefined> {
     const { transport, subjects } = this.dependencies;
     return new Promise((resolve) => {
-      transport.request(subjects.leader, new Uint8Array(0), { timeoutMs: NOTICE_MS }, (result) =>
-        resolve(result.kind === "answer" ? senderOf(result.payload) : undefined),
-      );
+      transport.request(subjects.leader, new Uint8Array(0), { timeoutMs: NOTICE_MS }, (result) => {
+        const notice = result.kind === "answer" ? tryDecode(decodeLeaderNotice, result.payload) : undefined;
+        resolve(notice && (notice.member?.name ?? hexId(notice.sender)));
+      });
     });
   }
 
@@ -103,16 +101,5 @@ export class Founders implements Disposable {
         resolve({ id, name, answer });
       });
     });
-  }
-}
-
-/** Returns `undefined` if the notice is malformed. */
-function senderOf(notice: Uint8Array): string | undefined {
-  try {
-    const { sender, member } = decodeLeaderNotice(notice);
-    return member?.name ?? hexId(sender);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
   }
 }
