@@ -5,6 +5,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { LICENCES_FILE, packageLicences, packagesIn } from "../release/licences.mjs";
+import { withDirectImports } from "./direct-imports.cjs";
 import { projects } from "./projects.mjs";
 
 export const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
@@ -28,11 +29,16 @@ const FOLDERS = new Map(projects().map(({ name, folder }) => [name, folder]));
 /** Resolves our packages to their sources: esbuild can't leave out unused parts of the CommonJS modules that tsc makes. */
 const sources = {
   name: "sources",
-  setup: ({ onResolve }) =>
+  setup({ onResolve, onLoad }) {
     onResolve({ filter: /^@quorate\/[\w-]+$/ }, ({ path }) => {
       const name = path.slice("@quorate/".length);
       return { path: join(root, FOLDERS.get(name), "src/index.ts"), sideEffects: false };
-    }),
+    });
+    onLoad({ filter: /\.ts$/ }, async ({ path }) => ({
+      contents: withDirectImports(await readFile(path, "utf8")),
+      loader: "ts",
+    }));
+  },
 };
 
 /** The code that browsers run. Gateways carry it as text, so a program stays one file. */
@@ -75,6 +81,8 @@ export async function bundle(entryPoints, outdir, { plugins = [], ...options }) 
     platform: "node",
     target: "node24",
     format: "cjs",
+    // `import()` of a module of Node becomes `require`, which needs no second loader.
+    supported: { "dynamic-import": false },
     mainFields: ["module", "main"],
     define: { PAGE_SCRIPT: JSON.stringify(script), PAGE_STYLE: JSON.stringify(style) },
     plugins: [...plugins, sources],

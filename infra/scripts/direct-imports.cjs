@@ -6,6 +6,7 @@ const { dirname, join, resolve } = require("node:path");
 
 const root = resolve(__dirname, "../..");
 
+const SCOPE = "@quorate/";
 const NAMED_IMPORT = /^import \{([^}]*)\} from "@quorate\/([\w-]+)";/gm;
 const DECLARATION = /^export (?:abstract |async )?(?:const|class|function\*?|interface|type) ([\w$]+)/gm;
 const LIST = /^export (?:type )?\{([^}]*)\}(?: from "([^"]+)")?;/gm;
@@ -37,33 +38,41 @@ function exportedNames(file) {
   ];
 }
 
-/** For each name that an index passes on from a file beside it: that file, and the name there. */
-function originsIn(index) {
+const originsByProject = new Map();
+
+/** For each name that a project's index passes on: the file that has it, and its name there. */
+function originsIn(project) {
+  if (originsByProject.has(project)) return originsByProject.get(project);
+  const index = indexOf(project);
   const text = readFileSync(index, "utf8");
-  const fileOf = (path) => join(dirname(index), `${path}.ts`);
-  const isSource = (path) => path?.startsWith(".") && existsSync(fileOf(path));
+  const fileOf = (path) => join(dirname(index), path);
   const origins = new Map();
   for (const [, path] of text.matchAll(STAR)) {
-    if (!isSource(path)) continue;
-    for (const name of exportedNames(fileOf(path))) origins.set(name, { file: fileOf(path), name });
+    const file = fileOf(`${path}.ts`);
+    if (existsSync(file)) for (const name of exportedNames(file)) origins.set(name, { file, name });
   }
-  for (const [, list, path] of text.matchAll(LIST)) {
-    if (!isSource(path)) continue;
-    for (const { name, alias } of specifiersIn(list)) origins.set(alias, { file: fileOf(path), name });
+  for (const [, list, path = ""] of text.matchAll(LIST)) {
+    for (const { name, alias } of specifiersIn(list)) {
+      if (path.startsWith(SCOPE)) origins.set(alias, originOf(path.slice(SCOPE.length), name));
+      else if (path.startsWith(".")) origins.set(alias, { file: fileOf(path), name });
+    }
   }
+  originsByProject.set(project, origins);
   return origins;
 }
 
-const originsByProject = new Map();
+/** A name of unknown origin comes from the index. */
+function originOf(project, name) {
+  return originsIn(project).get(name) ?? { file: SCOPE + project, name };
+}
 
-/** Rewrites the imports of `@quorate/*` in TypeScript source. Lines keep their numbers. A name of unknown origin comes from the index. */
+/** Rewrites the imports of `@quorate/*` in TypeScript source. Lines keep their numbers. */
 function withDirectImports(source) {
   return source.replace(NAMED_IMPORT, (statement, list, project) => {
-    if (!originsByProject.has(project)) originsByProject.set(project, originsIn(indexOf(project)));
     const imports = specifiersIn(list)
       .filter(({ isType }) => !isType)
       .map(({ name, alias }) => {
-        const origin = originsByProject.get(project).get(name) ?? { file: `@quorate/${project}`, name };
+        const origin = originOf(project, name);
         return `import { ${origin.name} as ${alias} } from ${JSON.stringify(origin.file)};`;
       });
     return imports.join(" ") + statement.replace(/[^\n]/g, "");

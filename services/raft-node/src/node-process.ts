@@ -66,7 +66,6 @@ export class NodeProcess {
     const { options } = this;
     const { logger, tracing, above, shortWay } = this.dependencies;
     const bug = "a bug, or unforeseen damage";
-    reduceFullCollections();
     onUnexpectedError((error) => this.#die(bug, error));
     onStopSignals(logger, (signal) => {
       if (!this.#isStopping) logger.info("stopping", { signal });
@@ -101,6 +100,7 @@ export class NodeProcess {
         denied: (error) => this.denied(error),
       });
       if (this.#isFencing) return; // the process ends once the other members have been told
+      reduceFullCollections();
       logger.info("member is up", {
         member: hexId(options.memberId),
         cluster: options.cluster,

@@ -4,10 +4,12 @@ import { setFlagsFromString } from "node:v8";
 const GROWTH_PERCENT = 300;
 
 /**
- * Makes full garbage collections rare in this thread and in threads that start later. V8 also counts memory outside its heap, such
+ * Makes full garbage collections rare in all threads. V8 also counts memory outside its heap, such
  * as messages and rows. With a small heap, it therefore ran a full collection several times a second, which cost a seventh of the
  * throughput. The second flag lets that memory count together with the heap, and not by a limit of its own: ten callers then get a
  * tenth more lists of 5 MB.
+ *
+ * Call it after the threads have started. With a changed flag, V8 refuses Node's precompiled modules and compiles them again.
  */
 export function reduceFullCollections(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
