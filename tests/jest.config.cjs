@@ -4,12 +4,16 @@
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { join, resolve } = require("node:path");
-const { tierOf } = require("./tiers.cjs");
+const { runs } = require("./tiers.cjs");
 
 const root = resolve(__dirname, "..");
+const { QUORATE_TIER: tier } = process.env;
 
 // Suites start some thousand processes, each of which would compile the same code: what V8 made of it is kept.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules/.cache/node-compile");
+const preload = `--require ${JSON.stringify(join(__dirname, "cheap-processes.cjs"))}`;
+const { NODE_OPTIONS: nodeOptions = "" } = process.env;
+if (!nodeOptions.includes(preload)) process.env.NODE_OPTIONS = `${nodeOptions} ${preload}`;
 // Without credentials, the AWS SDK would ask the metadata service of the machine.
 process.env.AWS_EC2_METADATA_DISABLED = "true";
 
@@ -32,16 +36,10 @@ const foldersIn = (group) =>
     .map(({ name }) => `${group}/${name}`);
 
 function projectOf(displayName, folder) {
-  const { QUORATE_TIER: tier } = process.env;
   const specs = existsSync(join(root, folder)) ? readdirSync(join(root, folder), { recursive: true }) : [];
   const testMatch = specs
     .map((name) => `${folder}/${name}`)
-    .filter(
-      (path) =>
-        path.endsWith(".spec.ts") &&
-        !path.includes("/node_modules/") &&
-        (tier === undefined || tierOf(path) === tier),
-    )
+    .filter((path) => path.endsWith(".spec.ts") && !path.includes("/node_modules/") && runs(tier, path))
     .map((path) => `<rootDir>/${path}`);
   if (testMatch.length === 0) return [];
   return [
@@ -65,7 +63,8 @@ function wholeRunHooks(folder) {
 module.exports = {
   testSequencer: join(__dirname, "longest-first.cjs"),
   // Three even on two cores, where jest would take one: many suites wait for processes, elections and the ends of leases.
-  maxWorkers: Math.max(3, availableParallelism() - 1),
+  // A fourth one waits for the long simulation, which uses the processor time that the others leave.
+  maxWorkers: Math.max(runs(tier, "tests/simulation/cluster.spec.ts") ? 4 : 3, availableParallelism() - 1),
   // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
   testTimeout: 60_000,
   ...(process.env.QUORATE_SKIPS === "fail" && {

@@ -23,6 +23,17 @@ const TIERS = {
   ],
 };
 
-/** @param path Relative to the workspace. */
-exports.tierOf = (path) =>
+/** Its seeds are the first of cluster.spec.ts. */
+const REPEATED = "tests/simulation/first-seeds.spec.ts";
+
+const tierOf = (path) =>
   Object.keys(TIERS).find((tier) => TIERS[tier].some((start) => path.startsWith(start))) ?? "system";
+
+/**
+ * Whether a run includes a spec.
+ *
+ * @param tier "all" stands for the three tiers together. Without a tier, every spec can be selected.
+ * @param path Relative to the workspace.
+ */
+exports.runs = (tier, path) =>
+  tier === undefined || (tier === "all" ? path !== REPEATED : tierOf(path) === tier);
