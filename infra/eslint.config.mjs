@@ -99,7 +99,7 @@ const coreFiles = all.filter(({ layer }) => layer === "core").map(({ folder }) =
 
 export default tseslint.config(
   {
-    ignores: ["**/dist/**", "**/node_modules/**", "libs/wire/gen/**", ".nx/**", "**/*.d.ts"],
+    ignores: ["**/dist/**", "**/node_modules/**", "libs/*/gen/**", ".nx/**", "**/*.d.ts"],
   },
   {
     files: ["**/*.{js,cjs,mjs}"],

@@ -50,7 +50,12 @@ async function build(title, ...args) {
 }
 
 function areProgramsStale() {
-  const outputs = [stampPath, join(root, "libs/wire/gen"), join(root, "services/quorate/dist/main.js")];
+  const outputs = [
+    stampPath,
+    join(root, "libs/wire/gen"),
+    join(root, "libs/etcd-data/gen"),
+    join(root, "services/quorate/dist/main.js"),
+  ];
   if (!outputs.every((path) => existsSync(path))) return true;
   const builtAt = Number(readFileSync(stampPath, "utf8"));
   const inputs = [

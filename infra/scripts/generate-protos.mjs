@@ -1,5 +1,6 @@
-// Turns proto/**/*.proto into libs/wire/gen: one static protobufjs module with its types, and the reflection data that
-// the JSON mapping walks. Does nothing when neither the protos, nor the generator, nor this script have changed.
+// Turns proto/**/*.proto into static protobufjs modules with their types. libs/wire/gen has the protocol, and the reflection
+// data that the JSON mapping walks. libs/etcd-data/gen has the messages in etcd's files, which only a member needs.
+// Does nothing when neither the protos, nor the generator, nor this script have changed.
 //
 // Runs on any Node from 18, since `npm install` may run on an older one than the services do.
 import { execFileSync } from "node:child_process";
@@ -21,50 +22,51 @@ import { fileURLToPath } from "node:url";
 const script = fileURLToPath(import.meta.url);
 const root = resolve(dirname(script), "../..");
 const protoRoot = join(root, "proto");
-const target = join(root, "libs/wire/gen");
-const stampFile = join(target, "stamp");
 const require = createRequire(import.meta.url);
 const cliManifest = require.resolve("protobufjs-cli/package.json");
 const pbjs = join(dirname(cliManifest), "bin/pbjs");
 
-const protos = protoFilesIn(protoRoot).filter((name) => !name.startsWith("google/"));
-const stamp = stampOf([...protos.map((name) => join(protoRoot, name)), cliManifest, script]);
-if (!existsSync(stampFile) || readFileSync(stampFile, "utf8") !== stamp) generate();
+const all = protoFilesIn(protoRoot).filter((name) => !name.startsWith("google/"));
+const ofFiles = all.filter((name) => name.startsWith("etcd-files/"));
+const ofProtocol = all.filter((name) => !ofFiles.includes(name));
+// Only what the services use: messages are built as plain objects, checked by their types, and framed by gRPC or NATS.
+const UNUSED = ["create", "verify", "convert", "delimited", "typeurl", "service"];
 
-function generate() {
+generate("libs/wire/gen", ofProtocol, (run, out) => {
+  const module = join(out, "protocol.js");
+  run(staticModule(module, "quorate", UNUSED));
+  writeFileSync(module, withFastOneOfs(readFileSync(module, "utf8")));
+  // The JSON names are the names in the protos; the static module's are camel case.
+  run(["--target", "json", "--keep-case", "--out", join(out, "protocol.json")]);
+});
+generate("libs/etcd-data/gen", ofFiles, (run, out) => {
+  run(staticModule(join(out, "log.js"), "etcd-files", [...UNUSED, "encode"]));
+});
+
+/** Fills `folder` with the files that `make` writes, unless they are up to date. */
+function generate(folder, protos, make) {
+  const target = join(root, folder);
+  const stampFile = join(target, "stamp");
+  const stamp = stampOf([...protos.map((name) => join(protoRoot, name)), cliManifest, script]);
+  if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return;
   mkdirSync(target, { recursive: true });
   // Built aside and moved in, so that whoever reads gen/ meanwhile never sees half a file.
   const building = mkdtempSync(join(target, "building-"));
   const sources = join(building, "proto");
   try {
-    copyProtos(sources);
-    // Only what the services use: messages are built as plain objects, checked by their types, and framed by gRPC or NATS.
-    const lean = ["create", "verify", "convert", "delimited", "typeurl", "service"].map(
-      (part) => `--no-${part}`,
-    );
-    const module = join(building, "protocol.js");
-    run(sources, [
-      "--target",
-      "static-module",
-      "--wrap",
-      "commonjs",
-      "--root",
-      "quorate",
-      ...lean,
-      "--dts",
-      "--out",
-      module,
-    ]);
-    writeFileSync(module, withFastOneOfs(readFileSync(module, "utf8")));
-    // The JSON names are the names in the protos; the static module's are camel case.
-    run(sources, ["--target", "json", "--keep-case", "--out", join(building, "protocol.json")]);
-    for (const name of ["protocol.js", "protocol.d.ts", "protocol.json"]) {
+    copyProtos(protos, sources);
+    make((options) => runPbjs(protos, sources, options), building);
+    for (const name of readdirSync(building).filter((made) => made !== "proto"))
       renameSync(join(building, name), join(target, name));
-    }
     writeFileSync(stampFile, stamp);
   } finally {
     rmSync(building, { recursive: true, force: true });
   }
+}
+
+function staticModule(file, rootName, without) {
+  const kind = ["--target", "static-module", "--wrap", "commonjs", "--root", rootName];
+  return [...kind, ...without.map((part) => `--no-${part}`), "--dts", "--out", file];
 }
 
 /**
@@ -86,7 +88,7 @@ function $oneOfSetter(fields) {
  * Copies the proto files without the import of the annotations for HTTP. protoc needs it. protobufjs reads the options without it, and
  * would generate classes for all of descriptor.proto.
  */
-function copyProtos(folder) {
+function copyProtos(protos, folder) {
   for (const name of protos) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
     const text = readFileSync(join(protoRoot, name), "utf8");
@@ -94,7 +96,7 @@ function copyProtos(folder) {
   }
 }
 
-function run(sources, options) {
+function runPbjs(protos, sources, options) {
   // Both the files and the import root are relative: a file named in two ways would be read twice.
   execFileSync(process.execPath, [pbjs, ...options, "--path", ".", ...protos], {
     cwd: sources,

@@ -1,4 +1,5 @@
 import { copyOf } from "@quorate/base";
+import { DecodeError } from "@quorate/wire";
 import { DamagedLogError } from "../file/errors";
 import { logRecords, type LogRecord } from "./log-file";
 import {
@@ -7,7 +8,6 @@ import {
   type LoggedCaller,
   type LoggedRequest,
 } from "./logged-request";
-import { MalformedMessageError } from "./proto-reader";
 import {
   decodeCommit,
   decodeConfigurationChange,
@@ -170,7 +170,7 @@ function add(
         return;
     }
   } catch (error) {
-    if (error instanceof MalformedMessageError)
+    if (error instanceof DecodeError)
       throw new DamagedLogError(`${name}, byte ${record.offset}`, "a record is malformed");
     throw error;
   }

@@ -1,6 +1,6 @@
 import { crc32c } from "@quorate/base";
+import { etcdlog } from "../../gen/log";
 import { DamagedLogError } from "../file/errors";
-import { MalformedMessageError, ProtoReader } from "./proto-reader";
 
 /*
  * A file of etcd's log (WAL) is a sequence of frames, followed by zeros, because etcd allocates the whole file at first:
@@ -99,20 +99,13 @@ export function* logRecords(
 function recordIn(
   bytes: Uint8Array,
 ): { readonly kind: LogRecordKind; readonly data: Uint8Array; readonly checksum: number } | undefined {
-  let [type, checksum, data] = [0, 0, bytes.subarray(0, 0)];
   try {
-    const reader = new ProtoReader(bytes);
-    while (reader.next()) {
-      if (reader.field === 1) type = reader.number();
-      else if (reader.field === 2) checksum = reader.number();
-      else if (reader.field === 3) data = reader.view();
-    }
-  } catch (error) {
-    if (error instanceof MalformedMessageError) return undefined;
-    throw error;
+    const { type, checksum, data } = etcdlog.LogRecord.decode(bytes);
+    const kind = KINDS[type];
+    return kind && { kind, data, checksum };
+  } catch {
+    return undefined;
   }
-  const kind = KINDS[type];
-  return kind && { kind, data, checksum };
 }
 
 /**

@@ -1,5 +1,7 @@
 import { textOf } from "@quorate/base";
-import { ProtoReader } from "./proto-reader";
+import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/wire";
+import { Reader } from "protobufjs/minimal";
+import { etcdlog } from "../../gen/log";
 
 /** A request in a log entry of etcd: `etcdserverpb.InternalRaftRequest`, or `etcdserverpb.Request` of the API of etcd 2. */
 export type LoggedRequest =
@@ -20,76 +22,53 @@ export type LoggedRequest =
   | { readonly kind: "unknown"; readonly field: number };
 
 /** Requests that change keys, leases, alarms, users, roles, or whether authentication is enabled. */
-export type ChangeKind =
-  | "put"
-  | "delete-range"
-  | "txn"
-  | "compaction"
-  | "lease-grant"
-  | "lease-revoke"
-  | "alarm"
-  | "lease-checkpoint"
-  | "auth-enable"
-  | "auth-disable"
-  | "user-add"
-  | "user-delete"
-  | "user-change-password"
-  | "user-grant-role"
-  | "user-revoke-role"
-  | "role-add"
-  | "role-delete"
-  | "role-grant-permission"
-  | "role-revoke-permission";
+export type ChangeKind = (typeof CHANGES)[keyof typeof CHANGES];
 
-const ID = 1;
-const HEADER = 100;
-const V2 = 2;
-const CHANGES: ReadonlyMap<number, ChangeKind> = new Map([
-  [4, "put"],
-  [5, "delete-range"],
-  [6, "txn"],
-  [7, "compaction"],
-  [8, "lease-grant"],
-  [9, "lease-revoke"],
-  [10, "alarm"],
-  [11, "lease-checkpoint"],
-  [1000, "auth-enable"],
-  [1011, "auth-disable"],
-  [1100, "user-add"],
-  [1101, "user-delete"],
-  [1103, "user-change-password"],
-  [1104, "user-grant-role"],
-  [1105, "user-revoke-role"],
-  [1200, "role-add"],
-  [1201, "role-delete"],
-  [1203, "role-grant-permission"],
-  [1204, "role-revoke-permission"],
-]);
-/** Reads, logins, the cluster version of etcd and its downgrades. */
-const WITHOUT_EFFECT: ReadonlySet<number> = new Set([
-  3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900,
-]);
-const MEMBER_ATTRIBUTES = 1301;
+/** By the field of the request. */
+const CHANGES = {
+  put: "put",
+  deleteRange: "delete-range",
+  txn: "txn",
+  compaction: "compaction",
+  leaseGrant: "lease-grant",
+  leaseRevoke: "lease-revoke",
+  alarm: "alarm",
+  leaseCheckpoint: "lease-checkpoint",
+  authEnable: "auth-enable",
+  authDisable: "auth-disable",
+  userAdd: "user-add",
+  userDelete: "user-delete",
+  userChangePassword: "user-change-password",
+  userGrantRole: "user-grant-role",
+  userRevokeRole: "user-revoke-role",
+  roleAdd: "role-add",
+  roleDelete: "role-delete",
+  roleGrantPermission: "role-grant-permission",
+  roleRevokePermission: "role-revoke-permission",
+} as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
 /** In a request of etcd 2, this text is where other requests have a message. */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
-/** @param data The data of a normal entry. Empty: a new leader wrote it. @throws {MalformedMessageError} */
+/** @param data The data of a normal entry. Empty: a new leader wrote it. @throws {DecodeError} */
 export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
-  const reader = new ProtoReader(data);
-  while (reader.next()) {
-    const { field } = reader;
-    if (field === ID || field === HEADER) continue;
-    if (field === V2) {
-      const nested = reader.view();
-      return v2Request(V2_METHODS.includes(textOf(nested)) ? data : nested);
-    }
-    const kind = CHANGES.get(field);
-    if (kind !== undefined) return { kind, data: reader.view() };
-    if (WITHOUT_EFFECT.has(field)) return { kind: "nothing" };
-    if (field === MEMBER_ATTRIBUTES) return { kind: "member-attributes", data: reader.view() };
-    return { kind: "unknown", field };
-  }
-  return { kind: "nothing" };
+  const reader = Reader.create(data);
+  reader.discardUnknown = false;
+  const request = decodeMessage(
+    "InternalRaftRequest",
+    { decode: () => etcdlog.Request.decode(reader) },
+    data,
+  );
+  // A message has only those fields of its own that were in the bytes.
+  const field = Object.keys(request).find((name) => name !== "id" && name !== "header");
+  if (field === "v2") return v2Request(V2_METHODS.includes(textOf(request.v2)) ? data : request.v2);
+  if (field === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
+  if (field !== undefined && isChange(field)) return { kind: CHANGES[field], data: request[field] };
+  const unknown = field === undefined ? request.$unknowns?.[0] : undefined;
+  return unknown ? { kind: "unknown", field: Reader.create(unknown).uint32() >>> 3 } : { kind: "nothing" };
+}
+
+function isChange(field: string): field is keyof typeof CHANGES {
+  return field in CHANGES;
 }
 
 /** The user who sent a request, while authentication was on. */
@@ -100,29 +79,14 @@ export interface LoggedCaller {
   readonly authRevision: number;
 }
 
-/** @param data The data of a normal entry. @throws {MalformedMessageError} */
+/** @param data The data of a normal entry. @throws {DecodeError} */
 export function decodeLoggedCaller(data: Uint8Array): LoggedCaller {
-  const reader = new ProtoReader(data);
-  let [user, authRevision] = ["", 0];
-  while (reader.next()) {
-    if (reader.field !== HEADER) continue;
-    const header = new ProtoReader(reader.view());
-    while (header.next()) {
-      if (header.field === 2) user = textOf(header.view());
-      else if (header.field === 3) authRevision = header.number();
-    }
-  }
-  return { user, authRevision };
+  const { header } = decodeMessage("InternalRaftRequest", etcdlog.Request, data);
+  return { user: header?.user ?? "", authRevision: saturatingNumber(header?.authRevision ?? 0) };
 }
 
 function v2Request(bytes: Uint8Array): LoggedRequest {
-  const reader = new ProtoReader(bytes);
-  let [method, path, value] = ["", "", ""];
-  while (reader.next()) {
-    if (reader.field === 2) method = textOf(reader.view());
-    else if (reader.field === 3) path = textOf(reader.view());
-    else if (reader.field === 4) value = textOf(reader.view());
-  }
+  const { method, path, value } = decodeMessage("Request", etcdlog.V2Request, bytes);
   return { kind: "v2", method, path, value };
 }
 
@@ -133,21 +97,12 @@ export interface EtcdMemberAttributes {
   readonly clientUrls: readonly string[];
 }
 
-/** @throws {MalformedMessageError} */
+/** @throws {DecodeError} */
 export function decodeMemberAttributes(data: Uint8Array): EtcdMemberAttributes {
-  const reader = new ProtoReader(data);
-  let memberId = 0n;
-  let name = "";
-  const clientUrls: string[] = [];
-  while (reader.next()) {
-    if (reader.field === 1) memberId = reader.id();
-    else if (reader.field === 2) {
-      const attributes = new ProtoReader(reader.view());
-      while (attributes.next()) {
-        if (attributes.field === 1) name = textOf(attributes.view());
-        else if (attributes.field === 2) clientUrls.push(textOf(attributes.view()));
-      }
-    }
-  }
-  return { memberId, name, clientUrls };
+  const { memberId, attributes } = decodeMessage("MemberAttributes", etcdlog.MemberAttributes, data);
+  return {
+    memberId: unsignedId(memberId),
+    name: attributes?.name ?? "",
+    clientUrls: attributes?.clientUrls ?? [],
+  };
 }

@@ -1,4 +1,5 @@
-import { ProtoReader } from "./proto-reader";
+import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/wire";
+import { etcdlog } from "../../gen/log";
 
 // The messages of raftpb, walpb and snappb that etcd stores in its log and its snapshot files. Byte fields are views.
 
@@ -23,18 +24,12 @@ export interface EtcdConfigurationChange {
 /** Configuration changes with several members at once, which etcd never writes. */
 const ENTRY_CONFIGURATION_V2 = 2;
 const CHANGES = ["add-voter", "remove", "update", "add-learner"] as const;
-const NONE: Uint8Array = new Uint8Array(0);
 
-/** @throws {MalformedMessageError} */
+/** @throws {DecodeError} */
 export function decodeEntry(bytes: Uint8Array): EtcdEntry {
-  const reader = new ProtoReader(bytes);
-  let [type, term, index, data] = [0, 0, 0, NONE];
-  while (reader.next()) {
-    if (reader.field === 1) type = reader.number();
-    else if (reader.field === 2) term = reader.number();
-    else if (reader.field === 3) index = reader.number();
-    else if (reader.field === 4) data = reader.view();
-  }
+  const entry = decodeMessage("Entry", etcdlog.Entry, bytes);
+  const { type, data } = entry;
+  const { term, index } = entryIdOf(entry);
   if (type >= ENTRY_CONFIGURATION_V2) throw new UnknownEntryError(index);
   return { term, index, kind: type === 0 ? "normal" : "configuration", data };
 }
@@ -49,49 +44,33 @@ export class UnknownEntryError extends Error {
   }
 }
 
-/** @throws {MalformedMessageError} @throws {UnknownEntryError} */
+/** @throws {DecodeError} @throws {UnknownEntryError} */
 export function decodeConfigurationChange({ index, data }: EtcdEntry): EtcdConfigurationChange {
-  const reader = new ProtoReader(data);
-  let [type, memberId, context] = [0, 0n, NONE];
-  while (reader.next()) {
-    if (reader.field === 2) type = reader.number();
-    else if (reader.field === 3) memberId = reader.id();
-    else if (reader.field === 4) context = reader.view();
-  }
+  const { type, memberId, context } = decodeMessage("ConfChange", etcdlog.ConfigurationChange, data);
   const kind = CHANGES[type];
   if (kind === undefined) throw new UnknownEntryError(index);
-  return { kind, memberId, context };
+  return { kind, memberId: unsignedId(memberId), context };
 }
 
-/** @returns The last committed index that the member knew. @throws {MalformedMessageError} */
+/** @returns The last committed index that the member knew. @throws {DecodeError} */
 export function decodeCommit(bytes: Uint8Array): number {
-  const reader = new ProtoReader(bytes);
-  let commit = 0;
-  while (reader.next()) if (reader.field === 3) commit = reader.number();
-  return commit;
+  return saturatingNumber(decodeMessage("HardState", etcdlog.HardState, bytes).commit);
 }
 
-/** The ids at the head of each log file. @throws {MalformedMessageError} */
+/** The ids at the head of each log file. @throws {DecodeError} */
 export function decodeLogMetadata(bytes: Uint8Array): {
   readonly memberId: bigint;
   readonly clusterId: bigint;
 } {
-  const reader = new ProtoReader(bytes);
-  let [memberId, clusterId] = [0n, 0n];
-  while (reader.next()) {
-    if (reader.field === 1) memberId = reader.id();
-    else if (reader.field === 2) clusterId = reader.id();
-  }
-  return { memberId, clusterId };
+  const { memberId, clusterId } = decodeMessage("Metadata", etcdlog.Metadata, bytes);
+  return { memberId: unsignedId(memberId), clusterId: unsignedId(clusterId) };
 }
 
-/** The position in a log record about a snapshot. @throws {MalformedMessageError} */
+/** The position in a log record about a snapshot. @throws {DecodeError} */
 export function decodeSnapshotRecord(bytes: Uint8Array): EtcdEntryId {
-  const reader = new ProtoReader(bytes);
-  let [index, term] = [0, 0];
-  while (reader.next()) {
-    if (reader.field === 1) index = reader.number();
-    else if (reader.field === 2) term = reader.number();
-  }
-  return { term, index };
+  return entryIdOf(decodeMessage("Snapshot", etcdlog.SnapshotRecord, bytes));
+}
+
+export function entryIdOf({ term, index }: etcdlog.SnapshotRecord.$Properties): EtcdEntryId {
+  return { term: saturatingNumber(term ?? 0), index: saturatingNumber(index ?? 0) };
 }

@@ -1,7 +1,8 @@
 import { crc32c } from "@quorate/base";
+import { DecodeError, decodeMessage } from "@quorate/wire";
+import { etcdlog } from "../../gen/log";
 import { DamagedLogError } from "../file/errors";
-import { MalformedMessageError, ProtoReader } from "./proto-reader";
-import type { EtcdEntryId } from "./raft-messages";
+import { entryIdOf, type EtcdEntryId } from "./raft-messages";
 
 /** A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys are in the database. */
 export interface EtcdSnapshotFile {
@@ -13,33 +14,13 @@ export interface EtcdSnapshotFile {
 /** @param name For errors. @throws {DamagedLogError} */
 export function decodeSnapshotFile(name: string, file: Uint8Array): EtcdSnapshotFile {
   try {
-    const envelope = new ProtoReader(file);
-    let [checksum, content] = [0, file.subarray(0, 0)];
-    while (envelope.next()) {
-      if (envelope.field === 1) checksum = envelope.number();
-      else if (envelope.field === 2) content = envelope.view();
-    }
-    if (content.length === 0 || crc32c(content) !== checksum)
+    const { checksum, data } = decodeMessage("SnapshotFile", etcdlog.SnapshotFile, file);
+    if (data.length === 0 || crc32c(data) !== checksum)
       throw new DamagedLogError(name, "its checksum is wrong");
-    const snapshot = new ProtoReader(content);
-    let [store, at] = [file.subarray(0, 0), { term: 0, index: 0 }];
-    while (snapshot.next()) {
-      if (snapshot.field === 1) store = snapshot.view();
-      else if (snapshot.field === 2) at = decodeSnapshotMetadata(snapshot.view());
-    }
-    return { at, store };
+    const { store, position } = decodeMessage("Snapshot", etcdlog.Snapshot, data);
+    return { at: entryIdOf(position ?? {}), store };
   } catch (error) {
-    if (error instanceof MalformedMessageError) throw new DamagedLogError(name, "it is malformed");
+    if (error instanceof DecodeError) throw new DamagedLogError(name, "it is malformed");
     throw error;
   }
-}
-
-function decodeSnapshotMetadata(bytes: Uint8Array): EtcdEntryId {
-  const reader = new ProtoReader(bytes);
-  let [index, term] = [0, 0];
-  while (reader.next()) {
-    if (reader.field === 2) index = reader.number();
-    else if (reader.field === 3) term = reader.number();
-  }
-  return { term, index };
 }
