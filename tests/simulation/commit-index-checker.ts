@@ -3,10 +3,10 @@ import type { MemberId, Message } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
 import { decodePeerEnvelope } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
-import type { ApplierMessage } from "../../services/raft-node/src/apply/applier-actor";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { SimulatedStart } from "./simulated-start";
+import type { ApplierMessage } from "../../services/raft-node/src/messages/applier-messages";
 
 /**
  * Checks the commit index of one process of a member. It may only include entries that its log had recorded as

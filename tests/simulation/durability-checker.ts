@@ -3,11 +3,11 @@ import type { Entry, EntryId, HardState, LogIndex, MemberId, Message, Term } fro
 import type { MemoryLogDisk } from "@quorate/storage";
 import { decodePeerEnvelope } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
-import type { ApplierMessage } from "../../services/raft-node/src/apply/applier-actor";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { StartDecision } from "../../services/raft-node/src/startup/start-up";
 import { isAtLeast } from "./log-order";
 import type { Campaign, CheckedMember } from "./checked-member";
+import type { ApplierMessage } from "../../services/raft-node/src/messages/applier-messages";
 
 type TermAndVote = Pick<HardState, "term" | "vote">;
 

@@ -13,8 +13,8 @@ import {
   type LeaseQuery,
 } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
-import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/apply/applier-actor";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
+import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 /** Tolerates rounding errors of clocks with a wrong rate. */
 const ROUNDING_MS = 0.001;

@@ -2,10 +2,10 @@ import type { ActorRef, Clock } from "@quorate/base";
 import type { Entry } from "@quorate/raft";
 import type { LogFacts, Logger } from "@quorate/service";
 import { decodeRawCommandBatch } from "@quorate/wire";
-import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/apply/applier-actor";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
 import type { Mark, Marks } from "./marks";
+import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 /** The time after which a missing chunk is requested again. */
 const CHUNK_ANSWER_MS = 2000;

@@ -6,7 +6,6 @@ import { StorageWriteError, type MemorySnapshotStorage } from "@quorate/storage"
 import type { MemoryNetwork, Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
-import type { ApplierReport } from "../../services/raft-node/src/apply/applier-actor";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
 import { rewriteAnchor } from "../../services/raft-node/src/startup/force-new-cluster/rewrite-anchor";
 import {
@@ -31,6 +30,7 @@ import type { SimulatedStart } from "./simulated-start";
 import { CrashPoint } from "./crash-point";
 import type { Campaign, CheckedMember } from "./checked-member";
 import { DurabilityChecker } from "./durability-checker";
+import type { ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 export interface SimulatedMemberDependencies {
   readonly time: VirtualTime;

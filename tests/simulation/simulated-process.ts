@@ -3,11 +3,7 @@ import { RAFT_DEFAULTS } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import {
-  ApplierActor,
-  type ApplierMessage,
-  type ApplierReport,
-} from "../../services/raft-node/src/apply/applier-actor";
+import { ApplierActor } from "../../services/raft-node/src/apply/applier-actor";
 import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
 import type {
   LogWriterBegun,
@@ -34,6 +30,7 @@ import type { CrashPoint } from "./crash-point";
 import type { SimulatedStart } from "./simulated-start";
 import { CommitIndexChecker } from "./commit-index-checker";
 import type { DurabilityChecker } from "./durability-checker";
+import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
 const TICK_MS = 100;
 

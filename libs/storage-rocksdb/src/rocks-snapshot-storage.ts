@@ -1,9 +1,9 @@
-import type { LogIndex } from "@quorate/raft";
-import type { KeyValueStore, SnapshotStorage } from "@quorate/storage";
-import { invariant } from "@quorate/base";
 import { existsSync } from "node:fs";
-import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { LogIndex } from "@quorate/raft";
+import { type KeyValueStore, type SnapshotStorage, syncDirectoryAsync } from "@quorate/storage";
+import { invariant } from "@quorate/base";
 import type { DatabaseShare } from "./database-share";
 import { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 
@@ -54,7 +54,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     const store = await openStore(options, STATE);
     // The engine syncs the files in its directory, but not the directory's own name. Without this, a power loss could remove a new
     // state on which the log already relies. It happens at each start, because an earlier start may have been killed before it.
-    await syncDirectory(directory);
+    await syncDirectoryAsync(directory);
     return new RocksSnapshotStorage(options, store);
   }
 
@@ -76,7 +76,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
       invariant(this.#staging !== undefined, "what is sealed was staged");
       await this.#closeStaging();
       await rename(join(directory, INCOMING), join(directory, `${SEALED_PREFIX}${index}`));
-      await syncDirectory(directory);
+      await syncDirectoryAsync(directory);
       return sealed;
     });
   }
@@ -142,7 +142,7 @@ async function replaceState(directory: string, index: LogIndex): Promise<void> {
   await rm(join(directory, REPLACED), { recursive: true, force: true });
   if (existsSync(join(directory, STATE))) await rename(join(directory, STATE), join(directory, REPLACED));
   await rename(join(directory, `${SEALED_PREFIX}${index}`), join(directory, STATE));
-  await syncDirectory(directory);
+  await syncDirectoryAsync(directory);
 }
 
 async function removeLeftovers(directory: string): Promise<void> {
@@ -150,9 +150,4 @@ async function removeLeftovers(directory: string): Promise<void> {
     if (name === INCOMING || name === REPLACED || name.startsWith(SEALED_PREFIX))
       await rm(join(directory, name), { recursive: true, force: true });
   }
-}
-
-async function syncDirectory(directory: string): Promise<void> {
-  await using handle = await open(directory, "r");
-  await handle.sync();
 }

@@ -1,7 +1,7 @@
 export * from "./anchor";
 export { ANCHOR_FORMAT } from "./anchor-slot";
 export * from "./errors";
-export { replaceFile, replaceFileAsync, syncDirectory } from "./fence/durable-files";
+export * from "./fence/durable-files";
 export { explainFence, fenceOf, putFence, type DamagedPart, type FenceMark } from "./fence/fence-mark";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./fence/recover-member";
 export * from "./key-value-log-storage";

@@ -50,7 +50,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   const work = new BackgroundWork(BACKGROUND_WORK_DEFAULTS, {
     state: { store, stateMachine, reload: () => undefined },
     encoder: new ResponseEncoder({ clusterId: 1n, memberId: 1n }),
-    reports: { tell: (report) => void (report.kind === "maintenance-result" && answers.get(report.id)?.()) },
+    reports: { tell: (report) => void (report.kind === "maintenance-answer" && answers.get(report.id)?.()) },
     clock: systemClock,
     meters: new ThreadMeters(),
   });

@@ -20,16 +20,21 @@ import type { PeerTraffic } from "./meters/peer-traffic";
 import type { ReadCounts } from "./consensus/reads";
 import { Ticker } from "./messages/ticker";
 import { Integrity, type IntegrityOptions } from "./integrity/integrity";
-import { MaintenanceServer } from "./server/maintenance-server";
 import { ExpiredLeases } from "./leases/expired-leases";
 import { createLessor, type LessorMessage } from "./leases/lessor-actor";
 import { MembershipTasks } from "./membership/membership-tasks";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
-import { createSnapshots, type Snapshots, type SnapshotsOptions } from "./snapshots/snapshots";
 import { FeedServer } from "./watch-feed/feed-server";
 import type { ApplierReport } from "./messages/applier-messages";
+import { backupServer, snapshotServer } from "./snapshots/chunk-servers";
+import { SnapshotFetcher } from "./snapshots/snapshot-fetcher";
+import { maintenanceServer } from "./server/maintenance-server";
+import type { RelayServer } from "./messages/relay-server";
 
-export interface RaftNodeOptions extends ConsensusOptions, Omit<SnapshotsOptions, "clusterId" | "memberId"> {
+export interface RaftNodeOptions extends ConsensusOptions {
+  /** How fast a snapshot is fetched. */
+  readonly snapshotBytesPerSecondMax: number;
+  readonly snapshotWindowChunks: number;
   readonly quota: QuotaOptions;
   /** How often the remaining TTL of a long lease is written to the log; by default once a minute. */
   readonly leaseCheckpointMs?: number | undefined;
@@ -79,6 +84,7 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
+const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 15_000 };
 
 /**
  * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
@@ -104,8 +110,10 @@ export class RaftNode {
   readonly #largeAnswers: LargeAnswers;
   readonly #server: NodeServer;
   readonly #feed: FeedServer;
-  readonly #maintenance: MaintenanceServer;
-  readonly #snapshots: Snapshots;
+  readonly #maintenance: RelayServer;
+  readonly #snapshots: RelayServer;
+  readonly #backups: RelayServer;
+  readonly #fetcher: SnapshotFetcher;
   /** For leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
   readonly #compactionTicker: Ticker | undefined;
@@ -122,21 +130,27 @@ export class RaftNode {
     private readonly options: RaftNodeOptions,
     private readonly dependencies: RaftNodeDependencies,
   ) {
-    const { clock, scheduler, start, position, membership, feedTransport } = dependencies;
+    const { transport, feedTransport, subjects, applier, clock, scheduler, logger, tracer } = dependencies;
+    const { start, position, membership, condition, damaged, removed } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
     // The Raft loop and the other parts need each other. So these parts get a reference that looks up the loop with
     // each message.
     const raft: ActorRef<RaftMessage> = { tell: (message) => this.#consensus.tell(message) };
     const view = (): NodeView => this.#consensus.view();
-    const common = { ...dependencies, raft, view };
 
     const electionTimeoutMs = options.tickMs * options.raft.electionTimeoutTicks;
     this.#lessor = createLessor(
       { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
-      { ...common, isAuthEnabled: () => view().condition.isAuthEnabled },
+      { raft, applier, clock, tracer, position, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
-    this.#quota = new QuotaActor({ ...options.quota, memberId }, common);
+    this.#quota = new QuotaActor({ ...options.quota, memberId }, { raft, condition });
+    const bulk = { transport: feedTransport, subjects, applier };
+    const { snapshotWindowChunks: windowChunks, snapshotBytesPerSecondMax: bytesPerSecondMax } = options;
+    this.#fetcher = new SnapshotFetcher(
+      { clusterId, memberId, windowChunks, bytesPerSecondMax, ...SNAPSHOT_TIMES },
+      { ...bulk, raft, clock, logger },
+    );
     this.#consensus = this.#createConsensus();
     const { peers } = this.#consensus;
     this.#integrity = new Integrity(
@@ -146,13 +160,14 @@ export class RaftNode {
         incarnation: start.incarnation,
         alarmClearing: options.quota.alarmClearing,
       },
-      { ...common, peers },
+      { transport, subjects, raft, view, peers, clock, logger, damaged },
     );
-    this.#integrity.opened(position);
-    this.#applyFailures = new ApplyFailures({ memberId }, common);
+    this.#integrity.monitor.opened(position);
+    this.#applyFailures = new ApplyFailures({ memberId }, { raft, view, clock, logger });
+    const retire = (why: string): void => scheduler.post(() => removed(why));
     this.#membership = new MembershipTasks(
       { ...options, memberId },
-      { ...common, peers, retire: (why) => scheduler.post(() => dependencies.removed(why)) },
+      { transport, subjects, raft, view, peers, logger, membership, retire },
     );
     const configuration = initialConfiguration(dependencies);
     this.#hasCluster = configuration.incoming.length > 0;
@@ -161,22 +176,22 @@ export class RaftNode {
 
     this.#largeAnswers = new LargeAnswers({ clock });
     this.#server = this.#createServer(raft);
-    this.#feed = new FeedServer({ clusterId, memberId }, { ...common, transport: feedTransport });
-    this.#maintenance = new MaintenanceServer({ memberId }, common);
-    this.#snapshots = createSnapshots(
-      { ...options, clusterId, memberId },
-      { ...common, transport: feedTransport },
-    );
+    this.#maintenance = maintenanceServer(memberId, { transport, subjects, applier, view });
+    this.#feed = new FeedServer({ clusterId, memberId }, { ...bulk, raft, view, clock, logger, tracer });
+    this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
+    this.#backups = backupServer(memberId, bulk);
     this.#slowTicker = new Ticker(
       { intervalMs: LEASE_SCAN_MS },
       { clock, scheduler, tick: () => this.#slowTick() },
     );
-    this.#compactionTicker = options.autoCompaction && autoCompactionTicker(options.autoCompaction, common);
+    this.#compactionTicker =
+      options.autoCompaction &&
+      autoCompactionTicker(options.autoCompaction, { raft, view, clock, scheduler, logger });
   }
 
   start(): void {
     this.#consensus.connect();
-    this.#snapshots.server.open();
+    this.#snapshots.open();
     this.#consensus.startTicking();
     this.#slowTicker.start();
     this.#compactionTicker?.start();
@@ -225,10 +240,10 @@ export class RaftNode {
   async leaveDamaged(why: string, withinMs: number): Promise<void> {
     this.#isLeaving = true;
     this.#closeServers();
-    this.#snapshots.server.close();
-    this.#integrity.announce(why);
+    this.#snapshots.close();
+    this.#integrity.monitor.announce(why);
     await this.handOver(withinMs);
-    this.#integrity.announce(why); // again, for the new leader
+    this.#integrity.monitor.announce(why); // again, for the new leader
   }
 
   /** Closes the servers first, then the loop. A request without an answer has an unknown outcome for its sender. */
@@ -236,8 +251,8 @@ export class RaftNode {
     this.#closeServers();
     this.#consensus.disconnect();
     this.#largeAnswers.close();
-    this.#snapshots.server.close();
-    this.#snapshots.fetcher.close();
+    this.#snapshots.close();
+    this.#fetcher.close();
     this.#consensus.stopTicking();
     this.#slowTicker[Symbol.dispose]();
     this.#compactionTicker?.[Symbol.dispose]();
@@ -289,20 +304,20 @@ export class RaftNode {
       case "together":
         return report.reports.forEach((each) => this.#report(each));
       case "feed":
-      case "history-result":
+      case "history-answer":
         return this.#feed.report(report);
       case "answer-parts":
         return this.#largeAnswers.report(report);
-      case "maintenance-result":
-        return this.#maintenance.report(report);
+      case "maintenance-answer":
+        return this.#maintenance.answer(report.id, report.bytes);
       case "snapshot-chunk":
-        return this.#snapshots.server.report(report);
+        return this.#snapshots.answer(report.id, report.chunk);
       case "backup-chunk":
-        return this.#snapshots.backups.report(report);
+        return this.#backups.answer(report.id, report.chunk);
       case "snapshot-written":
       case "snapshot-staged":
       case "snapshot-rejected":
-        return this.#snapshots.fetcher.report(report);
+        return this.#fetcher.report(report);
       case "scrubbed":
         return this.#integrity.scrubbed(report);
       case "answer-failed":
@@ -315,28 +330,18 @@ export class RaftNode {
         this.#applyFailures.report(report);
         break;
       case "applied":
-        this.#integrity.applied(report.position, report.effectHashes);
+        this.#integrity.monitor.applied(report.position, report.effectHashes);
         this.#expiredLeases.applied(report.position, report.leases);
         break;
       case "snapshot-installed":
-        this.#integrity.opened(report.position);
+        this.#integrity.monitor.opened(report.position);
         this.#applyFailures.stateReplaced();
         break;
       case "answers":
         // The next feed report holds the events of these proposals. Their traces end when Raft handles the answers.
         if (this.dependencies.tracer.enabled) this.#feed.nextTrace = this.#consensus.traceOf(report.answers);
         break;
-      case "persisted":
-      case "fetched":
-      case "compacted":
-      case "read-result":
-      case "lease-list":
-      case "lease-keys":
-      case "applied-durably":
-      case "store-compacted":
-      case "snapshot-opened":
-      case "snapshot-closed":
-        break;
+      default:
     }
     this.#consensus.tell(report);
   }
@@ -347,18 +352,15 @@ export class RaftNode {
       ticked: () => this.#slowTicker.nudge(),
       lessor: this.#lessor,
       quota: this.#quota,
-      snapshots: {
-        fetch: (effect) => this.#snapshots.fetcher.fetch(effect),
-        discard: (transfer) => this.#snapshots.fetcher.discard(transfer),
-      },
+      snapshots: this.#fetcher,
       toldRemoved: (by) => this.#membership.toldRemoved(by),
       integrity: {
         note: () => {
-          const effects = this.#integrity.digest;
+          const effects = this.#integrity.monitor.digest;
           return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailures.note };
         },
         heard: (from, started, note) => {
-          this.#integrity.heard(from, started, note);
+          this.#integrity.monitor.heard(from, started, note);
           this.#applyFailures.heard(from, note);
         },
       },
@@ -392,7 +394,7 @@ export class RaftNode {
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
-        answerPart: (request, reply) => this.#largeAnswers.ask(request, reply),
+        answerPart: (request, send) => this.#largeAnswers.ask(request, send),
         partsTransport: feedTransport,
       },
     );
@@ -415,7 +417,7 @@ export class RaftNode {
     this.#serving = true;
     this.#server.open();
     this.#feed.open();
-    this.#snapshots.backups.open();
+    this.#backups.open();
     this.#maintenance.open();
   }
 
@@ -423,12 +425,12 @@ export class RaftNode {
     this.#server.close();
     this.#feed.close();
     this.#maintenance.close();
-    this.#snapshots.backups.close();
+    this.#backups.close();
   }
 
   #showMembership(membership: Membership): void {
     this.#consensus.showMembership(membership);
     this.#membership.applied(membership);
-    this.#integrity.membershipApplied(membership.removed);
+    this.#integrity.monitor.membershipApplied(membership.removed);
   }
 }

@@ -7,7 +7,7 @@ import { dirname } from "node:path";
  * returns.
  */
 export function replaceFile(path: string, text: string): void {
-  writeSynced(`${path}.new`, text);
+  writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
   renameSync(`${path}.new`, path);
   syncDirectory(dirname(path));
 }
@@ -16,8 +16,7 @@ export function replaceFile(path: string, text: string): void {
 export async function replaceFileAsync(path: string, text: string): Promise<void> {
   await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
   await rename(`${path}.new`, path);
-  await using directory = await open(dirname(path), "r");
-  await directory.sync();
+  await syncDirectoryAsync(dirname(path));
 }
 
 /** Makes new and deleted names in a directory durable. */
@@ -30,12 +29,7 @@ export function syncDirectory(path: string): void {
   }
 }
 
-function writeSynced(path: string, text: string): void {
-  const file = openSync(path, "w", 0o600);
-  try {
-    writeFileSync(file, text);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  await using directory = await open(path, "r");
+  await directory.sync();
 }

@@ -31,7 +31,7 @@ export interface AnswerEncoderDependencies {
 
 type Encoded = Extract<Result, { readonly ok: true }>;
 
-/** The request that a response answers. */
+/** The request that is answered. */
 export interface AnswerFor {
   readonly answerAs: AnswerAs;
   readonly takesParts: TakesParts;
@@ -40,7 +40,7 @@ export interface AnswerFor {
 
 /** A larger answer is encoded in steps, and the gateway fetches it in parts. */
 const LARGE_ANSWER_BYTES = 1024 * 1024;
-/** Limit for all small answers in one response. Further answers are fetched in parts. */
+/** Limit for all small results in one answer. Further ones are fetched in parts. */
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 /** How often one step resumes the generator of an answer. A step takes one or two milliseconds. */
 const STEP_PARTS = 8;
@@ -63,7 +63,7 @@ export class AnswerEncoder {
     this.#nextId = options.firstAnswerId;
   }
 
-  /** Returns an encoder for the results of one response. */
+  /** Returns an encoder for the results of one answer. */
   begin(to: AnswerFor): ResultEncoder {
     const encoder = this.dependencies.encoder.as(to.answerAs);
     return new ResultEncoder(to, { encoder, large: (header, parts) => this.#begin(header, parts) });
@@ -114,7 +114,7 @@ export class AnswerEncoder {
   }
 }
 
-/** Encodes the results of one response. Small ones are encoded at once. */
+/** Encodes the results of one answer. Small ones are encoded at once. */
 export class ResultEncoder {
   #left = RESPONSE_BYTES_MAX;
 

@@ -1,4 +1,4 @@
-import type { ActorRef } from "@quorate/base";
+import { type ActorRef, messageOf } from "@quorate/base";
 import { isRequestFault } from "../disk/damage";
 import type { AnswerFailedReport } from "../messages/applier-messages";
 
@@ -10,7 +10,7 @@ import type { AnswerFailedReport } from "../messages/applier-messages";
  */
 export function answerFailed(reports: ActorRef<AnswerFailedReport>, what: string, error: unknown): string {
   if (!isRequestFault(error)) throw error;
-  const why = error instanceof Error ? error.message : String(error);
+  const why = messageOf(error);
   reports.tell({ kind: "answer-failed", what, why });
   return `the answer could not be made: ${why}`;
 }

@@ -5,7 +5,7 @@ import type { AnswerPartsReport } from "../messages/applier-messages";
 /** A gateway repeats its request as long as its client waits. After this long without a request the answer is dropped. */
 const FORGET_AFTER_MS = 60_000;
 
-type Reply = (response: Uint8Array) => void;
+type Send = (bytes: Uint8Array) => void;
 
 interface LargeAnswer {
   /** A part that has arrived at the gateway is `undefined`. */
@@ -14,7 +14,7 @@ interface LargeAnswer {
   complete: boolean;
   neededFrom: number;
   /** Requests that came before the answer was complete. They wait because the total size was not known. */
-  waiting: { readonly index: number; readonly reply: Reply }[];
+  waiting: { readonly index: number; readonly send: Send }[];
   askedAt: number;
   forgetting: Timer | undefined;
 }
@@ -43,18 +43,18 @@ export class LargeAnswers {
     answer.complete = true;
     const { waiting } = answer;
     answer.waiting = [];
-    for (const { index, reply } of waiting) reply(partOf(answer, index));
+    for (const { index, send } of waiting) send(partOf(answer, index));
   }
 
-  ask({ answer: id, index, neededFrom }: AnswerPartRequest, reply: Reply): void {
+  ask({ answer: id, index, neededFrom }: AnswerPartRequest, send: Send): void {
     const answer = this.#answers.get(id);
-    if (answer === undefined) return reply(encodeAnswerPart({ totalBytes: 0, content: EMPTY_BYTES }));
+    if (answer === undefined) return send(encodeAnswerPart({ totalBytes: 0, content: EMPTY_BYTES }));
     answer.askedAt = this.dependencies.clock.now();
     const arrived = Math.min(neededFrom, answer.parts.length);
     for (; answer.neededFrom < arrived; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
     if (neededFrom > index) return this.#forget(id, answer);
-    if (answer.complete) reply(partOf(answer, index));
-    else answer.waiting.push({ index, reply });
+    if (answer.complete) send(partOf(answer, index));
+    else answer.waiting.push({ index, send });
   }
 
   close(): void {

@@ -40,7 +40,7 @@ function build() {
 }
 
 function answerTo(id: number): ApplierReport {
-  return { kind: "read-result", id, response: new Uint8Array(0), index: 0 };
+  return { kind: "read-answer", id, bytes: new Uint8Array(0), index: 0 };
 }
 
 function appliedReport(isSyncing: boolean): ApplierReport {

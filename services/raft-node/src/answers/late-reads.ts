@@ -48,7 +48,7 @@ export class LateReads implements ActorRef<ApplierMessage> {
     switch (report.kind) {
       case "together":
         return report.reports.forEach((one) => this.#note(one));
-      case "read-result":
+      case "read-answer":
         return void this.#waiting.delete(report.id);
       case "applied":
         this.#lastApplied = report.position.index;

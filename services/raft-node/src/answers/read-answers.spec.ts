@@ -48,8 +48,8 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
     ),
     reports: {
       tell: (report) => {
-        if (report.kind !== "read-result") throw new Error(report.why);
-        const answer = decodeNodeAnswer(report.response);
+        if (report.kind !== "read-answer") throw new Error(report.why);
+        const answer = decodeNodeAnswer(report.bytes);
         answered.set(report.id, answer.kind === "results" ? answer.results : []);
       },
     },

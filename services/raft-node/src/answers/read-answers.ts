@@ -31,7 +31,7 @@ export interface ReadAnswersDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */
   readonly state: { readonly stateMachine: Pick<StateMachine, "read" | "position"> };
   readonly encoder: AnswerEncoder;
-  readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-result" | "answer-failed" }>>;
+  readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-answer" | "answer-failed" }>>;
   readonly clock: Clock;
   /** Default: new memory for each answer. */
   readonly memory?: AnswerMemory;
@@ -188,8 +188,8 @@ export class ReadAnswers {
   }
 
   #tell({ message: { id }, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
-    const response = encodeReadResults(results, this.dependencies.memory?.take);
-    this.dependencies.reports.tell({ kind: "read-result", id, response, index });
+    const bytes = encodeReadResults(results, this.dependencies.memory?.take);
+    this.dependencies.reports.tell({ kind: "read-answer", id, bytes, index });
   }
 }
 

@@ -58,7 +58,7 @@ function build() {
       const request = encodeReadRequest({ reads: [read], serializable: true });
       actor.receive({ kind: "read", id: 1, minIndex: minIndex as LogIndex, raftTerm: TERM, request });
       const report = reports.shift();
-      const answer = report && decodeNodeAnswer(report.response);
+      const answer = report && decodeNodeAnswer(report.bytes);
       const result = answer?.kind === "results" ? answer.results[0] : undefined;
       if (result?.ok !== true) return undefined;
       const { kvs, header } = etcdserverpb.RangeResponse.decode(result.bytes);

@@ -7,7 +7,7 @@ import type { AnswerFailedReport, ApplierMessage, ApplierReport } from "../messa
 import { ReadAnswers, type ReadAnswersOptions } from "./read-answers";
 
 export type ReaderMessage = Extract<ApplierMessage, { kind: "read" }>;
-export type ReaderReport = Extract<ApplierReport, { kind: "read-result" }>;
+export type ReaderReport = Extract<ApplierReport, { kind: "read-answer" }>;
 
 export interface ReaderOptions extends ReadAnswersOptions {
   readonly clusterId: bigint;
@@ -40,7 +40,7 @@ export class ReaderActor implements Actor<ReaderMessage> {
     // The reader answers only ranges, and these are never sent in parts.
     const reports = { tell: (): void => undefined };
     const encoder = new ResponseEncoder(options);
-    this.#encoder = new AnswerEncoder({ firstAnswerId: 0n }, { ...dependencies, encoder, reports });
+    this.#encoder = new AnswerEncoder({ firstAnswerId: 0n }, { clock: dependencies.clock, encoder, reports });
   }
 
   receive(message: ReaderMessage): void {
@@ -69,7 +69,7 @@ export class ReaderActor implements Actor<ReaderMessage> {
       // The engine shows the newest version of each row. The rows are consistent only if nothing was applied meanwhile.
       if (loadPosition(view).index !== index) continue;
       const [report] = reports;
-      return report?.kind === "read-result" ? report : undefined;
+      return report?.kind === "read-answer" ? report : undefined;
     }
     return undefined;
   }

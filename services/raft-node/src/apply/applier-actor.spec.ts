@@ -117,7 +117,7 @@ describe("ApplierActor", () => {
     expect(applied).toMatchObject({ position: { index: 3, term: 3, revision: 5 } });
     if (answers?.kind !== "answers") throw new Error("no answers");
     expect(answers.answers.map(({ index, term }) => [index, term])).toEqual([[2, 3]]);
-    const response = decodeNodeAnswer(answers.answers[0]!.response);
+    const response = decodeNodeAnswer(answers.answers[0]!.bytes);
     if (response.kind !== "results") throw new Error("no results");
     const revisions = response.results.map((result) => {
       if (!result.ok) throw new Error("a put failed");
@@ -190,8 +190,8 @@ describe("ApplierActor", () => {
         actor.receive({ kind: "history", id: 1, request });
         actor.turnEnded();
         const report = reports.at(-1);
-        if (report?.kind !== "history-result") return undefined;
-        const response = decodeHistoryResponse(report.response);
+        if (report?.kind !== "history-answer") return undefined;
+        const response = decodeHistoryResponse(report.bytes);
         return response.kind === "events" ? response.events.map(({ key }) => key).join() : response.kind;
       };
       return { reports, time, history, machine: state.stateMachine };
@@ -239,8 +239,8 @@ describe("ApplierActor", () => {
     apply(actor, [entry(2, [put("a", "new")])]);
     actor.turnEnded();
     const result = reports.at(-1);
-    if (result?.kind !== "read-result") throw new Error("no result");
-    const response = decodeNodeAnswer(result.response);
+    if (result?.kind !== "read-answer") throw new Error("no result");
+    const response = decodeNodeAnswer(result.bytes);
     if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
     expect(result.id).toBe(7);
     expect(etcdserverpb.RangeResponse.decode(response.results[0].bytes).kvs[0]?.value).toEqual(
@@ -255,7 +255,7 @@ describe("ApplierActor", () => {
     actor.turnEnded();
     const [answers] = reports;
     if (answers?.kind !== "answers") throw new Error("no answers");
-    const named = answers.answers.map(({ response }) => {
+    const named = answers.answers.map(({ bytes: response }) => {
       const decoded = decodeNodeAnswer(response);
       if (decoded.kind !== "results" || !decoded.results[0]?.ok) throw new Error("no results");
       return etcdserverpb.PutResponse.decode(decoded.results[0].bytes).header?.memberId;
@@ -270,8 +270,8 @@ describe("ApplierActor", () => {
     actor.receive({ kind: "read", id: 1, minIndex: 0 as LogIndex, raftTerm: TERM, request });
     actor.turnEnded();
     const result = reports.at(-1);
-    if (result?.kind !== "read-result") throw new Error("no result");
-    const response = decodeNodeAnswer(result.response);
+    if (result?.kind !== "read-answer") throw new Error("no result");
+    const response = decodeNodeAnswer(result.bytes);
     if (response.kind !== "results" || !response.results[0]?.ok) throw new Error("no results");
     const { header } = etcdserverpb.RangeResponse.decode(response.results[0].bytes);
     expect(String(header?.memberId)).toBe("8");
@@ -284,7 +284,7 @@ describe("ApplierActor", () => {
     const [answers, applied] = reports;
     expect(applied).toMatchObject({ position: { index: 1, revision: 1 } });
     if (answers?.kind !== "answers") throw new Error("no answers");
-    expect(decodeNodeAnswer(answers.answers[0]!.response)).toEqual({ kind: "results", results: [] });
+    expect(decodeNodeAnswer(answers.answers[0]!.bytes)).toEqual({ kind: "results", results: [] });
   });
 
   it("answers a physical compaction at once too, so that other writes in the batch do not wait", () => {
@@ -377,8 +377,8 @@ describe("an exception while one answer is made", () => {
     read(actor, 7, 1, "not cached");
     actor.turnEnded();
     const result = reports.at(-1);
-    if (result?.kind !== "read-result") throw new Error("no result");
-    expect(decodeNodeAnswer(result.response)).toMatchObject({
+    if (result?.kind !== "read-answer") throw new Error("no result");
+    expect(decodeNodeAnswer(result.bytes)).toMatchObject({
       results: [
         { ok: false, failure: { code: "internal", detail: "the answer could not be made: planted" } },
       ],
@@ -387,7 +387,7 @@ describe("an exception while one answer is made", () => {
   });
 
   it.each<[string, ApplierMessage]>([
-    ["a chunk of a backup", { kind: "backup-read", id: 1, transfer: 1, sequence: 0, since: 0 }],
+    ["a backup", { kind: "backup-read", id: 1, transfer: 1, sequence: 0, since: 0 }],
     ["a snapshot", { kind: "snapshot-open", to: 2n as MemberId, transfer: 1 }],
     ["a hash", { kind: "maintenance", id: 1, raftTerm: TERM, query: { kind: "hash" }, timeoutMs: 60_000 }],
   ])("ends only that answer, and the next entries are applied: %s", (what, message) => {

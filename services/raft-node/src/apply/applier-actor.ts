@@ -20,8 +20,6 @@ import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
 
-export type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-
 export interface ApplierOptions extends ReadAnswersOptions, AnswerEncoderOptions {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
@@ -80,31 +78,38 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     private readonly options: ApplierOptions,
     given: ApplierDependencies,
   ) {
-    const dependencies = { meters: new ThreadMeters(), ...given };
-    this.dependencies = dependencies;
-    this.#entries = new EntryApplier(options, {
-      ...dependencies,
-      applied: (applied) => this.#applied(applied),
-    });
-    this.#batch = dependencies.state.store.batch();
+    const { state, marks, deaths, reports, clock, meters = new ThreadMeters() } = given;
+    this.dependencies = { ...given, meters };
+    const applied = (batch: Applied): void => this.#applied(batch);
+    this.#entries = new EntryApplier(options, { state, marks, deaths, reports, clock, meters, applied });
+    this.#batch = state.store.batch();
     const encoder = new ResponseEncoder(options);
-    this.#answerEncoder = new AnswerEncoder(options, { ...dependencies, encoder });
-    const kept = new KeptHistory(dependencies.clock);
+    this.#answerEncoder = new AnswerEncoder(options, { encoder, reports, clock });
+    const kept = new KeptHistory(clock);
     this.#kept = kept;
-    this.#feed = new FeedSource({ ...dependencies, kept });
-    this.#background = new BackgroundWork(options.background, { ...dependencies, encoder, kept });
-    this.#memory = new AnswerMemory(dependencies);
+    this.#feed = new FeedSource({ state, reports, kept });
+    this.#background = new BackgroundWork(options.background, {
+      state,
+      reports,
+      clock,
+      meters,
+      encoder,
+      kept,
+    });
+    this.#memory = new AnswerMemory({ clock });
     this.#readAnswers = new ReadAnswers(options, {
-      ...dependencies,
+      state,
+      reports,
+      clock,
       encoder: this.#answerEncoder,
       memory: this.#memory,
     });
-    const { state } = dependencies;
     if (options.scrubIntervalMs === undefined) return;
     this.#scrub = new Scrub(
       { database: "state", intervalMs: options.scrubIntervalMs },
       {
-        ...dependencies,
+        reports,
+        clock,
         begin: () => new StatePass(state.store),
         bytes: () => state.stateMachine.condition.storedBytes,
       },
@@ -268,11 +273,11 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       try {
         return encoder.outcome(outcome);
       } catch (error) {
-        const detail = `the request was carried out, but ${this.#answerFailed("a write", error)}`;
+        const detail = `the request was carried out, but ${answerFailed(this.dependencies.reports, "a write", error)}`;
         return { ok: false, failure: { code: "internal", detail } };
       }
     });
-    return { index, term, response: encodeNodeAnswer({ kind: "results", results }) };
+    return { index, term, bytes: encodeNodeAnswer({ kind: "results", results }) };
   }
 
   #answerReads(): void {
@@ -280,7 +285,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const waiting: ReadMessage[] = [];
     for (const read of this.#reads) {
       if (read.minIndex > applied) waiting.push(read);
-      else this.#guard(`a ${read.kind} request`, () => this.#read(read));
+      else this.#tryRead(read);
     }
     this.#reads = waiting;
   }
@@ -302,17 +307,13 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     }
   }
 
-  /** Runs the work for one answer. An exception ends only this answer, unless this member must not go on. */
-  #guard(what: string, answer: () => void): void {
+  /** An exception ends only this answer, unless this member must not go on. */
+  #tryRead(message: ReadMessage): void {
     try {
-      answer();
+      this.#read(message);
     } catch (error) {
-      this.#answerFailed(what, error);
+      answerFailed(this.dependencies.reports, `a ${message.kind} request`, error);
     }
-  }
-
-  #answerFailed(what: string, error: unknown): string {
-    return answerFailed(this.dependencies.reports, what, error);
   }
 
   #sizeOnDisk(): number {

@@ -74,10 +74,10 @@ class Bench {
 
   /** The answer to a request: bytes, or an error. */
   answer(id: number): Uint8Array | string | undefined {
-    const results = this.reports.filter((report) => report.kind === "maintenance-result");
+    const results = this.reports.filter((report) => report.kind === "maintenance-answer");
     const report = results.find((each) => each.id === id);
     if (report === undefined) return undefined;
-    const answer = decodeNodeAnswer(report.response);
+    const answer = decodeNodeAnswer(report.bytes);
     if (answer.kind === "refused") return answer.refusal.reason;
     const [result] = answer.results;
     return result!.ok ? result!.bytes : result!.failure.code;
@@ -129,7 +129,7 @@ describe("BackgroundWork", () => {
     expect(sizes.length).toBeGreaterThan(8);
     expect(sizes).toEqual([...sizes].sort((a, b) => b - a));
     expect(sizes.at(-1)).toBe(bench.stateMachine.condition.storedBytes);
-    expect(bench.reports.at(-1)!.kind).toBe("maintenance-result");
+    expect(bench.reports.at(-1)!.kind).toBe("maintenance-answer");
   });
 
   it("does not answer before a compaction survives a power loss", () => {

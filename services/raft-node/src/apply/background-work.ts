@@ -84,9 +84,11 @@ export class BackgroundWork {
     private readonly dependencies: BackgroundWorkDependencies,
   ) {
     this.#keyCounting = new KeyCounting(options, dependencies);
+    const { state, clock, reports } = dependencies;
     this.#usage = new UsageQueries({
-      ...dependencies,
-      failed: (error) => answerFailed(dependencies.reports, "the size of a prefix", error),
+      state,
+      clock,
+      failed: (error) => answerFailed(reports, "the size of a prefix", error),
     });
     this.#compacting = true; // the first step finds out whether a compaction was interrupted
     this.#schedule();
@@ -259,14 +261,14 @@ export class BackgroundWork {
   }
 
   #answer(id: number, result: Result): void {
-    const response = encodeNodeAnswer({ kind: "results", results: [result] });
-    this.dependencies.reports.tell({ kind: "maintenance-result", id, response });
+    const bytes = encodeNodeAnswer({ kind: "results", results: [result] });
+    this.dependencies.reports.tell({ kind: "maintenance-answer", id, bytes });
   }
 
   #refuse({ id, raftTerm: term }: { readonly id: number; readonly raftTerm: Term }): void {
     const refusal = { reason: "overloaded", term, leader: undefined } as const;
-    const response = encodeNodeAnswer({ kind: "refused", refusal });
-    this.dependencies.reports.tell({ kind: "maintenance-result", id, response });
+    const bytes = encodeNodeAnswer({ kind: "refused", refusal });
+    this.dependencies.reports.tell({ kind: "maintenance-answer", id, bytes });
   }
 }
 

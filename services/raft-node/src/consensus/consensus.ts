@@ -19,7 +19,7 @@ import { CampaignProbe } from "./campaign-probe";
 import { CommitNotices } from "./commit-notices";
 import { EntryTraces } from "./entry-traces";
 import { HeartbeatSaver } from "./heartbeat-saver";
-import { describeLeader, LeaderNotices } from "./leader-notices";
+import { LeaderNotices } from "./leader-notices";
 import { PeerLink, type PeerLinkDependencies } from "./peer-link";
 import { RaftActor, type RaftActorDependencies } from "./raft-actor";
 import type { NodeView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
@@ -305,7 +305,12 @@ export class Consensus implements ActorRef<RaftMessage> {
     const seen = leader === undefined ? this.#lastLeader : `${leader}@${term}`;
     if (seen !== this.#lastLeader) this.leaders += 1;
     this.#lastLeader = seen;
-    this.dependencies.logger.info("leadership", { role, term, leader: describeLeader(leader), established });
+    this.dependencies.logger.info("leadership", {
+      role,
+      term,
+      leader: leader === undefined ? "none" : hexId(leader),
+      established,
+    });
     this.#heartbeats.leadershipChanged();
     this.#campaignProbe.changed(leadership);
     this.#leaderNotices.changed(leadership);

@@ -1,4 +1,3 @@
-import { hexId } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
 import {
@@ -102,8 +101,4 @@ export class LeaderNotices {
     const member = tryDecode(decodeLeaderNotice, payload)?.member;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);
   }
-}
-
-export function describeLeader(leader: MemberId | undefined): string {
-  return leader === undefined ? "none" : hexId(leader);
 }

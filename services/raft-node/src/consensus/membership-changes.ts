@@ -69,12 +69,12 @@ export class MembershipChanges {
     this.#foundedIn = view.term;
     this.#propose({ changeId: 0n, change: { kind: "found", clusterId, members: founders } }, view.term, {
       ...NOBODY,
-      answer: (response) => this.#foundingAnswered(response),
+      answer: (bytes) => this.#foundingAnswered(bytes),
     });
   }
 
-  #foundingAnswered(response: Uint8Array): void {
-    if (decodeNodeAnswer(response).kind === "refused") this.#foundedIn = undefined;
+  #foundingAnswered(bytes: Uint8Array): void {
+    if (decodeNodeAnswer(bytes).kind === "refused") this.#foundedIn = undefined;
   }
 
   /** Called on the leader, once every member can apply `version`. A second call does no harm. */

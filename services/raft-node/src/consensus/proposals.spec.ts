@@ -32,7 +32,7 @@ describe("Proposals", () => {
     expect(proposals.pendingAnswers([at(3, 6), at(3, 7)])).toEqual([
       { index: 7, answerAs: undefined, takesParts: false },
     ]);
-    const answer = { ...at(3, 7), response: RESPONSE };
+    const answer = { ...at(3, 7), bytes: RESPONSE };
     proposals.answered([answer, answer]);
     expect(answers).toEqual([RESPONSE]);
     expect(proposals.size).toBe(0);
@@ -61,7 +61,7 @@ describe("Proposals", () => {
     expect(proposals.pendingAnswers([at(3, 7)])).toEqual([
       { index: 7, answerAs: undefined, takesParts: false },
     ]);
-    proposals.answered([{ ...at(3, 7), response: RESPONSE }]);
+    proposals.answered([{ ...at(3, 7), bytes: RESPONSE }]);
     expect(older).toEqual([RESPONSE]);
     expect(refusedBy(newer)).toMatchObject({ refusal: { reason: "superseded" } });
   });

@@ -114,12 +114,12 @@ export class Proposals {
   }
 
   answered(answers: readonly Answer[]): void {
-    for (const { index, response } of answers) {
+    for (const { index, bytes } of answers) {
       const winner = this.#pending.get(index)?.[0];
       if (winner === undefined) continue;
       this.#pending.delete(index);
       winner.span?.end(undefined);
-      winner.answer(response);
+      winner.answer(bytes);
     }
   }
 }

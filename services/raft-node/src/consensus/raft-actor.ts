@@ -181,8 +181,8 @@ export class RaftActor implements Actor<RaftMessage> {
         return lessor.tell(message);
       case "answers":
         return this.#proposals.answered(message.answers);
-      case "read-result":
-        return this.#reads.answered(message.id, message.response, message.index);
+      case "read-answer":
+        return this.#reads.answered(message.id, message.bytes, message.index);
       default:
         assertNever(message);
     }

@@ -22,7 +22,7 @@ interface EarlyRead {
   /** The id for the applier. A new question gets another one, because two threads may answer the first. */
   readonly question: number;
   /** With the last entry that its state includes. */
-  answer: { readonly response: Uint8Array; readonly index: number } | undefined;
+  answer: { readonly bytes: Uint8Array; readonly index: number } | undefined;
 }
 
 /** Counts since the start. Each request is a batch of reads. */
@@ -134,16 +134,16 @@ export class Reads {
   }
 
   /** @param index The last entry that the state of this answer includes. */
-  answered(id: number, response: Uint8Array, index: number): void {
+  answered(id: number, bytes: Uint8Array, index: number): void {
     if (this.#early?.question === id) {
-      this.#early.answer = { response, index };
+      this.#early.answer = { bytes, index };
       return this.#settleEarly(this.#early);
     }
     const reading = this.#reading.get(id);
     if (reading === undefined) return;
     this.#reading.delete(id);
     reading.span?.end(undefined);
-    reading.answer(response);
+    reading.answer(bytes);
   }
 
   /** Needs both the answer and the read index. */
@@ -151,7 +151,7 @@ export class Reads {
     const reading = this.#reading.get(id);
     if (reading === undefined || answer === undefined) return;
     this.#early = undefined;
-    if (answer.index >= reading.minIndex) this.answered(id, answer.response, answer.index);
+    if (answer.index >= reading.minIndex) this.answered(id, answer.bytes, answer.index);
     else this.#ask(id, reading);
   }
 

@@ -64,7 +64,6 @@ export class Scrub {
 
   /** Reads the new database from its beginning. */
   resume(): void {
-    if (!this.#isPaused) return;
     this.#isPaused = false;
   }
 

@@ -1,5 +1,5 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
-import type { MemberId, RaftStatus, Term } from "@quorate/raft";
+import { type MemberId, type RaftStatus, type Term, membersOf } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import {
@@ -120,7 +120,7 @@ export class CorruptionMonitor {
   announce(why: string): void {
     const { memberId, incarnation } = this.options;
     const senderDamaged = { incarnation, why };
-    for (const to of membersOf(this.dependencies.view().raft)) {
+    for (const to of membersOf(this.dependencies.view().raft.configuration)) {
       if (to !== memberId) this.dependencies.peers.note(to, { senderDamaged });
     }
   }
@@ -228,7 +228,7 @@ export class CorruptionMonitor {
 
   #adjustAlarms(raft: RaftStatus): void {
     if (this.#proposing) return;
-    const members = membersOf(raft);
+    const members = membersOf(raft.configuration);
     const active = this.#corruptAlarms();
     const wanted: bigint[] = [...this.#damaged.keys()].filter((id) => members.includes(id));
     if (this.#decision === "stopped") wanted.push(NOBODY);
@@ -270,9 +270,4 @@ export class CorruptionMonitor {
 
 function request(action: AlarmRequest["action"], memberId: bigint): AlarmRequest {
   return { action, type: "corrupt", memberId };
-}
-
-function membersOf({ configuration }: RaftStatus): readonly MemberId[] {
-  const { incoming, outgoing, learners } = configuration;
-  return [...new Set([...incoming, ...outgoing, ...learners])];
 }

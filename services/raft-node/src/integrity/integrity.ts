@@ -1,7 +1,6 @@
 import type { MemberId } from "@quorate/raft";
-import type { AppliedPosition } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import type { EffectDigest, IntegrityNote, IntegrityStatus, Subjects } from "@quorate/wire";
+import type { IntegrityStatus, Subjects } from "@quorate/wire";
 import type { AlarmClearing } from "../space/quota-actor";
 import { CorruptionMonitor, type CorruptionMonitorDependencies } from "./corruption-monitor";
 import { HashCheck } from "./hash-check";
@@ -22,7 +21,7 @@ export interface IntegrityDependencies extends CorruptionMonitorDependencies {
 
 /** All checks for damage, except the checksums of each read, and their results on the main thread. */
 export class Integrity {
-  readonly #monitor: CorruptionMonitor;
+  readonly monitor: CorruptionMonitor;
   readonly #hashCheck: HashCheck;
   #scrubs: Readonly<Record<ScrubReport["database"], number>> = { state: 0, log: 0 };
 
@@ -34,15 +33,19 @@ export class Integrity {
     },
     private readonly dependencies: IntegrityDependencies,
   ) {
-    this.#monitor = new CorruptionMonitor(options, dependencies);
+    const { transport, subjects, clock, logger, view } = dependencies;
+    this.monitor = new CorruptionMonitor(options, dependencies);
     this.#hashCheck = new HashCheck(
       { memberId: options.memberId, everyMs: options.corruptCheckMs },
-      { ...dependencies, judged: (verdict, why) => this.#monitor.judged(verdict, why) },
+      {
+        transport,
+        subjects,
+        clock,
+        logger,
+        view,
+        judged: (verdict, why) => this.monitor.judged(verdict, why),
+      },
     );
-  }
-
-  get digest(): EffectDigest | undefined {
-    return this.#monitor.digest;
   }
 
   get status(): IntegrityStatus {
@@ -50,30 +53,9 @@ export class Integrity {
     return { stateScrubs: state, logScrubs: log, hashChecks: this.#hashCheck.rounds };
   }
 
-  heard(from: MemberId, incarnation: number, note: IntegrityNote): void {
-    this.#monitor.heard(from, incarnation, note);
-  }
-
-  opened(position: AppliedPosition): void {
-    this.#monitor.opened(position);
-  }
-
-  applied(position: AppliedPosition, effectHashes: readonly number[]): void {
-    this.#monitor.applied(position, effectHashes);
-  }
-
-  membershipApplied(removed: readonly MemberId[]): void {
-    this.#monitor.membershipApplied(removed);
-  }
-
   scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {
     this.#scrubs = { ...this.#scrubs, [database]: this.#scrubs[database] + 1 };
-    this.dependencies.logger.info("scrub complete: no damage found", {
-      database,
-      rows,
-      bytes,
-      tookMs,
-    });
+    this.dependencies.logger.info("scrub complete: no damage found", { database, rows, bytes, tookMs });
   }
 
   /** @param sound Called once this member may serve. That is at once, unless it must compare its state first. */
@@ -85,12 +67,8 @@ export class Integrity {
     });
   }
 
-  announce(why: string): void {
-    this.#monitor.announce(why);
-  }
-
   tick(): void {
-    this.#monitor.tick();
+    this.monitor.tick();
     this.#hashCheck.tick();
   }
 }

@@ -25,7 +25,7 @@ export class LeaseQueryBatch {
     this.#missing = queries.length;
   }
 
-  /** The member id for the header of the response. */
+  /** The member id for the header of the answer. */
   get answerAs(): AnswerAs {
     return this.requester.answerAs;
   }

@@ -221,8 +221,8 @@ export class LessorActor implements Actor<LessorMessage> {
     const settle = (keys: Keys | undefined): void => {
       const { revision } = this.#position;
       const remainingSeconds = lease === undefined ? -1 : Math.trunc(leftMs / 1000);
-      const response = { revision, id, remainingSeconds, grantedSeconds: lease?.ttlSeconds ?? 0 };
-      const bytes = this.#encoderFor(waiter).leaseTimeToLive(response, this.#view.term);
+      const result = { revision, id, remainingSeconds, grantedSeconds: lease?.ttlSeconds ?? 0 };
+      const bytes = this.#encoderFor(waiter).leaseTimeToLive(result, this.#view.term);
       if (keys === undefined) this.#settle(waiter, { ok: true, bytes });
       else this.#settle(waiter, { ...keys, bytes: Buffer.concat([bytes, keys.bytes]) });
     };
@@ -297,8 +297,8 @@ export class LessorActor implements Actor<LessorMessage> {
 
   /** @param refused Called if the entry certainly has no effect, while this member still leads the term. */
   #propose(term: Term, commands: readonly RawCommand[], refused?: () => void, span?: RequestSpan): void {
-    const answer = (response: Uint8Array): void => {
-      if (term === this.#leading && hasFailed(decodeNodeAnswer(response))) refused?.();
+    const answer = (bytes: Uint8Array): void => {
+      if (term === this.#leading && hasFailed(decodeNodeAnswer(bytes))) refused?.();
     };
     this.dependencies.raft.tell({
       kind: "propose",

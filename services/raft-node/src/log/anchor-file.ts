@@ -1,6 +1,6 @@
 import { closeSync, fdatasyncSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate/storage";
+import { StorageOpenError, StorageWriteError, type AnchorMedium, syncDirectory } from "@quorate/storage";
 
 /** The anchor's slots, in a file of the member's directory beside the databases. Only the thread that opened it may use it. */
 export class AnchorFile implements AnchorMedium {
@@ -44,12 +44,7 @@ export class AnchorFile implements AnchorMedium {
     this.#descriptor = openSync(this.place, "wx+", 0o600);
     writeAll(this.#descriptor, bytes, offset);
     fsyncSync(this.#descriptor);
-    const directory = openSync(dirname(this.place), "r");
-    try {
-      fsyncSync(directory);
-    } finally {
-      closeSync(directory);
-    }
+    syncDirectory(dirname(this.place));
   }
 }
 

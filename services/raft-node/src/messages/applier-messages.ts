@@ -55,11 +55,11 @@ export type ApplierMessage =
     }
   | SnapshotMessage;
 
-/** An encoded ProposeResponse for the entry at `index`, which was applied with `term`. */
+/** The encoded answer for the entry at `index`, which was applied with `term`. */
 export interface Answer {
   readonly index: LogIndex;
   readonly term: Term;
-  readonly response: Uint8Array;
+  readonly bytes: Uint8Array;
 }
 
 export type ApplierReport =
@@ -82,11 +82,11 @@ export type ApplierReport =
   /** Everything up to `index` survives a power loss. */
   | { readonly kind: "applied-durably"; readonly index: LogIndex }
   | { readonly kind: "answers"; readonly answers: readonly Answer[] }
-  /** The memory of `response` belongs to nobody else. It may be larger. */
+  /** The memory of `bytes` belongs to nobody else. It may be larger. */
   | {
-      readonly kind: "read-result";
+      readonly kind: "read-answer";
       readonly id: number;
-      readonly response: Uint8Array;
+      readonly bytes: Uint8Array;
       /** The last entry that the state of this answer includes. */
       readonly index: number;
     }
@@ -111,9 +111,9 @@ export interface CompactionReport {
 
 /** An encoded ReadResponse with one result. */
 export interface MaintenanceReport {
-  readonly kind: "maintenance-result";
+  readonly kind: "maintenance-answer";
   readonly id: number;
-  readonly response: Uint8Array;
+  readonly bytes: Uint8Array;
 }
 
 /** "bare": only the revision of the store, without events. */
@@ -123,7 +123,7 @@ export type FeedMode = "off" | "bare" | "full";
 export type FeedReport =
   /** `batch`: the encoded FeedBatch with the events. `undefined`: no fan-out wants events. */
   | { readonly kind: "feed"; readonly span: FeedSpan; readonly batch: Uint8Array | undefined }
-  | { readonly kind: "history-result"; readonly id: number; readonly response: Uint8Array };
+  | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
 
 /** An entry that this member must answer. */
 export interface PendingAnswer {

@@ -82,7 +82,7 @@ export interface LeadershipChange {
 
 /** The sender of a request. `answer` is called once at most, and never if the outcome is not known here. */
 export interface Requester {
-  readonly answer: (response: Uint8Array) => void;
+  readonly answer: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
   readonly answerAs?: AnswerAs;
   readonly takesParts?: TakesParts;

@@ -43,7 +43,7 @@ export interface NodeServerDependencies {
   readonly metrics: () => string;
   readonly expiredLeases: Pick<ExpiredLeases, "after">;
   /** Returns a part of a large answer of this member. */
-  readonly answerPart: (request: AnswerPartRequest, reply: (response: Uint8Array) => void) => void;
+  readonly answerPart: (request: AnswerPartRequest, send: (bytes: Uint8Array) => void) => void;
   /** Sends the parts of large answers, so that Raft's messages do not wait behind them. */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
@@ -140,8 +140,8 @@ export class NodeServer {
 
   #answerPart(part: AnswerPartRequest, reply: string | undefined): void {
     const { answerPart, partsTransport } = this.dependencies;
-    answerPart(part, (response) => {
-      if (reply !== undefined) partsTransport.publish(reply, response, { lasting: true });
+    answerPart(part, (bytes) => {
+      if (reply !== undefined) partsTransport.publish(reply, bytes, { lasting: true });
     });
   }
 
@@ -192,10 +192,10 @@ export class NodeServer {
 
   #answerTo({ reply }: InboundMessage, waits?: RequestWaits): Requester["answer"] {
     const { transport } = this.dependencies;
-    return (response) => {
+    return (bytes) => {
       const headers = waits?.headers;
       if (reply !== undefined)
-        transport.publish(reply, response, { lasting: true, ...(headers && { headers }) });
+        transport.publish(reply, bytes, { lasting: true, ...(headers && { headers }) });
     };
   }
 }

@@ -16,8 +16,8 @@ import {
   type SnapshotChunk,
 } from "@quorate/wire";
 import { AppliedState } from "../disk/applied-state";
-import { BackupServer } from "./backup-server";
 import { SnapshotHandler } from "./snapshot-handler";
+import { backupServer } from "./chunk-servers";
 
 const MEMBER = 0xa1n as MemberId;
 
@@ -34,20 +34,17 @@ function build() {
       state,
       reports: {
         tell: (report) => {
-          if (report.kind === "backup-chunk") server.report(report);
+          if (report.kind === "backup-chunk") server.answer(report.id, report.chunk);
         },
       },
       clock: time,
     },
   );
-  const server = new BackupServer(
-    { memberId: MEMBER, requestsMax: 4 },
-    {
-      transport: network.connect("member"),
-      subjects,
-      applier: { tell: (message) => lane.receive(message, () => undefined) },
-    },
-  );
+  const server = backupServer(MEMBER, {
+    transport: network.connect("member"),
+    subjects,
+    applier: { tell: (message) => lane.receive(message, () => undefined) },
+  });
   server.open();
   const gateway = network.connect("gateway");
   const subject = subjects.node(MEMBER, "backup");

@@ -1,16 +1,19 @@
 import { type ActorRef, assertNever, type Clock } from "@quorate/base";
+import { firstEventRow, type Revision } from "@quorate/mvcc";
+import type { MemberId } from "@quorate/raft";
+import { encodeSnapshotGone } from "@quorate/wire";
+import {
+  FULL_BACKUP_COLUMNS,
+  INCREMENTAL_BACKUP_COLUMNS,
+  SNAPSHOT_COLUMNS,
+  withoutTokenKey,
+} from "@quorate/state-machine";
 import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";
-import { BackupViews } from "./backup-views";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";
-import { SnapshotViews } from "./snapshot-views";
-
-export interface SnapshotLaneOptions {
-  /** Bytes of keys and values in a chunk. */
-  readonly chunkBytesMax: number;
-  readonly windowChunks: number;
-}
+import { HeldViews, type ChunkOptions } from "./held-views";
+import type { ChunkRowsOptions } from "./chunk-rows";
 
 export interface SnapshotLaneDependencies {
   readonly state: AppliedState;
@@ -18,29 +21,24 @@ export interface SnapshotLaneDependencies {
   readonly clock: Clock;
 }
 
-/** Members that may fetch a snapshot at once. Each view keeps old data on disk, and chunks in memory. */
-const VIEWS_MAX = 2;
-/** Backups that may be made at once, for the same reason. */
-const BACKUP_VIEWS_MAX = 2;
-/** Longer than the time after which a receiver gives up. */
-const VIEW_IDLE_MS = 30_000;
+type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
 
 /** The part of the applier that handles snapshots and backups. */
 export class SnapshotHandler {
-  readonly #views: SnapshotViews;
-  readonly #backups: BackupViews;
+  readonly #snapshots: HeldViews<MemberId>;
+  /** By transfer, because a gateway may make several backups at once. */
+  readonly #backups: HeldViews<number>;
   readonly #staging: SnapshotStaging;
   #installing = false;
 
   constructor(
-    options: SnapshotLaneOptions,
+    options: ChunkOptions,
     private readonly dependencies: SnapshotLaneDependencies,
   ) {
-    this.#views = new SnapshotViews({ ...options, viewsMax: VIEWS_MAX, idleMs: VIEW_IDLE_MS }, dependencies);
-    this.#backups = new BackupViews(
-      { ...options, viewsMax: BACKUP_VIEWS_MAX, idleMs: VIEW_IDLE_MS },
-      dependencies,
+    this.#snapshots = new HeldViews({ ...options, purpose: "snapshot" }, dependencies, (to, transfer) =>
+      dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
+    this.#backups = new HeldViews({ ...options, purpose: "backup" }, dependencies);
     this.#staging = new SnapshotStaging(dependencies);
   }
 
@@ -53,15 +51,15 @@ export class SnapshotHandler {
   receive(message: SnapshotMessage, installed: () => void): void {
     switch (message.kind) {
       case "snapshot-open":
-        return this.#views.open(message.to, message.transfer);
+        return this.#openSnapshot(message);
       case "snapshot-close":
-        return this.#views.close(message.to, message.transfer);
+        return this.#snapshots.close(message.to, message.transfer);
       case "snapshot-read":
-        return this.#views.read(message.id, message.to, message.transfer, message.sequence);
+        return this.#readSnapshot(message);
       case "backup-read":
-        return this.#backups.read(message.id, message.transfer, message.sequence, message.since);
+        return this.#readBackup(message);
       case "backup-close":
-        return this.#backups.close(message.transfer);
+        return this.#backups.close(message.transfer, message.transfer);
       case "snapshot-stage":
         return this.#staging.begin(message.transfer, message.snapshot);
       case "snapshot-write":
@@ -70,8 +68,8 @@ export class SnapshotHandler {
         return this.#staging.discard(message.transfer);
       case "snapshot-install": {
         const { state, reports } = this.dependencies;
-        this.#views.closeAll();
-        this.#backups.closeAll();
+        this.#snapshots.giveUpAll();
+        this.#backups.giveUpAll();
         this.#installing = true;
         return state.install(message.index, () => {
           this.#installing = false;
@@ -84,4 +82,42 @@ export class SnapshotHandler {
         assertNever(message);
     }
   }
+
+  #openSnapshot({ to, transfer }: Message<"snapshot-open">): void {
+    const { state, reports } = this.dependencies;
+    const { position, membership } = state.stateMachine;
+    if (this.#snapshots.open(to, transfer, () => ({ columns: SNAPSHOT_COLUMNS })))
+      reports.tell({ kind: "snapshot-opened", to, transfer, position, membership });
+    else reports.tell({ kind: "snapshot-closed", to, transfer });
+  }
+
+  #readSnapshot({ id, to, transfer, sequence }: Message<"snapshot-read">): void {
+    const answer = (chunk: Uint8Array | undefined): void =>
+      this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
+    const view = this.#snapshots.use(to, transfer);
+    if (view === undefined) return answer(encodeSnapshotGone(transfer, sequence));
+    view.request(sequence, (chunk) => {
+      if (chunk !== undefined || sequence > 0) return answer(chunk);
+      // The receiver has begun again after a failure. A view can't go back, so Raft must offer a new one.
+      this.#snapshots.giveUp(to);
+      answer(encodeSnapshotGone(transfer, sequence));
+    });
+  }
+
+  #readBackup({ id, transfer, sequence, since }: Message<"backup-read">): void {
+    const { state, reports } = this.dependencies;
+    const answer = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
+      reports.tell({ kind: "backup-chunk", id, chunk });
+    if (sequence === 0 && this.#backups.use(transfer, transfer) === undefined)
+      this.#backups.open(transfer, transfer, () => backupRows(state, since));
+    const view = this.#backups.use(transfer, transfer);
+    if (view === undefined) answer();
+    else view.request(sequence, answer);
+  }
+}
+
+function backupRows({ store }: AppliedState, since: number): Omit<ChunkRowsOptions, "chunkBytesMax"> {
+  if (since === 0) return { columns: FULL_BACKUP_COLUMNS, sentValue: withoutTokenKey };
+  const event = firstEventRow(store, (since + 1) as Revision);
+  return { columns: INCREMENTAL_BACKUP_COLUMNS, sentValue: withoutTokenKey, from: { event } };
 }

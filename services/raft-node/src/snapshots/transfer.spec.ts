@@ -14,10 +14,10 @@ import {
   encodeCommandBatch,
 } from "@quorate/wire";
 import { AppliedState } from "../disk/applied-state";
-import { SnapshotServer } from "./snapshot-server";
 import { SnapshotFetcher } from "./snapshot-fetcher";
 import { SnapshotHandler } from "./snapshot-handler";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
+import { snapshotServer } from "./chunk-servers";
 
 const [SENDER, RECEIVER] = [0xa1n as MemberId, 0xa2n as MemberId];
 const CLUSTER = 0xc1n;
@@ -49,10 +49,10 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
     sent.push(report);
     if (report.kind !== "snapshot-chunk") return;
     const { chunk } = report;
-    server.report({ ...report, chunk: chunk && options.tamper ? options.tamper(chunk) : chunk });
+    server.answer(report.id, chunk && options.tamper ? options.tamper(chunk) : chunk);
   });
-  const identity = { clusterId: CLUSTER, requestsMax: 64 };
-  const server = new SnapshotServer(
+  const identity = { clusterId: CLUSTER };
+  const server = snapshotServer(
     { ...identity, memberId: SENDER },
     { transport: sender.transport, subjects, applier: { tell: sender.tell } },
   );

@@ -38,8 +38,8 @@ export class AutoCompactorActor implements Actor<AutoCompactorMessage> {
   #compact(revision: Revision): void {
     const { raft, view, schedule, clock, logger } = this.dependencies;
     const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
-    const answer = (response: Uint8Array): void => {
-      const failure = failureOf(response);
+    const answer = (bytes: Uint8Array): void => {
+      const failure = failureOf(bytes);
       if (failure === undefined) {
         schedule.succeeded(revision, clock.now());
         logger.info("compacted automatically", { revision });
@@ -68,8 +68,8 @@ export function autoCompactionTicker(
 }
 
 /** Returns `undefined` if the store is compacted, by this leader or by a client. */
-function failureOf(response: Uint8Array): string | undefined {
-  const answer = decodeNodeAnswer(response);
+function failureOf(bytes: Uint8Array): string | undefined {
+  const answer = decodeNodeAnswer(bytes);
   if (answer.kind === "refused") return answer.refusal.reason;
   const [result] = answer.results;
   if (result === undefined) return "no result";

@@ -1,6 +1,7 @@
 import type { LogStart } from "@quorate/storage";
 import type { Logger } from "@quorate/service";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
+import { membersOf } from "@quorate/raft";
 import { connectToBroker } from "./connect-to-broker";
 import type { NodeOptions } from "../options";
 
@@ -21,7 +22,7 @@ export async function announceDamage(
     await using transport = await connectToBroker(options, { purpose: "damage", waitMs: 0, logger });
     const subjects = new Subjects(options.cluster);
     const integrity = { senderDamaged: { incarnation, why } };
-    for (const to of [...configuration.incoming, ...configuration.outgoing, ...configuration.learners]) {
+    for (const to of membersOf(configuration)) {
       if (to === memberId) continue;
       const envelope = {
         clusterId,

@@ -68,7 +68,10 @@ export async function joinCluster(
   );
   stack.defer(() => claim.unsubscribe());
   const founders = new OtherFounders(options, found, {
-    ...{ transport, subjects, clock: systemClock, logger },
+    transport,
+    subjects,
+    clock: systemClock,
+    logger,
     status,
     superseded,
   });

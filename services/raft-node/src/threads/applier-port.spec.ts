@@ -14,9 +14,9 @@ describe("packApplierReport", () => {
   it("posts reports that are sent together as one message, with all their buffers", () => {
     const response = (): Uint8Array => Uint8Array.of(1, 2, 3);
     const reports = (): ApplierReport[] => [
-      { kind: "answers", answers: [{ index: 5 as LogIndex, term: 2 as Term, response: response() }] },
+      { kind: "answers", answers: [{ index: 5 as LogIndex, term: 2 as Term, bytes: response() }] },
       { kind: "feed", span, batch: response() },
-      { kind: "read-result", id: 1, response: response(), index: 1 },
+      { kind: "read-answer", id: 1, bytes: response(), index: 1 },
     ];
     const { value, transfer } = packApplierReport({ kind: "together", reports: reports() });
     expect(transfer).toHaveLength(3);

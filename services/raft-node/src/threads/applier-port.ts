@@ -1,6 +1,4 @@
-import { assertNever } from "@quorate/base";
 import type { Term } from "@quorate/raft";
-import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { packEntries, unpackEntries, type PackedEntries } from "./packed-entries";
 import { packLeases, unpackLeases, type PackedLeases } from "./packed-leases";
 import type { Posted } from "./posted";
@@ -14,24 +12,12 @@ export type PostedApplierMessage =
       readonly answered: readonly PendingAnswer[];
       readonly packed: PackedEntries;
     }
-  | Exclude<ApplierMessage, { kind: "apply" }>
-  | { readonly kind: "close" };
+  | Exclude<ApplierMessage, { kind: "apply" }>;
 
-export type PostedApplierReport =
-  | {
-      readonly kind: "started";
-      readonly position: AppliedPosition;
-      readonly membership: Membership;
-      readonly condition: StoreCondition;
-    }
-  | { readonly kind: "start-failed"; readonly code: string; readonly message: string }
+export type PostedReport =
   | Exclude<ApplierReport, { kind: "lease-list" | "together" }>
   | { readonly kind: "together"; readonly reports: readonly PostedReport[] }
-  | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases }
-  | { readonly kind: "closed" };
-
-/** The reports of the actor, without those of its thread. */
-export type PostedReport = Exclude<PostedApplierReport, { kind: "started" | "start-failed" | "closed" }>;
+  | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases };
 
 export function packApplierMessage(message: ApplierMessage): Posted<PostedApplierMessage> {
   switch (message.kind) {
@@ -40,42 +26,27 @@ export function packApplierMessage(message: ApplierMessage): Posted<PostedApplie
       const { raftTerm, answered } = message;
       return { value: { kind: "apply", raftTerm, answered, packed }, transfer: [packed.data.buffer] };
     }
-    case "feed":
-    case "read": // copied, because the reader thread may need the request too
-      return { value: message, transfer: [] };
+
     case "memory":
       return { value: message, transfer: [message.memory] };
     case "history":
       // The request has a buffer of its own, which moves to the other thread.
       return { value: message, transfer: [message.request.buffer as ArrayBuffer] };
-    case "lease-list":
-    case "lease-keys":
-    case "maintenance":
-    case "snapshot-open":
-    case "snapshot-close":
-    case "snapshot-read":
-    case "snapshot-stage":
-    case "snapshot-discard":
-    case "snapshot-install":
-    case "backup-read":
-    case "backup-close":
-      return { value: message, transfer: [] };
+
     case "snapshot-write":
       return { value: message, transfer: [message.chunk.buffer as ArrayBuffer] };
-    default:
-      return assertNever(message);
+    default: // a read is copied too, because the reader thread may need its request
+      return { value: message, transfer: [] };
   }
 }
 
-export function unpackApplierMessage(
-  posted: Exclude<PostedApplierMessage, { kind: "close" }>,
-): ApplierMessage {
+export function unpackApplierMessage(posted: PostedApplierMessage): ApplierMessage {
   if (posted.kind !== "apply") return posted;
   const { raftTerm, answered, packed } = posted;
   return { kind: "apply", raftTerm, answered, entries: unpackEntries(packed) };
 }
 
-/** Responses move to the other thread. They have buffers of their own, because a view into a larger buffer would copy all of it. */
+/** Answers move to the other thread. They have buffers of their own, because a view into a larger buffer would copy all of it. */
 export function packApplierReport(report: ApplierReport): Posted<PostedReport> {
   switch (report.kind) {
     case "together": {
@@ -85,32 +56,11 @@ export function packApplierReport(report: ApplierReport): Posted<PostedReport> {
         transfer: packed.flatMap(({ transfer }) => transfer),
       };
     }
-    case "applied":
-    case "applied-durably":
-    case "store-compacted":
-    case "scrubbed":
-    case "snapshot-opened":
-    case "snapshot-closed":
-    case "snapshot-written":
-    case "snapshot-staged":
-    case "snapshot-rejected":
-    case "snapshot-installed":
-    case "answer-failed":
-    case "apply-failed":
-    case "apply-held":
-    case "apply-resumed":
-    case "apply-retried":
-    case "requests-voided":
-      return { value: report, transfer: [] };
-    case "snapshot-chunk":
-    case "backup-chunk":
-      // Always copied, because the view keeps the chunk for a repeated request.
-      return { value: report, transfer: [] };
     case "answers": {
-      const answers = report.answers.map((answer) => ({ ...answer, response: ownBuffer(answer.response) }));
+      const answers = report.answers.map((answer) => ({ ...answer, bytes: ownBuffer(answer.bytes) }));
       return {
         value: { kind: "answers", answers },
-        transfer: answers.map(({ response }) => response.buffer),
+        transfer: answers.map(({ bytes }) => bytes.buffer),
       };
     }
     case "lease-list": {
@@ -126,20 +76,20 @@ export function packApplierReport(report: ApplierReport): Posted<PostedReport> {
       const parts = report.parts.map(ownBuffer);
       return { value: { ...report, parts }, transfer: parts.map(({ buffer }) => buffer) };
     }
-    case "read-result":
-      return { value: report, transfer: [report.response.buffer as ArrayBuffer] };
-    case "history-result":
-    case "maintenance-result": {
-      const response = ownBuffer(report.response);
-      return { value: { kind: report.kind, id: report.id, response }, transfer: [response.buffer] };
+    case "read-answer":
+      return { value: report, transfer: [report.bytes.buffer as ArrayBuffer] };
+    case "history-answer":
+    case "maintenance-answer": {
+      const bytes = ownBuffer(report.bytes);
+      return { value: { kind: report.kind, id: report.id, bytes }, transfer: [bytes.buffer] };
     }
     case "feed": {
       if (report.batch === undefined) return { value: report, transfer: [] };
       const batch = ownBuffer(report.batch);
       return { value: { ...report, batch }, transfer: [batch.buffer] };
     }
-    default:
-      return assertNever(report);
+    default: // a chunk is copied too, because its view keeps it for a repeated request
+      return { value: report, transfer: [] };
   }
 }
 

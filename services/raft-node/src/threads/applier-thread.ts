@@ -8,9 +8,10 @@ import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
 import { memtableBytesFor, openAppliedState } from "../disk/open-applied-state";
-import { SnapshotHandler, type SnapshotLaneOptions } from "../snapshots/snapshot-handler";
+import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import { packApplierReport, unpackApplierMessage } from "./applier-port";
 import { runThread } from "./thread-main";
+import type { ChunkOptions } from "../snapshots/held-views";
 
 /** The start data of the applier thread. */
 export interface ApplierThreadData {
@@ -25,7 +26,7 @@ export interface ApplierThreadData {
   readonly share: SharedArrayBuffer;
   /** See {@link ThreadMeters.memory}. */
   readonly meters: SharedArrayBuffer;
-  readonly options: Omit<ApplierOptions, "mayHaveAppliedUpTo"> & SnapshotLaneOptions;
+  readonly options: Omit<ApplierOptions, "mayHaveAppliedUpTo"> & ChunkOptions;
 }
 
 void runThread("applier", unpackApplierMessage, packApplierReport, async (reports) => {

@@ -1,4 +1,3 @@
-import { assertNever } from "@quorate/base";
 import type { HardState, LogIndex, LogRestart } from "@quorate/raft";
 import type { LogStart } from "@quorate/storage";
 import type { WalDamage } from "@quorate/storage-rocksdb";
@@ -17,17 +16,12 @@ export type PostedLogWriterMessage =
       readonly hardState: HardState | undefined;
       readonly packed: PackedEntries;
     }
-  | Exclude<LogWriterMessage, { kind: "write" }>
-  | { readonly kind: "close" };
+  | Exclude<LogWriterMessage, { kind: "write" }>;
 
 export type PostedLogWriterReport =
-  | ({ readonly kind: "started" } & LogFindings)
   | LogWriterBegun
-  | { readonly kind: "start-failed"; readonly code: string; readonly message: string }
-  | { readonly kind: "persisted"; readonly id: number }
-  | { readonly kind: "fetched"; readonly packed: PackedEntries; readonly from: LogIndex }
-  | Extract<LogWriterReport, { kind: "compacted" | "scrubbed" }>
-  | { readonly kind: "closed" };
+  | Exclude<LogWriterReport, { kind: "fetched" }>
+  | { readonly kind: "fetched"; readonly packed: PackedEntries; readonly from: LogIndex };
 
 /** The contents of the log when it was opened. Nothing is written before a `begin`. */
 export interface LogFindings {
@@ -37,29 +31,16 @@ export interface LogFindings {
 }
 
 export function packLogWriterMessage(message: LogWriterMessage): Posted<PostedLogWriterMessage> {
-  switch (message.kind) {
-    case "write": {
-      const { restart, truncateFrom, hardState, entries } = message.write;
-      const packed = packEntries(entries);
-      return {
-        value: { kind: "write", id: message.id, restart, truncateFrom, hardState, packed },
-        transfer: [packed.data.buffer],
-      };
-    }
-    case "begin":
-    case "promise":
-    case "read":
-    case "raise-format":
-    case "compact":
-      return { value: message, transfer: [] };
-    default:
-      return assertNever(message);
-  }
+  if (message.kind !== "write") return { value: message, transfer: [] };
+  const { restart, truncateFrom, hardState, entries } = message.write;
+  const packed = packEntries(entries);
+  return {
+    value: { kind: "write", id: message.id, restart, truncateFrom, hardState, packed },
+    transfer: [packed.data.buffer],
+  };
 }
 
-export function unpackLogWriterMessage(
-  posted: Exclude<PostedLogWriterMessage, { kind: "close" }>,
-): LogWriterMessage {
+export function unpackLogWriterMessage(posted: PostedLogWriterMessage): LogWriterMessage {
   if (posted.kind !== "write") return posted;
   const { id, restart, truncateFrom, hardState, packed } = posted;
   return { kind: "write", id, write: { restart, truncateFrom, hardState, entries: unpackEntries(packed) } };
@@ -72,7 +53,7 @@ export function packLogWriterReport(report: LogWriterReport | LogWriterBegun): P
 }
 
 export function unpackLogWriterReport(
-  posted: Extract<PostedLogWriterReport, { kind: "persisted" | "fetched" | "compacted" | "scrubbed" }>,
+  posted: Exclude<PostedLogWriterReport, LogWriterBegun>,
 ): LogWriterReport {
   if (posted.kind !== "fetched") return posted;
   return { kind: "fetched", from: posted.from, entries: unpackEntries(posted.packed) };

@@ -50,11 +50,7 @@ const SLICE = {
 /** The reader's heap in MiB. It answers little at a time, and keeps nothing. */
 const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
-export type LogWriterThread = ThreadRef<
-  LogWriterMessage,
-  Extract<PostedLogWriterReport, { kind: "begun" | "persisted" | "fetched" | "compacted" | "scrubbed" }>,
-  LogFindings
->;
+export type LogWriterThread = ThreadRef<LogWriterMessage, PostedLogWriterReport, LogFindings>;
 
 export interface ApplierFindings {
   readonly position: AppliedPosition;
@@ -143,8 +139,8 @@ export function startApplier(
     {
       pack: packApplierMessage,
       report: (posted) => {
-        if (posted.kind === "read-result" && posted.response.length >= REUSED_BYTES_MIN)
-          lendMemory(posted.response, (memory) => applier.tell({ kind: "memory", memory }));
+        if (posted.kind === "read-answer" && posted.bytes.length >= REUSED_BYTES_MIN)
+          lendMemory(posted.bytes, (memory) => applier.tell({ kind: "memory", memory }));
         report(unpackApplierReport(posted));
       },
       failed,

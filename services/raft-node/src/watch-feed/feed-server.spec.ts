@@ -104,7 +104,7 @@ describe("FeedServer", () => {
       reads[0]!.requester.answer(encodeNodeAnswer(read));
       expect(modes).toMatchObject([{ kind: "history", id: 1 }]);
       const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from }, []);
-      server.report({ kind: "history-result", id: 1, response });
+      server.report({ kind: "history-answer", id: 1, bytes: response });
       time.advance(1);
       expect(answers).toEqual([isUnconfirmed]);
     },

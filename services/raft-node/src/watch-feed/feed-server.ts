@@ -136,8 +136,8 @@ export class FeedServer {
     if (asked === undefined) return;
     this.#histories.delete(report.id);
     asked.span?.end();
-    const response = asked.isUnconfirmed ? unconfirmedHistory(report.response) : report.response;
-    this.dependencies.transport.publish(asked.reply, response, { lasting: true });
+    const bytes = asked.isUnconfirmed ? unconfirmedHistory(report.bytes) : report.bytes;
+    this.dependencies.transport.publish(asked.reply, bytes, { lasting: true });
   }
 
   #feed({ span, batch }: Extract<FeedReport, { kind: "feed" }>): void {
@@ -244,8 +244,8 @@ export class FeedServer {
     this.#histories.set(id, asked);
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });
-    const answer = (response: Uint8Array): void => {
-      asked.isUnconfirmed = decodeNodeAnswer(response).kind === "refused";
+    const answer = (bytes: Uint8Array): void => {
+      asked.isUnconfirmed = decodeNodeAnswer(bytes).kind === "refused";
       applier.tell({ kind: "history", id, request });
     };
     // A request without reads is answered when this member has applied the read index.

@@ -88,8 +88,8 @@ describe("FeedSource", () => {
     feed.ask({ kind: "history", id: 2, request: encodeHistoryRequest(query) });
     while (feed.answerNext());
     const [told, untold] = reports.map((report) => {
-      if (report.kind !== "history-result") throw new Error("no answer");
-      const response = decodeHistoryResponse(report.response);
+      if (report.kind !== "history-answer") throw new Error("no answer");
+      const response = decodeHistoryResponse(report.bytes);
       return response.kind === "events" ? response.users : undefined;
     });
     expect(decodeAuth(told!).users.get("ann")).toMatchObject({ passwordHash: "", since: 2 });
@@ -109,7 +109,7 @@ describe("FeedSource", () => {
     expect([feed.answerNext(), reports.length]).toEqual([false, 2]);
     expect(feed.answerNext()).toBe(false);
     const [first] = reports;
-    if (first?.kind !== "history-result") throw new Error("no answer");
-    expect(decodeHistoryResponse(first.response)).toMatchObject({ kind: "events", events: [{ key: "k0" }] });
+    if (first?.kind !== "history-answer") throw new Error("no answer");
+    expect(decodeHistoryResponse(first.bytes)).toMatchObject({ kind: "events", events: [{ key: "k0" }] });
   });
 });

@@ -91,7 +91,7 @@ export class FeedSource {
       const users = request.withUsers ? this.#users.of(stateMachine.auth) : undefined;
       const { position } = stateMachine;
       const compactRevision = (request.wasSynced && kept.read(request.from.main)) ?? position.compactRevision;
-      const response = encodeHistory(
+      const bytes = encodeHistory(
         store,
         request,
         { ...position, compactRevision },
@@ -100,7 +100,7 @@ export class FeedSource {
           authVersion: authVersionOf(stateMachine.auth),
         },
       );
-      reports.tell({ kind: "history-result", id: next.id, response });
+      reports.tell({ kind: "history-answer", id: next.id, bytes });
     } catch (error) {
       answerFailed(reports, "a part of history", error); // the fan-out gets no answer, and asks again
     }

@@ -90,9 +90,10 @@ export class OtherFounders implements Disposable {
       this.#hasBegun = true;
       void this.#founders.ask(); // tells them that this member has begun, so that their pause ends
     }
+    const { clock, logger, status, superseded } = this.dependencies;
     this.#watch = new LeaderlessWatch(
       { own: () => this.#own() },
-      { ...this.dependencies, founders: this.#founders },
+      { founders: this.#founders, clock, logger, status, superseded },
     );
   }
 
@@ -103,6 +104,7 @@ export class OtherFounders implements Disposable {
 
   #agreed(directoryId: string): Promise<Agreement> {
     const { memberId: self, clusterId } = this.options;
+    const { clock, logger } = this.dependencies;
     return awaitFounding<Agreement>(
       {
         situation: { self, directoryId, without: [], clusterIdOf: () => clusterId },
@@ -110,7 +112,7 @@ export class OtherFounders implements Disposable {
         remedyFor: (missing) =>
           `Start ${missing.join(", ")}. To begin without it, leave it out of every founder's --initial-cluster, and add it to the running cluster later`,
       },
-      { ...this.dependencies, founders: this.#founders },
+      { clock, logger, founders: this.#founders },
     );
   }
 

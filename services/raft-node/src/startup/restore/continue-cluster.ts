@@ -1,7 +1,7 @@
 import type { Configuration, MemberId } from "@quorate/raft";
+import { syncDirectory } from "@quorate/storage";
 import { writeFoundingRecord, type Agreement } from "../founding/founding-record";
 import { createLogBehindState } from "./log-behind-state";
-import { syncDirectory } from "./restoring-mark";
 
 /** A cluster that goes on with the state of one member. The others get it as a snapshot. */
 export interface ContinuedCluster {

@@ -1,6 +1,6 @@
-import { closeSync, existsSync, fsyncSync, openSync, rmSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { StorageIdentityError } from "@quorate/storage";
+import { StorageIdentityError, syncDirectory } from "@quorate/storage";
 
 const MARK = "restoring";
 
@@ -19,9 +19,7 @@ export function refuseHalfRestored(directory: string): void {
 
 /** From now on no member starts from the directory. The mark is on disk when this returns. */
 export function markHalfRestored(directory: string): void {
-  const file = openSync(join(directory, MARK), "w", 0o600);
-  fsyncSync(file);
-  closeSync(file);
+  writeFileSync(join(directory, MARK), "", { mode: 0o600, flush: true });
   syncDirectory(directory);
 }
 
@@ -31,13 +29,4 @@ export function markRestored(directory: string): void {
   rmSync(join(directory, MARK), { force: true });
   syncDirectory(directory);
   syncDirectory(dirname(directory));
-}
-
-export function syncDirectory(directory: string): void {
-  const descriptor = openSync(directory, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
 }

@@ -2,7 +2,8 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { namesIn } from "@quorate/service";
-import { markHalfRestored, markRestored, syncDirectory } from "./restoring-mark";
+import { syncDirectory } from "@quorate/storage";
+import { markHalfRestored, markRestored } from "./restoring-mark";
 
 /** The target directory of a restore can't be used. */
 export class RestoreTargetError extends Error {

@@ -1,0 +1,58 @@
+import type { ActorRef } from "@quorate/base";
+import type { MemberId } from "@quorate/raft";
+import type { Transport } from "@quorate/transport";
+import {
+  decodeBackupRequest,
+  decodeSnapshotChunkRequest,
+  senderOf,
+  tryDecode,
+  type Subjects,
+} from "@quorate/wire";
+import { RelayServer } from "../messages/relay-server";
+import type { SnapshotMessage } from "../messages/snapshot-messages";
+
+interface ChunkServerDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly applier: ActorRef<SnapshotMessage>;
+}
+
+/** Requests that may wait at once: enough for the windows of a few receivers. Further ones get no answer, and are sent again. */
+const SNAPSHOT_REQUESTS_MAX = 64;
+const BACKUP_REQUESTS_MAX = 32;
+
+/**
+ * Sends chunks of this member's state to other members. The subject names the requester, and the broker's permissions
+ * guarantee that it is right.
+ */
+export function snapshotServer(
+  { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },
+  { transport, subjects, applier }: ChunkServerDependencies,
+): RelayServer {
+  const options = { subject: subjects.snapshotFromAny(memberId), requestsMax: SNAPSHOT_REQUESTS_MAX };
+  const server = new RelayServer(options, transport, ({ subject, payload, reply }) => {
+    const to = senderOf(subject) as MemberId | undefined;
+    const request = tryDecode(decodeSnapshotChunkRequest, payload);
+    if (to === undefined || request?.clusterId !== clusterId) return;
+    const { transfer, sequence } = request;
+    const id = server.admit(reply);
+    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to, transfer, sequence });
+  });
+  return server;
+}
+
+/** Sends chunks of this member's state to gateways and backup agents. */
+export function backupServer(
+  memberId: MemberId,
+  { transport, subjects, applier }: ChunkServerDependencies,
+): RelayServer {
+  const options = { subject: subjects.node(memberId, "backup"), requestsMax: BACKUP_REQUESTS_MAX };
+  const server = new RelayServer(options, transport, ({ payload, reply }) => {
+    const request = tryDecode(decodeBackupRequest, payload);
+    if (request === undefined) return;
+    if (request.kind === "close") return applier.tell({ ...request, kind: "backup-close" });
+    const id = server.admit(reply);
+    if (id !== undefined) applier.tell({ ...request, kind: "backup-read", id });
+  });
+  return server;
+}

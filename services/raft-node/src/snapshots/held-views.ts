@@ -1,0 +1,106 @@
+import type { ActorRef, Clock, Timer } from "@quorate/base";
+import { answerFailed } from "../answers/answer-failure";
+import type { AppliedState } from "../disk/applied-state";
+import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { ChunkRowsOptions } from "./chunk-rows";
+import { SnapshotView } from "./snapshot-view";
+
+export interface ChunkOptions {
+  /** Bytes of keys and values in a chunk. */
+  readonly chunkBytesMax: number;
+  readonly windowChunks: number;
+}
+
+interface Held {
+  readonly transfer: number;
+  readonly view: SnapshotView;
+  timer: Timer;
+}
+
+/** Each view keeps old data on disk, and chunks in memory. */
+const VIEWS_MAX = 2;
+/** A view that is not read for this many milliseconds is given up. Receivers give up sooner. */
+const IDLE_MS = 30_000;
+
+/**
+ * The views of the state that are being read, one for each reader. A further reader must wait until one has ended. Closing another view
+ * instead would make a backup fail, and could keep many members from ever finishing their snapshots.
+ */
+export class HeldViews<Reader> {
+  readonly #held = new Map<Reader, Held>();
+
+  /** @param gaveUp Called when a view ends that its reader has not closed. */
+  constructor(
+    private readonly options: ChunkOptions & { readonly purpose: "snapshot" | "backup" },
+    private readonly dependencies: {
+      readonly state: AppliedState;
+      readonly reports: ActorRef<AnswerFailedReport>;
+      readonly clock: Clock;
+    },
+    private readonly gaveUp?: (reader: Reader, transfer: number) => void,
+  ) {}
+
+  /**
+   * Opens a view in place of the reader's last one.
+   *
+   * @param rows Says which rows it shows. May read the state.
+   * @returns False if there are too many views, or the state can't be read.
+   */
+  open(reader: Reader, transfer: number, rows: () => Omit<ChunkRowsOptions, "chunkBytesMax">): boolean {
+    this.#drop(reader);
+    if (this.#held.size >= VIEWS_MAX) return false;
+    const { state, reports } = this.dependencies;
+    const { purpose } = this.options;
+    const failed = (error: unknown): void => {
+      answerFailed(reports, `a chunk of a ${purpose}`, error);
+      this.giveUp(reader);
+    };
+    try {
+      const view = new SnapshotView(
+        { ...this.options, ...rows(), transfer },
+        { store: state.store, position: state.stateMachine.position, failed },
+      );
+      this.#held.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
+      return true;
+    } catch (error) {
+      answerFailed(reports, `a ${purpose}`, error);
+      return false;
+    }
+  }
+
+  /** Returns the view of this transfer, and keeps it open for longer. `undefined`: there is none. */
+  use(reader: Reader, transfer: number): SnapshotView | undefined {
+    const held = this.#held.get(reader);
+    if (held?.transfer !== transfer) return undefined;
+    held.timer.cancel();
+    held.timer = this.#idleTimer(reader);
+    return held.view;
+  }
+
+  close(reader: Reader, transfer: number): void {
+    if (this.#held.get(reader)?.transfer === transfer) this.#drop(reader);
+  }
+
+  giveUp(reader: Reader): void {
+    const transfer = this.#drop(reader);
+    if (transfer !== undefined) this.gaveUp?.(reader, transfer);
+  }
+
+  /** Called before a snapshot replaces the state. */
+  giveUpAll(): void {
+    for (const reader of [...this.#held.keys()]) this.giveUp(reader);
+  }
+
+  #idleTimer(reader: Reader): Timer {
+    return this.dependencies.clock.setTimer(IDLE_MS, () => this.giveUp(reader));
+  }
+
+  #drop(reader: Reader): number | undefined {
+    const held = this.#held.get(reader);
+    if (held === undefined) return undefined;
+    this.#held.delete(reader);
+    held.timer.cancel();
+    held.view[Symbol.dispose]();
+    return held.transfer;
+  }
+}
