@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { hexId, pause, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/service";
@@ -202,7 +202,9 @@ export class Takeover {
     removeParts();
     const converted = convertState(folder, nodeDir, { electionTimeoutMs });
     const { index, term, revision, effectHash } = await converted.catch((error: unknown) => {
-      removeParts(); // etcd needs the room if the operator goes back
+      // etcd needs the room if the operator goes back. An empty state keeps a raft-node from founding a cluster here.
+      removeParts();
+      mkdirSync(join(nodeDir, "state"));
       throw error;
     });
     type Configuration = Parameters<typeof continueCluster>[1]["configuration"];
