@@ -121,7 +121,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: "refounding-leaves-the-anchor",
     breaks:
       "the next start completes a change of the log's identity that a crash interrupted before the anchor",
-    file: "services/raft-node/src/startup/force-new-cluster/rewrite-anchor.ts",
+    file: "services/raft-node/src/startup/force-new-cluster/plan-new-cluster.ts",
     find: "if (found === undefined || found.clusterId === clusterId) return;",
     replace: "if (found === undefined || found.clusterId !== clusterId) return;",
     suites: ["unit:raft-node/force-new-cluster", "scenes"],

@@ -7,8 +7,8 @@ import type { MemoryNetwork, Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
-import { rewriteAnchor } from "../../services/raft-node/src/startup/force-new-cluster/rewrite-anchor";
 import {
+  rewriteAnchor,
   planNewCluster,
   type NewClusterPlan,
 } from "../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";

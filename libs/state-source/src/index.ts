@@ -1,6 +1,4 @@
 export { INCREMENTAL_BACKUP_COLUMNS } from "@quorate/state-machine";
-export * from "./errors";
+export * from "./state-source";
 export { StateChunks, StateLostError, type StateChunk, type StateChunksOptions } from "./state-chunks";
-export { stateDigest } from "./state-digest";
-export { StatePosition } from "./state-position";
-export { StateSource, type HeldState, type StateSourceOptions } from "./state-source";
+export { stateDigest, StatePosition } from "./state-facts";

@@ -29,12 +29,6 @@ export interface StateChunksOptions {
   readonly giveUpMs: number;
 }
 
-export interface StateChunksDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-}
-
 /** Shorter pauses would cost more than they help. */
 const PAUSE_MS_MIN = 5;
 /** The first chunk may take this many times longer, because the member must create a view of its state and may be busy. */
@@ -68,7 +62,11 @@ export class StateChunks implements Disposable {
 
   constructor(
     private readonly options: StateChunksOptions,
-    private readonly dependencies: StateChunksDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+    },
   ) {}
 
   /** Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it doesn't answer. */

@@ -13,8 +13,7 @@ import {
   Subjects,
   type NodeStatus,
 } from "@quorate/wire";
-import { NoSourceError, TwoClustersError } from "./errors";
-import { StateSource } from "./state-source";
+import { NoSourceError, TwoClustersError, StateSource } from "./state-source";
 
 const SUBJECTS = new Subjects(parseClusterName("c"));
 const id = (number: number): MemberId => BigInt(number) as MemberId;

@@ -11,21 +11,12 @@ import {
   tryDecode,
   decodeHashAnswer,
 } from "@quorate/wire";
-import { NoSourceError, TwoClustersError } from "./errors";
 import { StateChunks } from "./state-chunks";
 
 export interface StateSourceOptions {
   /** The cluster to read; `undefined`: the only one that answers. */
   readonly clusterId: bigint | undefined;
   readonly bytesPerSecondMax: number;
-}
-
-export interface StateSourceDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  /** Returns 53 random bits. */
-  readonly drawTransfer: () => number;
 }
 
 /** An open view of a member's state. Must be closed. */
@@ -45,7 +36,13 @@ const CHUNKS = { windowChunks: 4, answerMs: 2000, giveUpMs: 15_000 };
 export class StateSource {
   constructor(
     private readonly options: StateSourceOptions,
-    private readonly dependencies: StateSourceDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+      /** Returns 53 random bits. */
+      readonly drawTransfer: () => number;
+    },
   ) {}
 
   /**
@@ -161,4 +158,16 @@ function inOrder(members: readonly NodeStatus[], wantedIndex: number): NodeStatu
 
 function isSound({ memberId, repairing, alarms }: NodeStatus): boolean {
   return !repairing && !alarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
+}
+
+/** No member can be read. The text says why, for each member. */
+export class NoSourceError extends Error {
+  override readonly name = "NoSourceError";
+  readonly code = "no-source";
+}
+
+/** Members of two clusters answer under the same name. */
+export class TwoClustersError extends Error {
+  override readonly name = "TwoClustersError";
+  readonly code = "two-clusters";
 }

@@ -25,10 +25,14 @@ export {
   type RestoredMember,
   type RestoreMembersRequest,
 } from "./startup/restore/restore-members";
-export { isHalfRestored } from "./startup/restore/restoring-mark";
-export { continueCluster, type ContinuedCluster } from "./startup/restore/continue-cluster";
-export { checkTarget, fillDirectory, RestoreTargetError } from "./startup/restore/target-directory";
+export { continueCluster, type ContinuedCluster } from "./startup/restore/log-behind-state";
+export {
+  checkTarget,
+  fillDirectory,
+  isHalfRestored,
+  RestoreTargetError,
+} from "./startup/restore/target-directory";
 export { storedIdentityOf } from "./startup/stored-identity";
-export { startExitCode } from "./startup/start-exit-code";
+export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";

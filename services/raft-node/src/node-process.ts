@@ -20,8 +20,7 @@ import { DamagedStateError, isDamage, type FoundDamage } from "./disk/damage";
 import { pageMetrics } from "./monitoring/page-metrics";
 import type { NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
-import { isTooOld, startExitCode } from "./startup/start-exit-code";
-import { unexpectedEnd } from "./startup/unexpected-end";
+import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
 import { startNode, type RunningNode } from "./wiring";
 
 /** Another service in the same process. */

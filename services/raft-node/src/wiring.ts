@@ -14,7 +14,7 @@ import type { MeasuredNode } from "./monitoring/page-metrics";
 import { RoundTrips } from "./monitoring/round-trips";
 import { ThreadMeters } from "./meters/thread-meters";
 import type { NodeOptions } from "./options";
-import { electionPrng } from "./consensus/election-prng";
+import { electionPrng } from "./consensus/consensus";
 import { RaftNode, type RaftNodeDependencies, type RaftNodeOptions } from "./raft-node";
 import { forceNewCluster } from "./startup/force-new-cluster/force-new-cluster";
 import {
@@ -26,7 +26,7 @@ import {
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
-import { refuseHalfRestored } from "./startup/restore/restoring-mark";
+import { refuseHalfRestored } from "./startup/restore/target-directory";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
 
 export interface RunningNode extends MeasuredNode {

@@ -11,8 +11,7 @@ import { AnswerEncoder, type AnswerEncoderOptions, type ResultEncoder } from "..
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
 import { FeedSource } from "../watch-feed/feed-source";
 import { KeptHistory } from "../watch-feed/kept-history";
-import { Scrub } from "../disk/scrub";
-import { StatePass } from "./state-pass";
+import { Scrub, StatePass } from "../disk/scrub";
 import { ThreadMeters } from "../meters/thread-meters";
 import { AnswerMemory } from "../answers/answer-memory";
 import { ReadAnswers, type ReadAnswersOptions } from "../answers/read-answers";

@@ -2,13 +2,6 @@ import type { Clock } from "@quorate/base";
 import type { StateMachine } from "@quorate/state-machine";
 import type { ThreadMeters } from "../meters/thread-meters";
 
-export interface KeyCountingDependencies {
-  /** Read again at each step, because a snapshot replaces the state machine. */
-  readonly state: { readonly stateMachine: Pick<StateMachine, "isCounted" | "countAhead" | "keyCount"> };
-  readonly clock: Clock;
-  readonly meters: Pick<ThreadMeters, "keysCounted">;
-}
-
 /**
  * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction that counts a
  * large range does not block other requests.
@@ -19,7 +12,12 @@ export class KeyCounting {
 
   constructor(
     private readonly options: { readonly stepWork: number; readonly stepPauseMs: number },
-    private readonly dependencies: KeyCountingDependencies,
+    private readonly dependencies: {
+      /** Read again at each step, because a snapshot replaces the state machine. */
+      readonly state: { readonly stateMachine: Pick<StateMachine, "isCounted" | "countAhead" | "keyCount"> };
+      readonly clock: Clock;
+      readonly meters: Pick<ThreadMeters, "keysCounted">;
+    },
   ) {
     this.goOn();
   }

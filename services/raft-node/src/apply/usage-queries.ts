@@ -11,14 +11,6 @@ export interface UsageQuery {
   readonly answer: (result: Result) => void;
 }
 
-export interface UsageQueriesDependencies {
-  /** Read again at each step, because a snapshot replaces the state machine. */
-  readonly state: { readonly stateMachine: Pick<StateMachine, "prefixSizes" | "position"> };
-  readonly clock: Clock;
-  /** Reports an exception. @returns The text for the requester. */
-  readonly failed: (error: unknown) => string;
-}
-
 interface Running extends UsageQuery {
   run?: { readonly on: unknown; readonly steps: Steps<PrefixSizes> };
 }
@@ -29,7 +21,15 @@ const QUERIES_MAX = 16;
 export class UsageQueries {
   readonly #queries: Running[] = [];
 
-  constructor(private readonly dependencies: UsageQueriesDependencies) {}
+  constructor(
+    private readonly dependencies: {
+      /** Read again at each step, because a snapshot replaces the state machine. */
+      readonly state: { readonly stateMachine: Pick<StateMachine, "prefixSizes" | "position"> };
+      readonly clock: Clock;
+      /** Reports an exception. @returns The text for the requester. */
+      readonly failed: (error: unknown) => string;
+    },
+  ) {}
 
   get isIdle(): boolean {
     return this.#queries.length === 0;

@@ -10,20 +10,6 @@ export interface CampaignProbeOptions {
   readonly afterReconnectionMs: number;
 }
 
-export interface CampaignProbeDependencies {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly raft: ActorRef<RaftMessage>;
-  readonly peers: {
-    /** Asks the broker whether `to` has a subscription. `settled(true)`: the broker says that it has none. */
-    probe(to: MemberId, withinMs: number, settled: (nobody: boolean) => void): void;
-  };
-  /** Called with each heartbeat of the leader. */
-  readonly heartbeat: () => void;
-  /** The voters of the applied configuration. */
-  readonly voters: () => readonly MemberId[];
-}
-
 interface Followed {
   readonly leader: MemberId;
   readonly term: Term;
@@ -69,7 +55,19 @@ export class CampaignProbe {
 
   constructor(
     private readonly options: CampaignProbeOptions,
-    private readonly dependencies: CampaignProbeDependencies,
+    private readonly dependencies: {
+      readonly clock: Clock;
+      readonly logger: Logger;
+      readonly raft: ActorRef<RaftMessage>;
+      readonly peers: {
+        /** Asks the broker whether `to` has a subscription. `settled(true)`: the broker says that it has none. */
+        probe(to: MemberId, withinMs: number, settled: (nobody: boolean) => void): void;
+      };
+      /** Called with each heartbeat of the leader. */
+      readonly heartbeat: () => void;
+      /** The voters of the applied configuration. */
+      readonly voters: () => readonly MemberId[];
+    },
   ) {}
 
   changed({ role, term, leader }: Pick<LeadershipChange, "role" | "term" | "leader">): void {

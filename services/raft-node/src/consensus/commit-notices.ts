@@ -6,11 +6,6 @@ export interface CommitNoticesOptions {
   readonly holdMs: number;
 }
 
-export interface CommitNoticesDependencies {
-  readonly clock: Clock;
-  readonly peers: { send(envelopes: readonly Envelope[]): void };
-}
-
 interface Held {
   readonly envelope: Envelope;
   readonly since: number;
@@ -34,7 +29,10 @@ export class CommitNotices {
 
   constructor(
     private readonly options: CommitNoticesOptions,
-    private readonly dependencies: CommitNoticesDependencies,
+    private readonly dependencies: {
+      readonly clock: Clock;
+      readonly peers: { send(envelopes: readonly Envelope[]): void };
+    },
   ) {}
 
   send(envelopes: readonly Envelope[]): void {

@@ -1,4 +1,12 @@
-import { type ActorRef, type Clock, hexId, Mailbox, type Prng, type Scheduler } from "@quorate/base";
+import {
+  type ActorRef,
+  type Clock,
+  hexId,
+  Mailbox,
+  type Prng,
+  type Scheduler,
+  seededPrng,
+} from "@quorate/base";
 import {
   crcChainHash,
   Raft,
@@ -352,4 +360,9 @@ function outdatedText(by: MemberId, version: number, clusterVersionMax: number):
     `member ${hexId(by)} says that the cluster is at version ${version}, and this build applies entries up to version ` +
     `${clusterVersionMax}. Start the newer build that the other members run`
   );
+}
+
+/** Creates the generator for election timeouts. It differs between members and between starts. */
+export function electionPrng(memberId: MemberId, bootNonce: number): Prng {
+  return seededPrng(Number(BigInt.asUintN(21, memberId)) * 0x1_0000_0000 + bootNonce);
 }

@@ -9,11 +9,6 @@ export interface HeartbeatSaverOptions {
   readonly heartbeatMs: number;
 }
 
-export interface HeartbeatSaverDependencies {
-  readonly clock: Clock;
-  readonly peers: { send(envelopes: readonly Envelope[]): void };
-}
-
 type Heartbeat = Extract<Message, { readonly kind: "heartbeat" }>;
 
 interface Held {
@@ -66,7 +61,10 @@ export class HeartbeatSaver {
 
   constructor(
     private readonly options: HeartbeatSaverOptions,
-    private readonly dependencies: HeartbeatSaverDependencies,
+    private readonly dependencies: {
+      readonly clock: Clock;
+      readonly peers: { send(envelopes: readonly Envelope[]): void };
+    },
   ) {}
 
   /** In a joint configuration, and if this member has no vote, everybody is asked. */

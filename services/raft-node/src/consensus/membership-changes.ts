@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import type { LogIndex, MemberId, Raft, Term, TransferOutcome } from "@quorate/raft";
+import type { LogIndex, MemberId, Raft, Term, TransferOutcome, RaftStatus } from "@quorate/raft";
 import type { ClusterMember, Membership, MembershipRequest } from "@quorate/state-machine";
 import {
   decodeNodeAnswer,
@@ -8,7 +8,6 @@ import {
   type LeaderRefusal,
   type MembershipChangeRequest,
 } from "@quorate/wire";
-import { transferTarget } from "./transfer-target";
 import { isPublished } from "../membership/attribute-publisher";
 import { refusal, type Proposals } from "./proposals";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
@@ -18,13 +17,6 @@ export interface MembershipChangesOptions {
   readonly clusterId: bigint;
   /** The initial members, as the options give them. */
   readonly founders: readonly ClusterMember[];
-}
-
-export interface MembershipChangesDependencies {
-  readonly raft: Raft;
-  readonly proposals: Proposals;
-  /** As of the applied state. */
-  readonly membership: Membership;
 }
 
 /** The leader's own proposals need no answer. */
@@ -45,7 +37,12 @@ export class MembershipChanges {
 
   constructor(
     private readonly options: MembershipChangesOptions,
-    private readonly dependencies: MembershipChangesDependencies,
+    private readonly dependencies: {
+      readonly raft: Raft;
+      readonly proposals: Proposals;
+      /** As of the applied state. */
+      readonly membership: Membership;
+    },
   ) {
     this.#membership = dependencies.membership;
   }
@@ -166,4 +163,22 @@ export class MembershipChanges {
 
 function failure(code: LeaderRefusal): Uint8Array {
   return encodeNodeAnswer({ kind: "results", results: [{ ok: false, failure: { code, detail: "" } }] });
+}
+
+/**
+ * Picks the transfer target: the reachable voter with the longest log. A voter that needs a snapshot can't lead.
+ *
+ * @param synced The index that the target must have synced.
+ * @returns `undefined` if this member does not lead, or no voter can take over.
+ */
+export function transferTarget(
+  { role, peers, configuration }: Pick<RaftStatus, "role" | "peers" | "configuration">,
+  synced: LogIndex,
+): MemberId | undefined {
+  if (role !== "leader") return undefined;
+  const candidates = peers.filter(
+    ({ member, active, state, match }) =>
+      active && state !== "snapshot" && match >= synced && configuration.incoming.includes(member),
+  );
+  return candidates.sort((a, b) => b.match - a.match)[0]?.member;
 }

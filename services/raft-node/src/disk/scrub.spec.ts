@@ -8,10 +8,8 @@ import {
   StorageCorruptionError,
   type LogStorage,
 } from "@quorate/storage";
-import { LogPass } from "../log/log-pass";
-import { Scrub, type ScrubPass } from "./scrub";
+import { LogPass, Scrub, type ScrubPass, StatePass } from "./scrub";
 import type { ScrubReport } from "../messages/log-writer-messages";
-import { StatePass } from "../apply/state-pass";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

@@ -1,4 +1,7 @@
-import type { ActorRef, Clock } from "@quorate/base";
+import { type ActorRef, type Clock, concatBytes, EMPTY_BYTES } from "@quorate/base";
+import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
+import { type KeyValueStore, StorageCorruptionError, type LogStorage } from "@quorate/storage";
+import { crcChainHash, type LogIndex } from "@quorate/raft";
 import type { ScrubReport } from "../messages/log-writer-messages";
 
 /** Reads a database from beginning to end, in steps. */
@@ -16,14 +19,6 @@ export interface ScrubOptions {
   readonly database: ScrubReport["database"];
   /** Everything is read once within this many milliseconds. */
   readonly intervalMs: number;
-}
-
-export interface ScrubDependencies {
-  readonly begin: () => ScrubPass;
-  /** Returns an estimate of the bytes in one pass. */
-  readonly bytes: () => number;
-  readonly reports: ActorRef<ScrubReport>;
-  readonly clock: Clock;
 }
 
 /** Limit of one step. It blocks its thread for a few milliseconds. */
@@ -51,7 +46,13 @@ export class Scrub {
 
   constructor(
     private readonly options: ScrubOptions,
-    private readonly dependencies: ScrubDependencies,
+    private readonly dependencies: {
+      readonly begin: () => ScrubPass;
+      /** Returns an estimate of the bytes in one pass. */
+      readonly bytes: () => number;
+      readonly reports: ActorRef<ScrubReport>;
+      readonly clock: Clock;
+    },
   ) {
     this.#begin();
   }
@@ -100,5 +101,77 @@ export class Scrub {
 
   #later(delayMs: number): void {
     this.dependencies.clock.setTimer(delayMs, () => this.#turn());
+  }
+}
+
+/** Appended to a key, it gives the smallest key after that one. */
+const NEXT = new Uint8Array(1);
+
+/**
+ * Reads every row of the applied state. The engine checks the checksum of each block that it reads. No iterator stays
+ * open between steps, because it would keep the engine from freeing space.
+ */
+export class StatePass implements ScrubPass {
+  readonly #store: KeyValueStore<StateColumn>;
+  #column = 0;
+  #from = EMPTY_BYTES;
+
+  constructor(store: KeyValueStore<StateColumn>) {
+    this.#store = store;
+  }
+
+  step(): { readonly rows: number; readonly bytes: number } | undefined {
+    const column = STATE_COLUMNS[this.#column];
+    if (column === undefined) return undefined;
+    using iterator = this.#store.scan(column, this.#from, undefined);
+    let rows = 0;
+    let bytes = 0;
+    while (rows < SCRUB_STEP_ROWS && bytes < SCRUB_STEP_BYTES) {
+      const row = iterator.next();
+      if (row === undefined) {
+        this.#column += 1;
+        this.#from = EMPTY_BYTES;
+        break;
+      }
+      rows += 1;
+      bytes += row.key.length + row.value.length;
+      this.#from = concatBytes([row.key, NEXT]);
+    }
+    return { rows, bytes };
+  }
+}
+
+/** Reads every entry of the log. Checks its checksum, and that its chain hash continues that of the entry before it. */
+export class LogPass implements ScrubPass {
+  readonly #storage: Pick<LogStorage, "extent" | "read">;
+  #next = 1;
+
+  constructor(storage: Pick<LogStorage, "extent" | "read">) {
+    this.#storage = storage;
+  }
+
+  step(): { readonly rows: number; readonly bytes: number } | undefined {
+    const { compacted, chain, last } = this.#storage.extent;
+    const from = Math.max(compacted.index + 1, this.#next);
+    if (from > last) return undefined;
+    // Read again, because the log may have been truncated and rewritten since the last step.
+    let before = from === compacted.index + 1 ? chain : this.#read(from - 1, from - 1)[0]!.chain;
+    let bytes = 0;
+    const entries = this.#read(from, Math.min(last, from + SCRUB_STEP_ROWS - 1));
+    for (const entry of entries) {
+      if (crcChainHash(before, entry) !== entry.chain) {
+        throw new StorageCorruptionError(
+          `log entry ${entry.index} does not continue the log: its chain hash does not match`,
+        );
+      }
+      before = entry.chain;
+      bytes += entry.data.length;
+    }
+    this.#next = from + entries.length;
+    return { rows: entries.length, bytes };
+  }
+
+  #read(from: number, to: number): ReturnType<LogStorage["read"]> {
+    return this.#storage.read(from as LogIndex, to as LogIndex, SCRUB_STEP_BYTES);
   }
 }

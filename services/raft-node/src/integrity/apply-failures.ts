@@ -6,14 +6,6 @@ import { encodeApplyReport, encodeCommandBatch, type IntegrityNote } from "@quor
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier-messages";
 
-export interface ApplyFailuresDependencies {
-  readonly raft: ActorRef<RaftMessage>;
-
-  readonly view: () => NodeView;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
 /** How long the leader waits before it repeats a report or a transfer, in milliseconds. */
 const AGAIN_MS = 1000;
 
@@ -29,7 +21,13 @@ export class ApplyFailures {
 
   constructor(
     private readonly options: { readonly memberId: MemberId },
-    private readonly dependencies: ApplyFailuresDependencies,
+    private readonly dependencies: {
+      readonly raft: ActorRef<RaftMessage>;
+
+      readonly view: () => NodeView;
+      readonly clock: Clock;
+      readonly logger: Logger;
+    },
   ) {}
 
   /** The entry at which this member is held. 0: none. */

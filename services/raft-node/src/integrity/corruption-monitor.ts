@@ -11,8 +11,7 @@ import {
 } from "@quorate/wire";
 import type { AlarmClearing } from "../space/quota-actor";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
-import { EffectComparison } from "./effect-comparison";
-import { EffectHistory } from "./effect-history";
+import { EffectComparison, EffectHistory } from "./effect-comparison";
 import type { HashVerdict } from "./hash-verdict";
 
 export interface CorruptionMonitorOptions {

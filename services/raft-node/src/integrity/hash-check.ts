@@ -2,25 +2,22 @@ import { hexId, type Clock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import type { Subjects } from "@quorate/wire";
+import {
+  type Subjects,
+  encodeMaintenanceRequest,
+  etcdserverpb,
+  type RawMaintenanceQuery,
+  tryDecode,
+  decodeHashAnswer,
+} from "@quorate/wire";
+import type { Revision } from "@quorate/mvcc";
 import type { NodeView } from "../messages/raft-messages";
-import { askHashes, type HashKind, type HashPlace } from "./hash-round";
 import { judgeHashes, type HashVerdict } from "./hash-verdict";
 
 export interface HashCheckOptions {
   readonly memberId: MemberId;
   /** How often the leader compares all members. `undefined`: never. */
   readonly everyMs: number | undefined;
-}
-
-export interface HashCheckDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly view: () => NodeView;
-  /** Called unless all known hashes are equal. */
-  readonly judged: (verdict: HashVerdict, why: string) => void;
 }
 
 /** How long a member may take for a hash in the background. Gigabytes take minutes. */
@@ -42,7 +39,15 @@ export class HashCheck {
 
   constructor(
     private readonly options: HashCheckOptions,
-    private readonly dependencies: HashCheckDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+      readonly logger: Logger;
+      readonly view: () => NodeView;
+      /** Called unless all known hashes are equal. */
+      readonly judged: (verdict: HashVerdict, why: string) => void;
+    },
   ) {
     this.#next = dependencies.clock.now() + (options.everyMs ?? Infinity);
   }
@@ -133,4 +138,48 @@ interface Comparison {
 
 function differenceAt({ revision }: HashPlace): string {
   return `key-values differ at revision ${revision}: their hashes are not equal`;
+}
+
+/** The range that a hash covers. Hashes of different ranges can't be compared. */
+export interface HashPlace {
+  readonly revision: Revision;
+  /** The beginning of the history that "hash-kv" covers. */
+  readonly compactRevision: Revision;
+}
+
+/** "hash-kv": the history since the compact revision. "hash-state": the key-values at the revision. */
+export type HashKind = "hash-kv" | "hash-state";
+
+/**
+ * Asks members for the hash of one range, each on its maintenance subject.
+ *
+ * @param done Called once, with the hashes of this very range. A member without one is unchecked: it can't be reached,
+ *   is not there yet, or has compacted further.
+ */
+export function askHashes(
+  members: readonly MemberId[],
+  kind: HashKind,
+  place: HashPlace,
+  dependencies: { readonly transport: Transport; readonly subjects: Subjects },
+  timeoutMs: number,
+  done: (hashes: ReadonlyMap<MemberId, number>) => void,
+): void {
+  const { transport, subjects } = dependencies;
+  const { revision } = place;
+  const query: RawMaintenanceQuery =
+    kind === "hash-state"
+      ? { kind, revision }
+      : { kind, bytes: etcdserverpb.HashKVRequest.encode({ revision }).finish() };
+  const payload = encodeMaintenanceRequest(query, timeoutMs);
+  const hashes = new Map<MemberId, number>();
+  let open = members.length;
+  for (const member of members) {
+    transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
+      const told = result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined;
+      const hasSameHistory = kind === "hash-state" || told?.compactRevision === place.compactRevision;
+      if (told?.revision === revision && hasSameHistory) hashes.set(member, told.hash);
+      open -= 1;
+      if (open === 0) done(hashes);
+    });
+  }
 }

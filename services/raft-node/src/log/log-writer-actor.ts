@@ -3,8 +3,7 @@ import type { LogIndex } from "@quorate/raft";
 import type { LogStorage, LogWrite } from "@quorate/storage";
 import type { AnchorKeeper } from "./anchor-keeper";
 import type { ThreadMeters } from "../meters/thread-meters";
-import { LogPass } from "./log-pass";
-import { Scrub } from "../disk/scrub";
+import { LogPass, Scrub } from "../disk/scrub";
 import type {
   LogWriterBegin,
   LogWriterBegun,

@@ -3,12 +3,6 @@ import { SINCE, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import { encodeMembershipOrder, type NodeMember, type Subjects } from "@quorate/wire";
 
-export interface AttributePublisherDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly leader: () => MemberId | undefined;
-}
-
 /** How long the leader may take to answer, in milliseconds. A repeated request does no harm. */
 const ANSWER_MS = 2000;
 
@@ -23,7 +17,11 @@ export class AttributePublisher {
 
   constructor(
     private readonly options: { readonly self: NodeMember; readonly clusterVersionMax: number },
-    private readonly dependencies: AttributePublisherDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly leader: () => MemberId | undefined;
+    },
   ) {}
 
   applied(membership: Membership): void {

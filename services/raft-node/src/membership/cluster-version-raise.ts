@@ -8,15 +8,6 @@ interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
   readonly peers: readonly Pick<PeerStatus, "member" | "active">[];
 }
 
-export interface ClusterVersionRaiseDependencies {
-  readonly raft: ActorRef<RaftMessage>;
-  readonly status: () => LeaderStatus;
-  /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
-  readonly heard: (member: MemberId) => number | undefined;
-  /** As of the applied state. */
-  readonly membership: Membership;
-}
-
 /**
  * Raises the cluster version, on the leader, once every voter and learner can apply a higher one.
  *
@@ -29,7 +20,14 @@ export class ClusterVersionRaise {
 
   constructor(
     private readonly options: { readonly memberId: MemberId; readonly clusterVersionMax: number },
-    private readonly dependencies: ClusterVersionRaiseDependencies,
+    private readonly dependencies: {
+      readonly raft: ActorRef<RaftMessage>;
+      readonly status: () => LeaderStatus;
+      /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
+      readonly heard: (member: MemberId) => number | undefined;
+      /** As of the applied state. */
+      readonly membership: Membership;
+    },
   ) {
     this.#membership = dependencies.membership;
   }

@@ -1,12 +1,5 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 
-export interface RetirementDependencies {
-  /** Asks a member whether it has applied the removal of this one. The answer comes as `told`. */
-  readonly ask: (member: MemberId) => void;
-  /** No election needs the vote of this member any more. Called once at most. */
-  readonly retire: (why: string) => void;
-}
-
 /**
  * Decides when a removed member may end. It must not end as soon as it knows of its removal. A configuration counts
  * once it is *applied*. Members that have not applied it yet, or lost it in a crash, still need this vote to elect a
@@ -22,7 +15,12 @@ export class Retirement {
 
   constructor(
     options: { readonly memberId: MemberId },
-    private readonly dependencies: RetirementDependencies,
+    private readonly dependencies: {
+      /** Asks a member whether it has applied the removal of this one. The answer comes as `told`. */
+      readonly ask: (member: MemberId) => void;
+      /** No election needs the vote of this member any more. Called once at most. */
+      readonly retire: (why: string) => void;
+    },
   ) {
     this.#memberId = options.memberId;
   }

@@ -14,12 +14,6 @@ export interface ChunkRowsOptions {
   readonly chunkBytesMax: number;
 }
 
-export interface ChunkRowsDependencies {
-  readonly store: KeyValueStore<StateColumn>;
-  /** Called when `next` can go on. */
-  readonly loaded: () => void;
-}
-
 interface Section {
   readonly column: StateColumn;
   readonly keys: Uint8Array[];
@@ -38,7 +32,11 @@ export class ChunkRows implements Disposable {
 
   constructor(
     private readonly options: ChunkRowsOptions,
-    private readonly dependencies: ChunkRowsDependencies,
+    private readonly dependencies: {
+      readonly store: KeyValueStore<StateColumn>;
+      /** Called when `next` can go on. */
+      readonly loaded: () => void;
+    },
   ) {
     this.#columns = options.columns.map((column) => ({
       column,

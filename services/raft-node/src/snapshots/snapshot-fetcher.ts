@@ -18,18 +18,6 @@ export interface SnapshotFetcherOptions {
   readonly giveUpMs: number;
 }
 
-export interface SnapshotFetcherDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly applier: ActorRef<SnapshotMessage>;
-  readonly raft: ActorRef<
-    | { readonly kind: "snapshot-staged"; readonly transfer: number }
-    | { readonly kind: "snapshot-failed"; readonly transfer: number }
-  >;
-}
-
 type Fetch = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
 
 /**
@@ -64,7 +52,17 @@ export class SnapshotFetcher {
 
   constructor(
     private readonly options: SnapshotFetcherOptions,
-    private readonly dependencies: SnapshotFetcherDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+      readonly logger: Logger;
+      readonly applier: ActorRef<SnapshotMessage>;
+      readonly raft: ActorRef<
+        | { readonly kind: "snapshot-staged"; readonly transfer: number }
+        | { readonly kind: "snapshot-failed"; readonly transfer: number }
+      >;
+    },
   ) {}
 
   fetch(fetch: Fetch): void {

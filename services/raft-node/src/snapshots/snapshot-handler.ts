@@ -15,12 +15,6 @@ import { SnapshotStaging } from "./snapshot-staging";
 import { HeldViews, type ChunkOptions } from "./held-views";
 import type { ChunkRowsOptions } from "./chunk-rows";
 
-export interface SnapshotLaneDependencies {
-  readonly state: AppliedState;
-  readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
-  readonly clock: Clock;
-}
-
 type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
 
 /** The part of the applier that handles snapshots and backups. */
@@ -33,7 +27,11 @@ export class SnapshotHandler {
 
   constructor(
     options: ChunkOptions,
-    private readonly dependencies: SnapshotLaneDependencies,
+    private readonly dependencies: {
+      readonly state: AppliedState;
+      readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
+      readonly clock: Clock;
+    },
   ) {
     this.#snapshots = new HeldViews({ ...options, purpose: "snapshot" }, dependencies, (to, transfer) =>
       dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),

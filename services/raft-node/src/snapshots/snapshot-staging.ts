@@ -14,11 +14,6 @@ import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotReport } from "../messages/snapshot-messages";
 
-export interface SnapshotStagingDependencies {
-  readonly state: AppliedState;
-  readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
-}
-
 interface Incoming {
   readonly transfer: number;
   readonly snapshot: SnapshotHead;
@@ -36,7 +31,12 @@ export class SnapshotStaging {
   #incoming: Incoming | undefined;
   #sealed: number | undefined;
 
-  constructor(private readonly dependencies: SnapshotStagingDependencies) {}
+  constructor(
+    private readonly dependencies: {
+      readonly state: AppliedState;
+      readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
+    },
+  ) {}
 
   begin(transfer: number, snapshot: SnapshotHead): void {
     const incoming: Incoming = {

@@ -16,13 +16,6 @@ export interface SnapshotViewOptions extends ChunkRowsOptions {
   readonly windowChunks: number;
 }
 
-export interface SnapshotViewDependencies {
-  readonly store: KeyValueStore<StateColumn>;
-  readonly position: AppliedPosition;
-  /** The state can't be read. The owner must dispose of the view. */
-  readonly failed: (error: unknown) => void;
-}
-
 interface Request {
   readonly sequence: number;
   readonly answer: (chunk: Uint8Array | undefined) => void;
@@ -44,7 +37,12 @@ export class SnapshotView implements Disposable {
 
   constructor(
     private readonly options: SnapshotViewOptions,
-    private readonly dependencies: SnapshotViewDependencies,
+    private readonly dependencies: {
+      readonly store: KeyValueStore<StateColumn>;
+      readonly position: AppliedPosition;
+      /** The state can't be read. The owner must dispose of the view. */
+      readonly failed: (error: unknown) => void;
+    },
   ) {
     this.position = dependencies.position;
     this.#source = new ChunkRows(options, {

@@ -25,12 +25,6 @@ export interface QuotaActorOptions extends QuotaOptions {
   readonly memberId: MemberId;
 }
 
-export interface QuotaActorDependencies {
-  readonly raft: ActorRef<RaftMessage>;
-  /** The condition when the state was opened. */
-  readonly condition: StoreCondition;
-}
-
 /** An alarm entry that was proposed, and is not applied yet. */
 interface AlarmProposal {
   readonly action: AlarmRequest["action"];
@@ -56,7 +50,11 @@ export class QuotaActor implements Actor<QuotaMessage> {
 
   constructor(
     private readonly options: QuotaActorOptions,
-    private readonly dependencies: QuotaActorDependencies,
+    private readonly dependencies: {
+      readonly raft: ActorRef<RaftMessage>;
+      /** The condition when the state was opened. */
+      readonly condition: StoreCondition;
+    },
   ) {
     this.#condition = dependencies.condition;
   }

@@ -1,7 +1,10 @@
 import { hexId } from "@quorate/base";
-import { connectService, type ServiceConnection } from "@quorate/service";
+import { connectService, type ServiceConnection, type Logger } from "@quorate/service";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
+import type { LogStart } from "@quorate/storage";
+import { encodePeerEnvelope, Subjects } from "@quorate/wire";
+import { membersOf } from "@quorate/raft";
 import type { NodeOptions } from "../options";
 
 export interface BrokerConnectionOptions
@@ -20,4 +23,41 @@ export function connectToBroker(
     { service: "raft-node", role: "node", member: hexId(options.memberId), ...connection },
     { logger, failed: denied, shortWay },
   );
+}
+
+/**
+ * Tells the other members about damage that kept this one from starting, so that the leader raises the alarm. Errors
+ * are only logged, because this process must end even without a broker.
+ */
+export async function announceDamage(
+  options: NodeOptions,
+  start: LogStart,
+  why: string,
+  dependencies: { readonly logger: Logger; readonly bootNonce: number },
+): Promise<void> {
+  const { logger, bootNonce } = dependencies;
+  const { incarnation, configuration, identity } = start;
+  const { clusterId, memberId } = identity;
+  try {
+    await using transport = await connectToBroker(options, { purpose: "damage", waitMs: 0, logger });
+    const subjects = new Subjects(options.cluster);
+    const integrity = { senderDamaged: { incarnation, why } };
+    for (const to of membersOf(configuration)) {
+      if (to === memberId) continue;
+      const envelope = {
+        clusterId,
+        from: memberId,
+        to,
+        incarnation,
+        bootNonce,
+        group: 0,
+        messages: [],
+        integrity,
+      };
+      transport.publish(subjects.raft(memberId, to), encodePeerEnvelope(envelope));
+    }
+    await transport.flush();
+  } catch (error) {
+    logger.warn("the other members could not be told of the damage", { error });
+  }
 }

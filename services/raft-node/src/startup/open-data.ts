@@ -6,7 +6,7 @@ import type { LogStart } from "@quorate/storage";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { LateReads } from "../answers/late-reads";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
-import { announceDamage } from "./announce-damage";
+import { announceDamage } from "./connect-to-broker";
 import { DamagedStateError, isDamage } from "../disk/damage";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";

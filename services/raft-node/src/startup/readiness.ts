@@ -11,14 +11,6 @@ export interface ReadinessOptions {
   readonly answerMs: number;
 }
 
-export interface ReadinessDependencies {
-  readonly status: () => Pick<NodeStatus, "leader" | "appliedIndex" | "commitIndex">;
-  /** Whether it answers clients, which needs a complete log and state. */
-  readonly isServing: () => boolean;
-  readonly transport: Pick<Transport, "status" | "request">;
-  readonly subjects: Pick<Subjects, "node">;
-}
-
 /** The checks of one member. */
 export interface Readiness {
   readonly broker: HealthCheck;
@@ -31,7 +23,16 @@ export interface Readiness {
  * that has just joined, or was away for long, has applied the few entries that it knows of. So the leader is asked for
  * its commit index. Without an answer the member is not ready, because it can't be following that leader.
  */
-export function nodeReadiness(options: ReadinessOptions, dependencies: ReadinessDependencies): Readiness {
+export function nodeReadiness(
+  options: ReadinessOptions,
+  dependencies: {
+    readonly status: () => Pick<NodeStatus, "leader" | "appliedIndex" | "commitIndex">;
+    /** Whether it answers clients, which needs a complete log and state. */
+    readonly isServing: () => boolean;
+    readonly transport: Pick<Transport, "status" | "request">;
+    readonly subjects: Pick<Subjects, "node">;
+  },
+): Readiness {
   const { memberId, lagEntriesMax, answerMs } = options;
   const { status, isServing, transport, subjects } = dependencies;
   // The commit index at the first check. The member must reach it once, because the limit for the lag is not enough: a

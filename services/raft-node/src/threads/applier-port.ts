@@ -1,7 +1,13 @@
 import type { Term } from "@quorate/raft";
-import { packEntries, unpackEntries, type PackedEntries } from "./packed-entries";
-import { packLeases, unpackLeases, type PackedLeases } from "./packed-leases";
-import type { Posted } from "./posted";
+import {
+  packEntries,
+  unpackEntries,
+  type PackedEntries,
+  packLeases,
+  unpackLeases,
+  type PackedLeases,
+} from "./packing";
+import type { Posted } from "./thread-ref";
 import type { ApplierMessage, ApplierReport, PendingAnswer } from "../messages/applier-messages";
 
 /** Messages that are posted to the applier thread. Entries are packed. */

@@ -3,8 +3,8 @@ import type { LogStart } from "@quorate/storage";
 import type { WalDamage } from "@quorate/storage-rocksdb";
 import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import type { AnchorFindings } from "../log/log-end";
-import { packEntries, unpackEntries, type PackedEntries } from "./packed-entries";
-import type { Posted } from "./posted";
+import { packEntries, unpackEntries, type PackedEntries } from "./packing";
+import type { Posted } from "./thread-ref";
 
 /** Messages that are posted to the log writer thread. Entries are packed. */
 export type PostedLogWriterMessage =

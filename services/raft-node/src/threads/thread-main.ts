@@ -1,6 +1,6 @@
 import { parentPort } from "node:worker_threads";
 import { Mailbox, systemScheduler, type Actor, type ActorRef } from "@quorate/base";
-import type { Posted } from "./posted";
+import type { Posted } from "./thread-ref";
 
 export interface ThreadActor<Message> {
   readonly actor: Actor<Message>;

@@ -1,6 +1,5 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
-import type { Posted } from "./posted";
 
 export interface ThreadOptions {
   readonly name: string;
@@ -116,4 +115,10 @@ export class ThreadRef<
 function startError(posted: unknown): ThreadStartError {
   const { code, message } = posted as { code: string; message: string };
   return new ThreadStartError(code, message);
+}
+
+/** A value for `postMessage`, and the buffers that are moved instead of copied. */
+export interface Posted<T> {
+  readonly value: T;
+  readonly transfer: readonly ArrayBuffer[];
 }

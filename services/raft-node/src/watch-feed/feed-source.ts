@@ -1,5 +1,5 @@
-import { authVersionOf, NO_AUTH } from "@quorate/auth";
-import { type ActorRef, Deque } from "@quorate/base";
+import { authVersionOf, NO_AUTH, encodeAuth, type AuthState } from "@quorate/auth";
+import { type ActorRef, Deque, EMPTY_BYTES } from "@quorate/base";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
@@ -8,7 +8,6 @@ import type { AnswerFailedReport, ApplierMessage, FeedMode, FeedReport } from ".
 import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withPreviousOf } from "./history";
 import { changedPrefixes } from "./changed-prefixes";
 import type { KeptHistory } from "./kept-history";
-import { EncodedUsers } from "./encoded-users";
 import type { AppliedState } from "../disk/applied-state";
 
 type AppliedEvents = Pick<ApplyResult, "events" | "counts" | "changed">;
@@ -105,5 +104,19 @@ export class FeedSource {
       answerFailed(reports, "a part of history", error); // the fan-out gets no answer, and asks again
     }
     return this.#histories.size > 0;
+  }
+}
+
+/** The users and roles for fan-outs, which check tokens but no passwords. Encoded once for each state, because fan-outs ask every second. */
+export class EncodedUsers {
+  #state: AuthState | undefined;
+  #bytes: Uint8Array = EMPTY_BYTES;
+
+  of(state: AuthState): Uint8Array {
+    if (state === this.#state) return this.#bytes;
+    const users = [...state.users].map(([name, user]) => [name, { ...user, passwordHash: "" }] as const);
+    this.#bytes = encodeAuth({ ...state, users: new Map(users) });
+    this.#state = state;
+    return this.#bytes;
   }
 }

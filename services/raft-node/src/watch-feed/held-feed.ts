@@ -6,11 +6,6 @@ export interface HeldFeedOptions {
   readonly holdMs: number;
 }
 
-export interface HeldFeedDependencies {
-  readonly clock: Clock;
-  readonly publish: (span: FeedSpan) => void;
-}
-
 /**
  * Holds the feed for fan-outs without watchers. It only tells them the position of the store, which is not urgent. So
  * several spans are published as one. Call `flush` before publishing anything that must come after them.
@@ -21,7 +16,10 @@ export class HeldFeed {
 
   constructor(
     private readonly options: HeldFeedOptions,
-    private readonly dependencies: HeldFeedDependencies,
+    private readonly dependencies: {
+      readonly clock: Clock;
+      readonly publish: (span: FeedSpan) => void;
+    },
   ) {}
 
   /** @param span Must begin where the last one ended. */

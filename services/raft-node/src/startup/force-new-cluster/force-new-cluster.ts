@@ -12,8 +12,7 @@ import type { NodeOptions } from "../../options";
 import { AnchorFile } from "../../log/anchor-file";
 import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
 import { openAppliedState } from "../../disk/open-applied-state";
-import { rewriteAnchor } from "./rewrite-anchor";
-import { planNewCluster } from "./plan-new-cluster";
+import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 
 /**
  * Runs `--force-new-cluster` before the member's databases are opened. The cluster has lost its majority for good, and

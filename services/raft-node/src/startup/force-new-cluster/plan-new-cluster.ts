@@ -1,7 +1,7 @@
 import { SYSTEM } from "@quorate/auth";
-import { crcChainHash, type LogIndex, type Term } from "@quorate/raft";
+import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember } from "@quorate/state-machine";
-import type { LogIdentity, LogStart, LogWrite } from "@quorate/storage";
+import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
 
 /** The new cluster. */
@@ -103,4 +103,23 @@ function keyEntryAfter({ index, term, chain }: Entry, tokenKey: string): Entry {
   const data = encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
   const entry = { index: (index + 1) as LogIndex, term, type: "command", data } as const;
   return { ...entry, chain: crcChainHash(chain, entry) };
+}
+
+/**
+ * Writes the new cluster id and the end of the log to the anchor. Otherwise the member could not start, because log and
+ * anchor would belong to two clusters. Does nothing if the anchor is missing or has the new id already.
+ *
+ * @throws {StorageWriteError}
+ */
+export function rewriteAnchor(
+  anchor: Anchor,
+  log: Pick<LogStorage, "start" | "last">,
+  { clusterId, memberId }: Pick<LogIdentity, "clusterId" | "memberId">,
+  { term, vote }: Pick<HardState, "term" | "vote">,
+): void {
+  const { found } = anchor;
+  if (found === undefined || found.clusterId === clusterId) return;
+  const { at, chain } = log.last;
+  const incarnation = Math.max(log.start.incarnation, found.incarnation);
+  anchor.write({ clusterId, memberId, incarnation, term, vote, last: at, chain });
 }

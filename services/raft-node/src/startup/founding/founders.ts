@@ -18,12 +18,6 @@ export interface FoundersOptions {
   readonly answer: () => FounderAnswer;
 }
 
-export interface FoundersDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-}
-
 const ANSWER_MS = 500;
 const PAUSE_MS = 300;
 /** How long to wait for leader notices. A member sends them at once, and gateways ignore the request. */
@@ -39,7 +33,11 @@ export class Founders implements Disposable {
 
   constructor(
     private readonly options: FoundersOptions,
-    private readonly dependencies: FoundersDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+    },
   ) {
     const { transport, subjects } = dependencies;
     this.#answering = transport.subscribe(subjects.founding(options.self), ({ payload, reply }) => {

@@ -6,14 +6,6 @@ import type { Founders } from "./founders";
 import { describeCopies, LOST_DISKS_REMEDY } from "./founding-texts";
 import { judgeOthers, supersededText, type OwnCluster } from "./judge-others";
 
-export interface LeaderlessWatchDependencies {
-  readonly founders: Pick<Founders, "ask">;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly status: () => Pick<NodeStatus, "leader" | "members"> | undefined;
-  readonly superseded: (why: string) => void;
-}
-
 const LOOK_EVERY_MS = 5000;
 /** Much longer than an election takes. */
 const LEADERLESS_MS = 10_000;
@@ -26,7 +18,13 @@ export class LeaderlessWatch implements Disposable {
 
   constructor(
     private readonly options: { readonly own: () => OwnCluster },
-    private readonly dependencies: LeaderlessWatchDependencies,
+    private readonly dependencies: {
+      readonly founders: Pick<Founders, "ask">;
+      readonly clock: Clock;
+      readonly logger: Logger;
+      readonly status: () => Pick<NodeStatus, "leader" | "members"> | undefined;
+      readonly superseded: (why: string) => void;
+    },
   ) {
     this.#logAt = dependencies.clock.now() + LEADERLESS_MS;
     this.#timer = this.#next();

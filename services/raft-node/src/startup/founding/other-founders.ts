@@ -27,17 +27,6 @@ export interface FoundData {
   readonly membership: Membership;
 }
 
-export interface OtherFoundersDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** `undefined` until the member runs. */
-  readonly status: () => NodeStatus | undefined;
-  /** The others have begun another cluster without this member's data: the process must end. */
-  readonly superseded: (why: string) => void;
-}
-
 type Options = Pick<
   NodeOptions,
   "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "initialCluster" | "initialClusterState"
@@ -58,7 +47,16 @@ export class OtherFounders implements Disposable {
   constructor(
     private readonly options: Options,
     private readonly found: FoundData,
-    private readonly dependencies: OtherFoundersDependencies,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+      readonly logger: Logger;
+      /** `undefined` until the member runs. */
+      readonly status: () => NodeStatus | undefined;
+      /** The others have begun another cluster without this member's data: the process must end. */
+      readonly superseded: (why: string) => void;
+    },
   ) {
     this.#record = readFoundingRecord(options.dataDir);
     this.#agreement = this.#record?.agreement;

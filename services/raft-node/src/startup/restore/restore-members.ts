@@ -6,8 +6,7 @@ import type { Configuration, MemberId } from "@quorate/raft";
 import { restoreState, type RestoreRequest } from "@quorate/restore";
 import { FIRST_TERM, type AppliedPosition } from "@quorate/state-machine";
 import { createLogBehindState } from "./log-behind-state";
-import { markHalfRestored, markRestored } from "./restoring-mark";
-import { RestoreTargetError } from "./target-directory";
+import { markHalfRestored, markRestored, RestoreTargetError } from "./target-directory";
 
 /** A member of the new cluster. */
 export interface RestoredMember {

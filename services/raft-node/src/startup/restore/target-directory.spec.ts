@@ -2,8 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { StorageIdentityError } from "@quorate/storage";
-import { isHalfRestored, refuseHalfRestored } from "./restoring-mark";
-import { fillDirectory, RestoreTargetError } from "./target-directory";
+import { isHalfRestored, refuseHalfRestored, fillDirectory, RestoreTargetError } from "./target-directory";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-target-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
-import { lstatSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { lstatSync, mkdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { namesIn } from "@quorate/service";
-import { syncDirectory } from "@quorate/storage";
-import { markHalfRestored, markRestored } from "./restoring-mark";
+import { syncDirectory, StorageIdentityError } from "@quorate/storage";
+
+const MARK = "restoring";
 
 /** The target directory of a restore can't be used. */
 export class RestoreTargetError extends Error {
@@ -67,6 +68,33 @@ export function checkTarget(place: string): boolean {
 
 /** The mark is removed last. */
 function empty(directory: string): void {
-  const names = namesIn(directory).filter((name) => name !== "restoring");
-  for (const name of [...names, "restoring"]) rmSync(join(directory, name), { recursive: true, force: true });
+  const names = namesIn(directory).filter((name) => name !== MARK);
+  for (const name of [...names, MARK]) rmSync(join(directory, name), { recursive: true, force: true });
+}
+
+/** Whether the directory holds a member that was restored only in part. */
+export function isHalfRestored(directory: string): boolean {
+  return existsSync(join(directory, MARK));
+}
+
+/** @throws {StorageIdentityError} The member must not start. */
+export function refuseHalfRestored(directory: string): void {
+  if (!isHalfRestored(directory)) return;
+  throw new StorageIdentityError(
+    `Cannot start from ${directory}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again`,
+  );
+}
+
+/** From now on no member starts from the directory. The mark is on disk when this returns. */
+export function markHalfRestored(directory: string): void {
+  writeFileSync(join(directory, MARK), "", { mode: 0o600, flush: true });
+  syncDirectory(directory);
+}
+
+/** Removes the mark. The directory must be complete, and on disk. */
+export function markRestored(directory: string): void {
+  syncDirectory(directory);
+  rmSync(join(directory, MARK), { force: true });
+  syncDirectory(directory);
+  syncDirectory(dirname(directory));
 }

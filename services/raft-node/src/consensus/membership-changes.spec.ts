@@ -1,5 +1,5 @@
 import type { LogIndex, MemberId, PeerStatus } from "@quorate/raft";
-import { transferTarget } from "./transfer-target";
+import { transferTarget } from "./membership-changes";
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
 const index = (value: number): LogIndex => value as LogIndex;

@@ -44,3 +44,18 @@ export function isTooOld(error: Error): boolean {
 function hasCode(error: Error, code: string): boolean {
   return (error as { code?: string }).code === code;
 }
+
+/**
+ * Returns the last log line of a member that can't go on, and its exit code. Errors of other threads arrive as copies
+ * without their class.
+ */
+export function unexpectedEnd(what: string, error: Error): { readonly text: string; readonly code: number } {
+  const { name, message } = error;
+  if (hasCode(error, "storage-full")) return { text: message, code: EXIT.storageFailed };
+  if (isDiskFull(error)) {
+    const text = `The disk is full. Free some space and start again. (${message})`;
+    return { text, code: EXIT.storageFailed };
+  }
+  const isInvariant = name === "InvariantError" || hasCode(error, "invariant");
+  return { text: `${what}: ${message}`, code: isInvariant ? EXIT.invariantBroken : EXIT.storageFailed };
+}

@@ -1,4 +1,4 @@
-import { EffectHistory } from "./effect-history";
+import { EffectHistory } from "./effect-comparison";
 
 describe("EffectHistory", () => {
   it("knows the hash at each index that was applied, however they were batched", () => {

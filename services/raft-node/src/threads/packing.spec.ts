@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
 import { RAFT_DEFAULTS, type Entry, type LogIndex, type Term } from "@quorate/raft";
 import { around } from "@quorate/testing";
-import { packEntries, unpackEntries } from "./packed-entries";
+import type { LeaseId } from "@quorate/lease";
+import { packEntries, unpackEntries, packLeases, unpackLeases } from "./packing";
 
 const entries = fc
   .tuple(fc.integer({ min: 1, max: 1e6 }), fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 10 }))
@@ -52,5 +53,15 @@ describe("packed entries", () => {
       data: receiveBuffer.subarray(10, 20),
     };
     expect(packEntries([entry]).data.buffer.byteLength).toBe(10);
+  });
+});
+
+describe("packLeases", () => {
+  it("keeps every field, with ids of all 64 bits", () => {
+    const leases = [
+      { id: 1n as LeaseId, ttlSeconds: 2, sequence: 3, remainingSeconds: 0 },
+      { id: -(2n ** 63n) as LeaseId, ttlSeconds: 9e9, sequence: 2 ** 53 - 1, remainingSeconds: 5 },
+    ];
+    expect(unpackLeases(structuredClone(packLeases(leases)))).toEqual(leases);
   });
 });

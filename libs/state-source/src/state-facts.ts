@@ -1,0 +1,52 @@
+import { createHash } from "node:crypto";
+import {
+  StateMachine,
+  STATE_COLUMNS,
+  type AppliedPosition,
+  type StateColumn,
+  COLUMN_USES,
+  comparedValue,
+  isStateColumn,
+} from "@quorate/state-machine";
+import { MemoryKeyValueStore } from "@quorate/storage";
+import { type ColumnRows, decodeSnapshotRows } from "@quorate/wire";
+
+/** Collects the rows of `meta`, which come first, and returns the position of the state. */
+export class StatePosition {
+  readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+
+  /** Ignores rows of other columns. */
+  add(sections: readonly ColumnRows[]): void {
+    const batch = this.#meta.batch();
+    for (const { column, keys, values } of sections)
+      if (column === "meta") keys.forEach((key, at) => batch.put("meta", key, values[at]!));
+    if (batch.size > 0) batch.write({ sync: false });
+  }
+
+  /** @throws {UnsupportedVersionError} A newer build wrote the rows. */
+  get position(): AppliedPosition {
+    return new StateMachine({}, { view: this.#meta }).position;
+  }
+}
+
+/**
+ * Hashes all that can change without a new revision: users, roles, leases, alarms, members and the compact revision. A full and an
+ * incremental backup of one state have the same digest.
+ *
+ * @param chunks Encoded rows. Reading ends before the keys, because the columns that count come first.
+ */
+export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of chunks) {
+    for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
+      if (!isStateColumn(column) || COLUMN_USES[column].inIncrementalBackups !== "all")
+        return hash.digest("hex");
+      for (const [at, key] of keys.entries()) {
+        const value = comparedValue(column, key, values[at]!);
+        if (value !== undefined)
+          hash.update(`${column} ${key.length} ${value.length} `).update(key).update(value);
+      }
+    }
+  }
+  return hash.digest("hex");
+}
