@@ -1,5 +1,6 @@
 // Bundles each program into one file, which replaces the output of tsc for its `main.ts`. A process then starts in half the time, because it
 // loads one module in place of a thousand. The bundles stay readable, so they need no source maps, which are slow to load.
+import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -115,6 +116,25 @@ function bundleClient() {
   });
 }
 
+/** Leaves out the files whose exports aren't used, although they may do something when they load. */
+const onlyUsedFiles = {
+  name: "only-used-files",
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\./ }, ({ path, resolveDir, kind }) => {
+      const source = `${join(resolveDir, path)}.ts`;
+      return kind !== "entry-point" && existsSync(source) ? { path: source, sideEffects: false } : undefined;
+    }),
+};
+
+/** The one file of `@quorate/testcontainers` that imports packages of this workspace. */
+function bundleTestcontainers() {
+  const path = (folder) => `libs/testcontainers/${folder}/cluster/bundled`;
+  return bundle({ [path("dist")]: `${path("src")}.ts` }, root, {
+    target: "node20",
+    plugins: [onlyUsedFiles],
+  });
+}
+
 async function bundlePrograms() {
   const entryPoints = Object.fromEntries([
     ...PROGRAMS.map((name) => [`services/${name}/dist/main`, `services/${name}/src/main.ts`]),
@@ -134,8 +154,8 @@ async function bundlePrograms() {
 }
 
 export function bundleAll() {
-  return Promise.all([bundlePrograms(), bundleClient()]);
+  return Promise.all([bundlePrograms(), bundleClient(), bundleTestcontainers()]);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  await (process.argv[2] === "client" ? bundleClient() : bundleAll());
+  await ({ client: bundleClient, testcontainers: bundleTestcontainers }[process.argv[2]] ?? bundleAll)();

@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
-import { accessSync, constants } from "node:fs";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
+
+import { findProgram as findIn, pathFolders } from "@quorate/programs";
 
 import type { AdvertisedHost } from "./advertised-host";
 import { CapturedOutput, killAndWait, run } from "./child-process";
@@ -11,17 +12,7 @@ import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
 
 /** Returns the full path of a program on the PATH, or `undefined` if it isn't installed. */
 export function findProgram(name: string): string | undefined {
-  return (process.env["PATH"] ?? "")
-    .split(delimiter)
-    .map((folder) => join(folder, name))
-    .find((path) => {
-      try {
-        accessSync(path, constants.X_OK);
-        return true;
-      } catch {
-        return false;
-      }
-    });
+  return findIn(name, pathFolders());
 }
 
 /** Returns the path of etcd, or `undefined` if it isn't installed. `ETCD_PROGRAM` can name another one than that on the PATH. */

@@ -1,8 +1,9 @@
 import { mkdirSync, writeFileSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 
-import { findProgram } from "./etcd-server";
+import { brokerConfig } from "@quorate/broker";
+import { accepts, findNatsServer } from "@quorate/programs";
+
 import { eventually } from "./eventually";
 import { KeptProcess } from "./kept-process";
 import { freePorts } from "./ports";
@@ -36,7 +37,7 @@ export class LinkedBrokers implements AsyncDisposable {
 
   /** @param folder For the configuration files. @param logs For the brokers' output. */
   static async start(count: number, folder: string, logs: string): Promise<LinkedBrokers> {
-    const program = findProgram("nats-server");
+    const program = findNatsServer();
     if (program === undefined) throw new Error("Cannot start brokers: nats-server is not installed");
     const ports = await freePorts(2 * count);
     const routes: Route[] = [];
@@ -54,14 +55,24 @@ export class LinkedBrokers implements AsyncDisposable {
       routes.push(...own);
       mkdirSync(join(folder, name), { recursive: true });
       const path = join(folder, name, "nats-server.conf");
-      const routeUrls = own.map(({ link }) => `"nats://127.0.0.1:${link.port}"`);
-      writeFileSync(path, brokerConfig({ name, clientPort, routePort, routeUrls }));
+      const url = `nats://127.0.0.1:${clientPort}`;
+      const cluster = {
+        cluster: "chaos",
+        peerUrl: `nats://127.0.0.1:${routePort}`,
+        // Other brokers would connect to the announced address, so this one has no listener.
+        advertisedPeerUrl: "nats://127.0.0.1:1",
+        peers: own.map(({ link }) => `nats://127.0.0.1:${link.port}`),
+        hidesBrokers: true,
+      };
+      writeFileSync(path, brokerConfig({ name, listenUrl: url, routes: cluster }));
       const process = new KeptProcess({ command: [program, "-c", path], logPath: join(logs, `${name}.log`) });
       process.start();
-      brokers.push({ name, clientPort, url: `nats://127.0.0.1:${clientPort}`, process });
+      brokers.push({ name, clientPort, url, process });
     }
     for (const { name, clientPort } of brokers)
-      await eventually(`${name} to listen`, { withinMs: LISTENS_WITHIN_MS }, () => listens(clientPort));
+      await eventually(`${name} to listen`, { withinMs: LISTENS_WITHIN_MS }, () =>
+        accepts("127.0.0.1", clientPort, LISTENS_WITHIN_MS),
+      );
     return new LinkedBrokers(brokers, routes);
   }
 
@@ -78,40 +89,4 @@ async function linkTo(port: number, taken: readonly number[]): Promise<TcpLink> 
   const other = await linkTo(port, taken);
   await link[Symbol.asyncDispose]();
   return other;
-}
-
-function listens(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, "127.0.0.1", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once("error", () => resolve(false));
-  });
-}
-
-function brokerConfig(options: {
-  readonly name: string;
-  readonly clientPort: number;
-  readonly routePort: number;
-  readonly routeUrls: readonly string[];
-}): string {
-  const { name, clientPort, routePort, routeUrls } = options;
-  return [
-    `server_name: "${name}-private"`,
-    `listen: "127.0.0.1:${clientPort}"`,
-    "max_payload: 8MB",
-    // Detects within seconds that a link loses all data.
-    `ping_interval: "2s"`,
-    "ping_max: 2",
-    "cluster {",
-    `  name: "chaos"`,
-    `  listen: "127.0.0.1:${routePort}"`,
-    "  no_advertise: true",
-    // Other brokers would connect to the announced address, so this one has no listener.
-    `  advertise: "127.0.0.1:1"`,
-    `  routes: [${routeUrls.join(", ")}]`,
-    "}",
-    "",
-  ].join("\n");
 }

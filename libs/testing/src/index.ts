@@ -1,3 +1,4 @@
+export { freePort } from "@quorate/programs";
 export { around } from "./around";
 export {
   parseCommand,

@@ -1,9 +1,7 @@
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { findNatsServer, freePort, SupervisedProcess } from "@quorate/programs";
 
 export interface NatsServerOptions {
   /** Default: a free port. */
@@ -35,96 +33,54 @@ export interface NatsServer {
 }
 
 /**
- * Starts `nats-server` (found on the PATH) on the loopback interface, and waits until it accepts clients.
+ * Starts `nats-server` on the loopback interface, and waits until it accepts clients. It is a broker as others run it, without the
+ * configuration that Quorate writes.
  *
- * @throws {NatsServerError} It could not be started, or ended at once. The message contains its output.
+ * @throws {Error} It could not be started, or ended at once. The message contains its output.
  */
 export async function startNatsServer(options: NatsServerOptions = {}): Promise<NatsServer> {
-  const port = options.port ?? (await freePort());
+  const { port = await freePort(), maxPayload = "1MB", config = "" } = options;
   const directory = await mkdtemp(join(tmpdir(), "quorate-nats-"));
   const configFile = join(directory, "nats.conf");
-  await writeFile(configFile, configuration(port, options));
-  let running: ChildProcess;
-  try {
-    running = await launch(configFile);
-  } catch (error) {
-    await rm(directory, { recursive: true, force: true });
-    throw error;
-  }
-
-  async function end(signal: NodeJS.Signals): Promise<void> {
-    if (running.exitCode !== null || running.signalCode !== null) return;
-    const exited = once(running, "exit");
-    running.kill("SIGCONT"); // a paused process only reacts to SIGKILL
-    running.kill(signal);
-    await exited;
-  }
-
-  return {
+  await writeFile(configFile, `host: "127.0.0.1"\nport: ${port}\nmax_payload: ${maxPayload}\n${config}\n`);
+  let ready = Promise.withResolvers<void>();
+  let [log, pid] = ["", 0];
+  const broker = new SupervisedProcess({
+    launch: () => ({
+      command: [findNatsServer() ?? "nats-server", "--config", configFile],
+      env: { GOGC: "400", ...process.env }, // the same value as when `quorate` starts it
+      output: (line) => {
+        if (log.length < 100_000) log += `${line}\n`; // only the beginning matters
+        if (line.endsWith("Server is ready")) ready.resolve();
+      },
+    }),
+    exited: ({ how }) => void ready.reject(new Error(`Cannot start nats-server: ${how}\n${log}`)),
+  });
+  const server: NatsServer = {
     url: `nats://127.0.0.1:${port}`,
     port,
     get pid() {
-      return running.pid!;
+      return pid;
     },
     stop: async () => {
-      await end("SIGTERM");
+      await broker.kill("SIGTERM");
       await rm(directory, { recursive: true, force: true });
     },
-    kill: () => end("SIGKILL"),
+    kill: () => broker.kill(),
     restart: async () => {
-      await end("SIGKILL");
-      running = await launch(configFile);
+      await broker.kill();
+      ready = Promise.withResolvers();
+      broker.start();
+      pid = broker.pid!;
+      await ready.promise;
     },
-    pause: () => void running.kill("SIGSTOP"),
-    resume: () => void running.kill("SIGCONT"),
-    signal: (signal) => void running.kill(signal),
+    pause: () => broker.pause(),
+    resume: () => broker.resume(),
+    signal: (signal) => broker.signal(signal),
   };
-}
-
-/** The broker could not be started. */
-export class NatsServerError extends Error {
-  override readonly name = "NatsServerError";
-  readonly code = "nats-server";
-
-  constructor(reason: string, options?: { readonly cause?: unknown }) {
-    super(`Cannot start nats-server: ${reason}`, options);
-  }
-}
-
-/** Returns a TCP port that is currently free on the loopback interface. */
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, "close");
-  return port;
-}
-
-function configuration(port: number, { maxPayload, config }: NatsServerOptions): string {
-  const lines = ['host: "127.0.0.1"', `port: ${port}`];
-  if (maxPayload !== undefined) lines.push(`max_payload: ${maxPayload}`);
-  if (config !== undefined) lines.push(config);
-  return `${lines.join("\n")}\n`;
-}
-
-function launch(configFile: string): Promise<ChildProcess> {
-  const child = spawn("nats-server", ["--config", configFile], {
-    stdio: ["ignore", "ignore", "pipe"],
-    env: { GOGC: "400", ...process.env }, // the same value as when `quorate` starts it
+  await server.restart().catch(async (error: unknown) => {
+    await server.stop();
+    throw error;
   });
-  const endWithUs = (): void => void child.kill("SIGKILL");
-  process.once("exit", endWithUs);
-  child.once("exit", () => process.off("exit", endWithUs));
-  return new Promise((resolve, reject) => {
-    let log = "";
-    child.on("error", (cause) => reject(new NatsServerError("is it installed and on the PATH?", { cause })));
-    child.on("exit", () => reject(new NatsServerError(`it ended at once and said\n${log}`)));
-    child.stderr.on("data", (chunk: Buffer) => {
-      if (log.length > 100_000) return; // only the beginning matters, but the pipe must still be read
-      log += chunk.toString();
-      if (log.includes("Server is ready")) resolve(child);
-    });
-  });
+  return server;
 }

@@ -1,15 +1,18 @@
 import { parseClusterName } from "@quorate/wire";
-import { brokerConfig, withRoutes, type BrokerPlan } from "./broker-config";
+import { brokerConfig, withRoutes, type BrokerPlan, type RoutesPlan } from "./broker-config";
+import { brokerUsersText } from "./broker-users";
 
-const PLAN: BrokerPlan = {
-  name: "m1",
+const ROUTES: RoutesPlan = {
   cluster: "c",
-  listenUrl: "nats://127.0.0.1:4222",
   peerUrl: "http://0.0.0.0:2380",
   advertisedPeerUrl: "http://10.0.0.1:2380",
   peers: ["http://10.0.0.2:2380", "https://[::1]:2380"],
-  tls: undefined,
-  users: { cluster: parseClusterName("c"), logins: [], allowsAnonymous: true },
+};
+const PLAN: BrokerPlan = {
+  name: "m1",
+  listenUrl: "nats://127.0.0.1:4222",
+  routes: ROUTES,
+  users: brokerUsersText({ cluster: parseClusterName("c"), logins: [], allowsAnonymous: true }),
 };
 
 describe("brokerConfig", () => {
@@ -35,20 +38,25 @@ describe("brokerConfig", () => {
   });
 
   it("makes brokers verify each other's certificates", () => {
-    const text = brokerConfig({ ...PLAN, tls: { cert: "/c", key: "/k", trustedCa: '/a"b' } });
+    const text = brokerConfig({
+      ...PLAN,
+      routes: { ...ROUTES, tls: { cert: "/c", key: "/k", trustedCa: '/a"b' } },
+    });
     expect(text).toContain("verify: true");
     expect(text).toContain('ca_file: "/a\\"b"');
     expect(text).not.toContain("cipher_suites");
     const some = brokerConfig({
       ...PLAN,
-      tls: { cert: "/c", key: "/k", trustedCa: "/a", cipherSuites: ["A", "B"] },
+      routes: { ...ROUTES, tls: { cert: "/c", key: "/k", trustedCa: "/a", cipherSuites: ["A", "B"] } },
     });
     expect(some).toContain('cipher_suites: ["A", "B"]');
   });
 
   it("can get other brokers later", () => {
     const peers = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
-    expect(withRoutes(brokerConfig(PLAN), peers)).toBe(brokerConfig({ ...PLAN, peers }));
+    expect(withRoutes(brokerConfig(PLAN), peers)).toBe(
+      brokerConfig({ ...PLAN, routes: { ...ROUTES, peers } }),
+    );
   });
 
   it("gives the broker a name without spaces", () => {

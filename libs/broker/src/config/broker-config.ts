@@ -1,26 +1,33 @@
 import { HANDSHAKE_MS } from "@quorate/tls";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
-import { brokerUsersText, quoted, type BrokerUsers } from "./broker-users";
 
 export interface BrokerPlan {
   readonly name: string;
-  /** Name of the cluster of brokers. Brokers refuse connections from another cluster. */
-  readonly cluster: string;
-  /** Listen address for this member and for applications: `nats://HOST:PORT`. */
+  /** Listen address for services and applications: `nats://HOST:PORT`. */
   readonly listenUrl: string;
   /** Address that applications learn from other brokers: `SCHEME://HOST:PORT`. Default: `listenUrl`. */
   readonly advertisedUrl?: string | undefined;
   /** Address at which the member accepts applications for this broker. */
   readonly entranceUrl?: string | undefined;
+  /** Default: the broker is alone. */
+  readonly routes?: RoutesPlan;
+  /** The text of its users. Messages from other brokers are not checked again. Default: everybody may use every subject. */
+  readonly users?: string | undefined;
+}
+
+/** How a broker forms a cluster with others. */
+export interface RoutesPlan {
+  /** Brokers refuse connections from a cluster with another name. */
+  readonly cluster: string;
   /** Listen address for the other brokers: `http(s)://HOST:PORT`. */
   readonly peerUrl: string;
-  /** Address at which the other brokers reach this one. */
-  readonly advertisedPeerUrl: string;
+  /** Address at which the other brokers reach this one. Default: `peerUrl`. */
+  readonly advertisedPeerUrl?: string;
   /** Addresses of the other brokers. */
   readonly peers: readonly string[];
-  readonly tls: BrokerTls | undefined;
-  /** Users of this broker. Messages from other brokers are not checked again. */
-  readonly users: BrokerUsers;
+  readonly tls?: BrokerTls | undefined;
+  /** Applications don't learn the addresses of other brokers. */
+  readonly hidesBrokers?: boolean;
 }
 
 /** Paths of PEM files. */
@@ -35,42 +42,62 @@ export interface BrokerTls {
 /** Quorate sends at most 512 KiB in one message. The limit is higher for other clients of this broker. */
 const MAX_PAYLOAD = "8MB";
 
-/** Returns the nats-server configuration for a member's broker. The brokers of all members form a cluster. */
-export function brokerConfig(plan: BrokerPlan): string {
-  const { tls, advertisedUrl, entranceUrl } = plan;
+/** Returns a configuration of nats-server. */
+export function brokerConfig({
+  name,
+  listenUrl,
+  advertisedUrl,
+  entranceUrl,
+  routes,
+  users = "",
+}: BrokerPlan): string {
   return [
-    // The broker refuses spaces.
-    `server_name: ${quoted(encodeURIComponent(plan.name) + PRIVATE_BROKER_SUFFIX)}`,
-    `listen: ${quoted(hostAndPort(plan.listenUrl))}`,
+    // The broker refuses spaces. The suffix lets clients send passwords.
+    `server_name: ${quoted(encodeURIComponent(name) + PRIVATE_BROKER_SUFFIX)}`,
+    `listen: ${quoted(hostAndPort(listenUrl))}`,
     // Commands with --data-dir read this line.
     ...(entranceUrl === undefined ? [] : [`# entrance: ${entranceUrl}`]),
     ...(advertisedUrl === undefined ? [] : [`client_advertise: ${quoted(hostAndPort(advertisedUrl))}`]),
     `max_payload: ${MAX_PAYLOAD}`,
+    ...(routes === undefined ? [] : clusterLines(routes)),
+    users,
+  ].join("\n");
+}
+
+function clusterLines({
+  cluster,
+  peerUrl,
+  advertisedPeerUrl,
+  peers,
+  tls,
+  hidesBrokers,
+}: RoutesPlan): string[] {
+  return [
     // Closes a dead connection after some seconds, also one to another broker. By default that takes minutes.
     "ping_interval: 2s",
     "ping_max: 2",
     "cluster {",
-    `  name: ${quoted(plan.cluster)}`,
-    `  listen: ${quoted(hostAndPort(plan.peerUrl))}`,
-    `  advertise: ${quoted(hostAndPort(plan.advertisedPeerUrl))}`,
-    routesLine(plan.peers),
-    ...(tls === undefined
-      ? []
-      : [
-          "  tls {",
-          `    cert_file: ${quoted(tls.cert)}`,
-          `    key_file: ${quoted(tls.key)}`,
-          `    ca_file: ${quoted(tls.trustedCa)}`,
-          "    verify: true",
-          ...(tls.cipherSuites === undefined
-            ? []
-            : [`    cipher_suites: [${tls.cipherSuites.map(quoted).join(", ")}]`]),
-          `    timeout: ${HANDSHAKE_MS / 1000}`,
-          "  }",
-        ]),
+    `  name: ${quoted(cluster)}`,
+    `  listen: ${quoted(hostAndPort(peerUrl))}`,
+    ...(advertisedPeerUrl === undefined ? [] : [`  advertise: ${quoted(hostAndPort(advertisedPeerUrl))}`]),
+    routesLine(peers),
+    ...(hidesBrokers === true ? ["  no_advertise: true"] : []),
+    ...(tls === undefined ? [] : tlsLines(tls)),
     "}",
-    brokerUsersText(plan.users),
-  ].join("\n");
+  ];
+}
+
+function tlsLines({ cert, key, trustedCa, cipherSuites }: BrokerTls): string[] {
+  return [
+    "  tls {",
+    `    cert_file: ${quoted(cert)}`,
+    `    key_file: ${quoted(key)}`,
+    `    ca_file: ${quoted(trustedCa)}`,
+    "    verify: true",
+    ...(cipherSuites === undefined ? [] : [`    cipher_suites: [${cipherSuites.map(quoted).join(", ")}]`]),
+    `    timeout: ${HANDSHAKE_MS / 1000}`,
+    "  }",
+  ];
 }
 
 /** Returns a configuration in which the broker connects to other brokers than before. */
@@ -84,4 +111,9 @@ function routesLine(peers: readonly string[]): string {
 
 function hostAndPort(url: string): string {
   return url.slice(url.indexOf("://") + 3).replace(/\/$/, "");
+}
+
+/** Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed here. */
+export function quoted(text: string): string {
+  return JSON.stringify(text);
 }

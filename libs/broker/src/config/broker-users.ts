@@ -7,6 +7,7 @@ import {
   type ClusterName,
 } from "@quorate/wire";
 import { loginOf } from "@quorate/transport-nats";
+import { quoted } from "./broker-config";
 
 /** A broker user with an nkey. */
 export interface BrokerLogin {
@@ -29,6 +30,8 @@ export interface BrokerUsers {
 
 /** No user may use a subject that begins with this token. */
 export const REFUSED_PREFIX = "not-your-inbox";
+/** The groups of public subjects on which only services may listen. */
+const REQUESTS = ["kv", "lease", "auth", "lock", "election", "cluster", "maintenance", "watch", "audit"];
 
 /**
  * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one account, so only
@@ -63,19 +66,40 @@ export function brokerUsersText({
     [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
     { publish, subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, guardedInbox] },
   );
-  return [
-    ...(allowsAnonymous && anonymousPassword === undefined
-      ? [`no_auth_user: ${quoted(ANONYMOUS_USER)}`]
-      : []),
-    "authorization {",
-    // The default of 2 s is too short when all processes of a machine start at once.
-    "  timeout: 10",
-    "  users: [",
-    ...[...users, ...(allowsAnonymous ? [anonymous] : [])].flat(),
-    "  ]",
-    "}",
-    "",
-  ].join("\n");
+  const admitsByItself = allowsAnonymous && anonymousPassword === undefined;
+  const text = authorizationText([...users, ...(allowsAnonymous ? [anonymous] : [])].flat());
+  return admitsByItself ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
+}
+
+/**
+ * Returns the users of a development cluster's broker. Its applications can't hear each other or speak for a service. Unlike at a
+ * member's broker they may do what operators may, and use subjects of their own.
+ *
+ * @param serviceKey The public key that all services share.
+ * @param password With it a `NatsEntrance` logs the applications in.
+ */
+export function developmentUsersText(cluster: string, serviceKey: string, password: string): string {
+  const denied = (subjects: readonly string[]): { deny: string[] } => ({
+    deny: [
+      `${REFUSED_PREFIX}.>`,
+      `q.${cluster}.>`,
+      ...subjects.map((subject) => `quorate.${cluster}.${subject}`),
+    ],
+  });
+  const sent = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
+  const heard = [...REQUESTS.map((group) => `${group}.>`), "backup.*", `inbox.${loginOf(serviceKey)}.>`];
+  return authorizationText([
+    `    { nkey: ${quoted(serviceKey)} }`,
+    `    { user: ${quoted(ANONYMOUS_USER)}, password: ${quoted(password)}, permissions {`,
+    ...listText("publish", denied(sent)),
+    ...listText("subscribe", denied(heard)),
+    "    } }",
+  ]);
+}
+
+function authorizationText(users: readonly string[]): string {
+  // The default of 2 s is too short when all processes of a machine start at once.
+  return ["authorization {", "  timeout: 10", "  users: [", ...users, "  ]", "}", ""].join("\n");
 }
 
 function userText(
@@ -111,9 +135,4 @@ function listText(operation: string, lists: Readonly<Record<string, readonly str
     ]),
     "        }",
   ];
-}
-
-/** Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed here. */
-export function quoted(text: string): string {
-  return JSON.stringify(text);
 }

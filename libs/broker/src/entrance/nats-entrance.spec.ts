@@ -9,7 +9,7 @@ import { brokerAccess, NatsTransport, type BrokerSettings } from "@quorate/trans
 import { parseClusterName } from "@quorate/wire";
 import { brokerUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
-import { freePort } from "../net/ports";
+import { freePort } from "@quorate/programs";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
 const cluster = parseClusterName("c");

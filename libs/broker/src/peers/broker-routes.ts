@@ -1,10 +1,10 @@
 import type { Logger } from "@quorate/service";
-import type { BrokerPlan } from "../config/broker-config";
+import type { RoutesPlan } from "../config/broker-config";
 
 /** How the broker of a member reaches the other members' brokers, and they reach it. */
 export interface BrokerRoutes {
   /** What the broker's configuration says about it. */
-  readonly plan: Pick<BrokerPlan, "peerUrl" | "advertisedPeerUrl" | "peers" | "tls">;
+  readonly plan: Omit<RoutesPlan, "cluster">;
   /** Call this once the broker runs. */
   started(broker: RunningBroker): void;
   /** Lets the running broker connect to those of these peer URLs that are new to it. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { connect, createServer, type ConnectionOptions, type Server, type TLSSocket } from "node:tls";
 import { SILENT_LOGGER } from "@quorate/service";
 import { testCertificate, testKey } from "@quorate/testing";
-import { freePort } from "../net/ports";
+import { freePort } from "@quorate/programs";
 import type { BrokerRoutes } from "./broker-routes";
 import type { PeerOptions } from "./peer-options";
 import { relayedRoutes } from "./relayed-routes";

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isEncryptedUrl, socketPathOf } from "@quorate/service";
-import { freePort } from "../net/ports";
+import { freePort } from "@quorate/programs";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";
 import { Notices } from "./notices";
@@ -29,7 +29,7 @@ export async function relayedRoutes(
 ): Promise<BrokerRoutes> {
   const notices = new Notices(logger);
   const loopback = new LoopbackTls();
-  const brokerPort = await freePort("127.0.0.1", 0);
+  const brokerPort = await freePort();
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {

@@ -1,38 +1,20 @@
-import { spawn, type ChildProcess } from "node:child_process";
-import { createInterface } from "node:readline";
-import type { Clock, Timer } from "@quorate/base";
+import { startTimer } from "@quorate/base";
+import { RestartPolicy, SupervisedProcess } from "@quorate/programs";
 import type { Logger } from "@quorate/service";
-import { brokerEnvironment } from "../config/broker-environment";
-import { RestartPolicy } from "./restart-policy";
-
-export interface BrokerProcessOptions {
-  /** Path of nats-server, and its arguments. */
-  readonly command: readonly [program: string, ...args: string[]];
-}
 
 export interface BrokerProcessDependencies {
-  readonly clock: Clock;
   readonly logger: Logger;
-  /** Called when the broker can't be started, or has ended too often and is not restarted. */
+  /** Called when the broker has ended too often and is not restarted. */
   readonly failed: (error: Error) => void;
 }
 
 /** The broker ended before it listened at its addresses. */
-export class BrokerStartError extends Error {
+class BrokerStartError extends Error {
   override readonly name = "BrokerStartError";
   readonly code = "broker-start";
 }
 
-/**
- * Runs the broker, and stops it when standard input closes. That happens whenever the member's process ends, even if it was
- * killed. Otherwise the broker would go on and block the port. A line on standard input is a signal for the broker. USR2 starts the
- * lame-duck mode: it announces its end, and ends once no client is connected. It ignores SIGTERM then, but not SIGINT.
- */
-const TIED_TO_PARENT =
-  'exec 3<&0; "$@" 3<&- & broker=$!; ' +
-  '{ while read -r signal <&3; do kill -"$signal" "$broker"; done; kill -INT "$broker"; } & guard=$!; ' +
-  'wait "$broker"; code=$?; kill "$guard" 2>/dev/null; exit "$code"';
-const LINE = /^\[\d+\] \S+ \S+ \[(\w+)\] (.*)$/;
+const LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
 /** The broker says this once for applications and once for the other brokers. */
 const LISTENING = /^Listening for (client|route) connections on /;
 /** About the password of users without credentials, which protects nothing. */
@@ -44,37 +26,49 @@ const LAME_DUCK_MS = 500;
 /** Time for the broker to stop after that, in milliseconds. */
 const STOP_MS = 3000;
 
-/** Runs nats-server as a child of this process, and restarts it if it ends. */
+/**
+ * Returns the environment for nats-server. Its heap is small and each large message becomes garbage, so it collects garbage very
+ * often. With GOGC=400 it does so a fifth as often, and delivers a fifth more ranges of 1,000 keys. A GOGC of the user's
+ * environment wins.
+ */
+export function brokerEnvironment(): NodeJS.ProcessEnv {
+  return { GOGC: "400", ...process.env };
+}
+
+/** Reads a line that nats-server writes: `[pid] 2024/01/31 10:20:30.000001 [INF] text`. */
+export function brokerLogLine(
+  line: string,
+): { readonly time: number; readonly level: string; readonly message: string } | undefined {
+  const [, time, level = "", message = ""] = LINE.exec(line) ?? [];
+  return time === undefined
+    ? undefined
+    : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
+}
+
+/** Runs nats-server for a member, and restarts it if it ends. It ends with the member, or it would block the ports. */
 export class BrokerProcess {
   readonly #restarts = new RestartPolicy();
   readonly #listening = Promise.withResolvers<void>();
   /** What it listens for already. */
   readonly #listeners = new Set<string>();
+  readonly #process: SupervisedProcess;
   #lastError = "";
-  #child: ChildProcess | undefined;
-  #timer: Timer | undefined;
-  #isStopping = false;
 
+  /** @param command Path of nats-server, and its arguments. */
   constructor(
-    private readonly options: BrokerProcessOptions,
+    command: readonly string[],
     private readonly dependencies: BrokerProcessDependencies,
   ) {
     this.#listening.promise.catch(() => undefined); // for a caller that doesn't wait
+    const output = (line: string): void => this.#log(line);
+    this.#process = new SupervisedProcess({
+      launch: () => ({ command, env: brokerEnvironment(), output, guard: { signal: "INT" } }),
+      exited: ({ how }) => this.#exited(how),
+    });
   }
 
   start(): void {
-    const child = spawn("/bin/sh", ["-c", TIED_TO_PARENT, "sh", ...this.options.command], {
-      stdio: ["pipe", "pipe", "pipe"],
-      env: brokerEnvironment(process.env),
-      detached: true, // Ctrl-C must reach only the member, which stops the broker last
-    });
-    this.#child = child;
-    child.stdin.on("error", () => undefined); // the broker has ended, which "exit" reports
-    for (const stream of [child.stdout, child.stderr])
-      createInterface({ input: stream }).on("line", (line) => this.#log(line));
-    child.once("error", (error) => this.dependencies.failed(error));
-    child.once("exit", () => child.stdin.destroy()); // ends a broker whose shell was killed
-    child.once("close", (code, signal) => this.#exited(signal ?? `exit code ${code}`));
+    this.#process.start();
   }
 
   /**
@@ -83,49 +77,42 @@ export class BrokerProcess {
    * @throws {BrokerStartError} It ended before, and is not started again.
    */
   async listening(): Promise<void> {
-    const timer = this.dependencies.clock.setTimer(LISTEN_MS, () => this.#failStart("it does not listen"));
+    const timer = startTimer(LISTEN_MS, () => {
+      void this.#process.kill("SIGINT");
+      this.#failStart("it does not listen");
+    });
     await this.#listening.promise.finally(() => timer.cancel());
   }
 
   /** Lets the broker read its configuration and certificates again. Connections stay. */
   reload(): void {
-    this.#child?.stdin?.write("HUP\n");
+    this.#process.signal("SIGHUP");
   }
 
+  /** With SIGUSR2 the broker announces its end, and ends once no client is connected. It ignores SIGTERM then, but not SIGINT. */
   async stop(): Promise<void> {
-    this.#isStopping = true;
-    this.#timer?.cancel();
-    const child = this.#child;
-    if (child === undefined) return;
-    const ended = new Promise<void>((resolve) => void child.once("exit", () => resolve()));
-    const { clock } = this.dependencies;
-    child.stdin?.write("USR2\n");
-    const terminate = clock.setTimer(LAME_DUCK_MS, () => child.stdin?.end());
-    const kill = clock.setTimer(LAME_DUCK_MS + STOP_MS, () => process.kill(-child.pid!, "SIGKILL"));
-    await ended;
-    terminate.cancel();
-    kill.cancel();
+    const interrupt = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));
+    await this.#process.stop({ signal: "SIGUSR2", graceMs: LAME_DUCK_MS + STOP_MS });
+    interrupt.cancel();
   }
 
-  #exited(how: string): void {
-    this.#child = undefined;
-    if (this.#isStopping) return;
-    if (this.#listeners.size < 2) return this.#failStart(this.#lastError || how);
-    const { clock, logger, failed } = this.dependencies;
-    const decision = this.#restarts.exited(clock.now());
-    if (decision.kind === "give-up") return failed(new Error(`the broker ends again and again (${how})`));
+  /** @returns The milliseconds until the next start, if there is one. */
+  #exited(how: string): number | undefined {
+    if (this.#listeners.size < 2) return void this.#failStart(this.#lastError || how);
+    const { logger, failed } = this.dependencies;
+    const decision = this.#restarts.exited(performance.now());
+    if (decision.kind === "give-up")
+      return void failed(new Error(`the broker ends again and again (${how})`));
     logger.error("the broker ended: starting it again", { how, inMs: decision.delayMs });
-    this.#timer = clock.setTimer(decision.delayMs, () => this.start());
+    return decision.delayMs;
   }
 
   #failStart(why: string): void {
-    this.#isStopping = true;
-    this.#child?.stdin?.end();
     this.#listening.reject(new BrokerStartError(`Cannot start the broker: ${why}`));
   }
 
   #log(line: string): void {
-    const [, level = "", message = line] = LINE.exec(line) ?? [];
+    const { level, message } = brokerLogLine(line) ?? { level: "", message: line };
     const { logger } = this.dependencies;
     const [, listener] = LISTENING.exec(message) ?? [];
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();

@@ -1,3 +1,5 @@
+import { brokerConfig } from "./bundled";
+
 export interface MemberSettings {
   readonly name: string;
   readonly cluster: string;
@@ -37,6 +39,20 @@ export function memberArguments(settings: MemberSettings): string[] {
     "scrub-interval": 0,
   };
   return ["member", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
+}
+
+/**
+ * Returns the configuration of a member's broker. Everybody may use all subjects, so that services under test can also talk to each
+ * other over it. The broker that a member starts itself only takes requests to the cluster.
+ */
+export function openBrokerConfig(
+  { name, cluster, peerUrls }: Pick<MemberSettings, "name" | "cluster" | "peerUrls">,
+  listenUrl: string,
+  peerUrl: string,
+): string {
+  const peers = [...peerUrls].flatMap(([member, url]) => (member === name ? [] : [url]));
+  // Clients outside of the containers could not use the addresses that brokers tell them.
+  return brokerConfig({ name, listenUrl, routes: { cluster, peerUrl, peers, hidesBrokers: true } });
 }
 
 /** Returns the names of `count` members. */

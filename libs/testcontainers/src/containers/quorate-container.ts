@@ -8,12 +8,11 @@ import {
   Wait,
   type StartedTestContainer,
 } from "testcontainers";
-import { brokerConfig } from "../cluster/broker-config";
+import { HeldPorts } from "../cluster/bundled";
 import { checkClusterName, checkMemberCount } from "../cluster/cluster-checks";
 import { ClusterControls } from "../cluster/cluster-controls";
 import { TestClusterError } from "../cluster/errors";
-import { memberArguments, memberNames } from "../cluster/member-settings";
-import { ReservedPorts } from "../cluster/reserved-ports";
+import { memberArguments, memberNames, openBrokerConfig } from "../cluster/member-settings";
 import { ContainerMember } from "./container-member";
 import { StartedQuorateContainer } from "./started-quorate-container";
 
@@ -96,10 +95,11 @@ export class QuorateContainer extends GenericContainer {
     const id = randomBytes(4).toString("hex");
     const hosts = new Map(names.map((name) => [name, `quorate-${id}-${name}`]));
     const network = ownNetwork?.getName() ?? this.networkMode;
-    const reserved = await ReservedPorts.reserve(names.length * 2);
+    const reserved = new HeldPorts();
+    const ports = await reserved.reserve(names.length * 2);
     const starts = await Promise.allSettled(
       names.map((name, at) => {
-        const [clients, nats] = reserved.numbers.slice(at * 2) as [number, number];
+        const [clients, nats] = ports.slice(at * 2) as [number, number];
         return this.startContainerOf({ name, hosts, network, ports: { clients, nats } });
       }),
     );
@@ -148,11 +148,7 @@ export class QuorateContainer extends GenericContainer {
       natsUrl: `nats://127.0.0.1:${NATS_PORT}`,
       advertisedClientUrl: `http://${host}:${clientPort}`,
     });
-    const config = brokerConfig({
-      ...shared,
-      clients: `0.0.0.0:${NATS_PORT}`,
-      peers: `0.0.0.0:${PEER_PORT}`,
-    });
+    const config = openBrokerConfig(shared, `nats://0.0.0.0:${NATS_PORT}`, `http://0.0.0.0:${PEER_PORT}`);
     return copy
       .withCopyContentToContainer([{ content: config, target: BROKER_CONFIG, mode: 0o644 }])
       .withCommand(["/bin/sh", "-c", SCRIPT, "quorate", ...flags, ...(this.createOpts.Cmd ?? [])])

@@ -1,5 +1,5 @@
-import { accessSync, constants } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
+import { findNatsServer, findProgram, pathFolders } from "../cluster/bundled";
 import { TestClusterError } from "../cluster/errors";
 
 /**
@@ -9,10 +9,8 @@ import { TestClusterError } from "../cluster/errors";
  */
 export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?? ""): string {
   const projects = [...withParents(folder), ...withParents(__dirname)];
-  const found = [
-    ...projects.map((project) => join(project, "node_modules/.bin/quorate")),
-    ...path.split(delimiter).map((each) => join(each || ".", "quorate")),
-  ].find(isExecutable);
+  const folders = projects.map((project) => join(project, "node_modules/.bin"));
+  const found = findProgram("quorate", [...folders, ...pathFolders(path)]);
   if (found !== undefined) return found;
   throw new TestClusterError(
     "start",
@@ -21,21 +19,13 @@ export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?
   );
 }
 
-/** Debian installs servers in folders that are not in the PATH of an ordinary user. */
-const SERVER_FOLDERS = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
-
 /**
  * Returns the path of `nats-server`. It may come with `quorate`, in the same folder.
  *
  * @throws {TestClusterError} It isn't installed.
  */
-export function findNatsServer(quorate: string, path = process.env["PATH"] ?? ""): string {
-  const folders = [
-    ...path.split(delimiter).filter((folder) => folder !== ""),
-    dirname(quorate),
-    ...SERVER_FOLDERS,
-  ];
-  const found = folders.map((folder) => join(folder, "nats-server")).find(isExecutable);
+export function findBroker(quorate: string): string {
+  const found = findNatsServer(dirname(quorate));
   if (found !== undefined) return found;
   throw new TestClusterError(
     "start",
@@ -47,13 +37,4 @@ export function findNatsServer(quorate: string, path = process.env["PATH"] ?? ""
 function withParents(folder: string): string[] {
   const parent = dirname(folder);
   return parent === folder ? [folder] : [folder, ...withParents(parent)];
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { SupervisedProcess } from "../cluster/bundled";
 import type { ControlledMember } from "../cluster/controlled-member";
 import { TestClusterError } from "../cluster/errors";
-import { GuardedProcess } from "./guarded-process";
 
 export interface LocalMemberOptions {
   readonly name: string;
@@ -19,53 +19,47 @@ const LOG_LINES_SHOWN = 10;
 
 /** A member that runs as a process of this machine, with its broker as another one. */
 export class LocalMember implements ControlledMember {
-  #member: GuardedProcess | undefined;
-  #broker: GuardedProcess | undefined;
+  readonly name: string;
+  readonly clientEndpoint: string;
+  readonly natsUrl: string;
+  readonly #member = this.#supervise("member");
+  readonly #broker = this.#supervise("broker");
 
-  constructor(private readonly options: LocalMemberOptions) {}
-
-  get name(): string {
-    return this.options.name;
-  }
-
-  get clientEndpoint(): string {
-    return this.options.clientEndpoint;
-  }
-
-  get natsUrl(): string {
-    return this.options.natsUrl;
+  constructor(private readonly options: LocalMemberOptions) {
+    ({ name: this.name, clientEndpoint: this.clientEndpoint, natsUrl: this.natsUrl } = options);
   }
 
   async start(): Promise<void> {
-    this.#broker = this.#run("broker");
-    this.#member = this.#run("member");
+    this.#broker.start();
+    this.#member.start();
   }
 
   async kill(): Promise<void> {
-    await Promise.all([this.#member?.kill(), this.#broker?.kill()]);
+    await Promise.all([this.#member.kill(), this.#broker.kill()]);
   }
 
   async pause(): Promise<void> {
     await this.cutOff();
-    this.#member?.signal("STOP");
+    this.#member.pause();
   }
 
   async unpause(): Promise<void> {
-    this.#member?.signal("CONT");
+    this.#member.resume();
     await this.reconnect();
   }
 
   async cutOff(): Promise<void> {
-    this.#broker?.signal("STOP");
+    this.#broker.pause();
   }
 
   async reconnect(): Promise<void> {
-    this.#broker?.signal("CONT");
+    this.#broker.resume();
   }
 
   /** @throws {TestClusterError} The member or its broker has ended. The message has the end of its output. */
   checkRunning(): void {
-    const ended = this.#broker?.hasEnded ? "broker" : this.#member?.hasEnded ? "member" : undefined;
+    const ended =
+      this.#broker.status === "failed" ? "broker" : this.#member.status === "failed" ? "member" : undefined;
     if (ended === undefined) return;
     const lines = readFileSync(this.#logFile(ended), "utf8").trimEnd().split("\n").slice(-LOG_LINES_SHOWN);
     throw new TestClusterError(
@@ -74,9 +68,15 @@ export class LocalMember implements ControlledMember {
     );
   }
 
-  #run(what: "member" | "broker"): GuardedProcess {
-    const { commands, env, folder } = this.options;
-    return new GuardedProcess({ command: commands[what], env, folder, logFile: this.#logFile(what) });
+  /** The program never outlives the tests, and their end deletes the folder. */
+  #supervise(what: "member" | "broker"): SupervisedProcess {
+    return new SupervisedProcess({
+      launch: () => {
+        const { commands, env, folder } = this.options;
+        const guard = { signal: "KILL", folder } as const;
+        return { command: commands[what], env, output: this.#logFile(what), guard, isBackground: true };
+      },
+    });
   }
 
   #logFile(what: "member" | "broker"): string {

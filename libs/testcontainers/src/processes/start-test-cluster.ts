@@ -2,15 +2,14 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { brokerConfig } from "../cluster/broker-config";
+import { HeldPorts } from "../cluster/bundled";
 import { checkClusterName, checkMemberCount } from "../cluster/cluster-checks";
 import { ClusterControls } from "../cluster/cluster-controls";
-import { ReservedPorts } from "../cluster/reserved-ports";
 import { isReady } from "../cluster/member-requests";
-import { memberArguments, memberNames } from "../cluster/member-settings";
+import { memberArguments, memberNames, openBrokerConfig } from "../cluster/member-settings";
 import type { TestCluster } from "../cluster/test-cluster";
 import { until } from "../cluster/until";
-import { findNatsServer, findQuorate } from "./find-programs";
+import { findBroker, findQuorate } from "./find-programs";
 import { LocalMember } from "./local-member";
 
 export interface TestClusterOptions {
@@ -38,16 +37,17 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const { members: count = 1, cluster = "test", program = findQuorate() } = options;
   checkMemberCount(count);
   checkClusterName(cluster);
-  const natsServer = findNatsServer(program);
+  const natsServer = findBroker(program);
   const names = memberNames(count);
-  const ports = await ReservedPorts.reserve(names.length * PORTS_PER_MEMBER);
+  const held = new HeldPorts();
+  const ports = await held.reserve(names.length * PORTS_PER_MEMBER);
   const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
   const env = { ...withoutOwnVariables(process.env), ...options.environment };
-  const members = planMembers({ names, cluster, program, natsServer, env, folder, ports: ports.numbers });
+  const members = planMembers({ names, cluster, program, natsServer, env, folder, ports });
   const end = async (): Promise<void> => {
     await Promise.all(members.map((member) => member.kill()));
     await rm(folder, { recursive: true, force: true });
-    ports[Symbol.dispose]();
+    held[Symbol.dispose]();
   };
   try {
     await Promise.all(members.map((member) => member.start()));
@@ -94,7 +94,7 @@ function planMembers({
       advertisedClientUrl: clientEndpoint,
     });
     const config = join(folder, `${name}-broker.conf`);
-    writeFileSync(config, brokerConfig({ name, cluster, clients: nats, peers, peerUrls }));
+    writeFileSync(config, openBrokerConfig({ name, cluster, peerUrls }, natsUrl, `http://${peers}`));
     const commands = { member: [program, ...member], broker: [natsServer, "-c", config] };
     return new LocalMember({ name, clientEndpoint, natsUrl, commands, env, folder });
   });

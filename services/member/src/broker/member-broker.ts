@@ -1,12 +1,10 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { systemClock } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
 import { replaceFileAsync } from "@quorate/storage";
 import { isEncryptedUrl, type Logger, tlsOptionsOf } from "@quorate/service";
+import { findNatsServer, natsServerInstallation } from "@quorate/programs";
 import {
-  findNatsServer,
-  natsServerInstallation,
   type BrokerRoutes,
   directRoutes,
   reasonInFiles,
@@ -49,25 +47,20 @@ export async function startMemberBroker(
     settings.dataDir,
     {
       name: options.name,
-      cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
       advertisedUrl: entrance?.advertisedUrl,
       entranceUrl: options.natsEntranceUrl,
-      ...routes.plan,
+      routes: { cluster: options.cluster, ...routes.plan },
     },
     { natsClients: options.natsClients, anonymousPassword: entrance?.password },
   );
-  const broker = new BrokerProcess(
-    { command: [program, "-c", config] },
-    {
-      clock: systemClock,
-      logger: logger.child({ service: "nats-server" }),
-      failed: (error) => {
-        logger.error(`ending: ${error.message}`);
-        process.exit(EXIT.brokerUnavailable);
-      },
+  const broker = new BrokerProcess([program, "-c", config], {
+    logger: logger.child({ service: "nats-server" }),
+    failed: (error) => {
+      logger.error(`ending: ${error.message}`);
+      process.exit(EXIT.brokerUnavailable);
     },
-  );
+  });
   broker.start();
   let rewritten = Promise.resolve();
   routes.started({

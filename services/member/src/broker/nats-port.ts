@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isEncryptedUrl } from "@quorate/service";
-import { HeldPorts } from "@quorate/broker";
+import { HeldPorts } from "@quorate/programs";
 import type { NatsAccess } from "../options/nats-access";
 
 const HOST = "127.0.0.1";

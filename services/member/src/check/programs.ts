@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
 import { loadEngine } from "@quorate/raft-node";
-import { findNatsServer } from "@quorate/broker";
+import { findNatsServer } from "@quorate/programs";
 import { failure, ok, warning, type Finding } from "./finding";
 import { isOlder, oldProgramAdvice } from "./versions";
 

@@ -7,7 +7,9 @@ import {
   writeNewCredentials,
   applicationLogins,
   brokerConfig,
+  brokerUsersText,
   type BrokerPlan,
+  type RoutesPlan,
 } from "@quorate/broker";
 
 /** Users of a member's own broker. They get new secrets at each start. */
@@ -39,7 +41,7 @@ export interface ApplicationAccess {
  */
 export function writeBrokerConfig(
   dataDir: string,
-  plan: Omit<BrokerPlan, "users">,
+  plan: BrokerPlan & { readonly routes: RoutesPlan },
   { natsClients, anonymousPassword }: ApplicationAccess = {},
 ): string {
   const applications = natsClients === undefined ? [] : applicationLogins(natsClients);
@@ -50,12 +52,12 @@ export function writeBrokerConfig(
     publicKey: writeNewCredentials(join(folder, `${login.name}.nkey`)),
   }));
   const users: BrokerUsers = {
-    cluster: parseClusterName(plan.cluster),
+    cluster: parseClusterName(plan.routes.cluster),
     logins: [...logins, ...applications],
     allowsAnonymous: natsClients === undefined && anonymousPassword !== undefined,
     anonymousPassword,
   };
   const path = join(folder, "nats-server.conf");
-  writeFileSync(path, brokerConfig({ ...plan, users }), { mode: 0o600 });
+  writeFileSync(path, brokerConfig({ ...plan, users: brokerUsersText(users) }), { mode: 0o600 });
   return path;
 }

@@ -14,8 +14,14 @@ describe("the login of a member on this machine", () => {
       peers: [],
     });
     writeBrokerConfig(dataDir, {
-      ...{ name: "m1", cluster: "prod", listenUrl: "nats://0.0.0.0:4223", peerUrl: "http://0.0.0.0:2380" },
-      ...{ advertisedPeerUrl: "http://10.0.0.1:2380", peers: [], tls: undefined },
+      name: "m1",
+      listenUrl: "nats://0.0.0.0:4223",
+      routes: {
+        cluster: "prod",
+        peerUrl: "http://0.0.0.0:2380",
+        advertisedPeerUrl: "http://10.0.0.1:2380",
+        peers: [],
+      },
     });
     expect(memberLogin(dataDir)).toEqual({
       natsUrl: "nats://127.0.0.1:4223",

@@ -1,13 +1,11 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { ProcessStatus } from "@quorate/programs";
 
 /** Default data directory of a development cluster. */
 export const DATA_DIR_DEFAULT = ".quorate/dev";
 
 export type ServiceName = "nats-server" | "raft-node" | "watch-fanout" | "kv-gateway" | "backup-agent";
-
-/** "restarting": the process ended by itself and will be started again. "failed": it ended too often and is not started again. */
-export type ProcessStatus = "running" | "paused" | "killed" | "restarting" | "failed";
 
 /** The processes of a development cluster. `cluster.json` in the data directory has them for other commands, scripts and tests. */
 export interface ClusterFile {

@@ -1,5 +1,5 @@
 import { CommandError } from "../terminal/command-error";
-import { addressOf, freePort, isPortFree } from "@quorate/broker";
+import { addressOf, freePort, isPortFree } from "@quorate/programs";
 
 /** @throws {CommandError} An address for a gateway is in use. */
 export async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Promise<void> {

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { chmodSync, rmSync } from "node:fs";
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
@@ -17,6 +17,9 @@ export interface ControlRequest {
   /** For "add" and "remove": the user who changes the members, if the cluster wants one. */
   readonly credentials?: Credentials | undefined;
 }
+
+/** Returns the text to print, or throws why the request failed. */
+type Handler = (request: ControlRequest) => Promise<string>;
 
 export interface ControlResponse {
   readonly ok: boolean;
@@ -42,10 +45,7 @@ export function controlPath(dataDir: string): string {
  *
  * @throws {CommandError} Another supervisor uses the socket.
  */
-export async function serveControl(
-  path: string,
-  handle: (request: ControlRequest) => Promise<ControlResponse>,
-): Promise<AsyncDisposable> {
+export async function serveControl(path: string, handle: Handler): Promise<AsyncDisposable> {
   // A killed supervisor leaves its socket behind. Only a running one accepts connections.
   if (!(await isSupervisorRunning(path))) rmSync(path, { force: true });
   const server = createServer((socket) => answer(socket, handle));
@@ -60,7 +60,7 @@ export async function serveControl(
     server.listen(path, resolve);
   });
   chmodSync(path, 0o600); // every user who may connect can stop the cluster
-  return { [Symbol.asyncDispose]: () => closed(server) };
+  return { [Symbol.asyncDispose]: () => new Promise((resolve) => void server.close(() => resolve())) };
 }
 
 /** Returns whether a supervisor listens on the socket. */
@@ -97,7 +97,7 @@ export function requestSupervisor(path: string, request: ControlRequest): Promis
   });
 }
 
-function answer(socket: Socket, handle: (request: ControlRequest) => Promise<ControlResponse>): void {
+function answer(socket: Socket, handle: Handler): void {
   let text = "";
   socket.setEncoding("utf8");
   socket.on("error", () => socket.destroy());
@@ -109,17 +109,10 @@ function answer(socket: Socket, handle: (request: ControlRequest) => Promise<Con
   });
 }
 
-async function respond(
-  text: string,
-  handle: (request: ControlRequest) => Promise<ControlResponse>,
-): Promise<ControlResponse> {
+async function respond(text: string, handle: Handler): Promise<ControlResponse> {
   try {
-    return await handle(JSON.parse(text) as ControlRequest);
+    return { ok: true, message: await handle(JSON.parse(text) as ControlRequest) };
   } catch (error) {
     return { ok: false, message: messageOf(error) };
   }
-}
-
-function closed(server: Server): Promise<void> {
-  return new Promise((resolve) => void server.close(() => resolve()));
 }

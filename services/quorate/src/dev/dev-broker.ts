@@ -2,9 +2,8 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/service";
-import { loginOf } from "@quorate/transport-nats";
-import { ANONYMOUS_USER, PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
-import { quoted, REFUSED_PREFIX, keepOrWriteCredentials, NatsEntrance, freePort } from "@quorate/broker";
+import { brokerConfig, developmentUsersText, keepOrWriteCredentials, NatsEntrance } from "@quorate/broker";
+import { freePort } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { localNatsUrl } from "@quorate/member";
 import { brokerConfigPath, serviceCredentialsPath } from "../connection/cluster-file";
@@ -25,12 +24,8 @@ export interface DevBroker extends Disposable {
   readonly credentials?: string;
 }
 
-/** The groups of public subjects on which only services may listen. */
-const REQUESTS = ["kv", "lease", "auth", "lock", "election", "cluster", "maintenance", "watch", "audit"];
-
 /**
- * Writes the configuration of the broker, and accepts applications for it. They can't hear each other or speak for a service. Unlike at a
- * member's broker they may do what operators may, and use subjects of their own.
+ * Writes the configuration of the broker, and accepts applications for it.
  *
  * @throws {CommandError} The address can't be used.
  */
@@ -41,53 +36,26 @@ export async function prepareDevBroker({
   isOpen,
 }: DevBrokerOptions): Promise<DevBroker> {
   if (isOpen) {
-    writeConfig(dataDir, url, []);
+    writeConfig(dataDir, url);
     return { url, [Symbol.dispose]: () => undefined };
   }
-  const brokerUrl = localNatsUrl(await freePort("127.0.0.1", 0));
+  const brokerUrl = localNatsUrl(await freePort());
   const entrance = new NatsEntrance(
     { url, brokerUrl, tls: undefined, sharesInboxes: false },
     { logger: SILENT_LOGGER },
   );
   const credentials = serviceCredentialsPath(dataDir);
-  writeConfig(dataDir, brokerUrl, usersText(cluster, keepOrWriteCredentials(credentials), entrance.password));
+  const serviceKey = keepOrWriteCredentials(credentials);
+  writeConfig(dataDir, brokerUrl, developmentUsersText(cluster, serviceKey, entrance.password));
   await entrance.listen().catch((cause: unknown) => {
     throw new CommandError(messageOf(cause), 1, { cause });
   });
   return { url: brokerUrl, credentials, [Symbol.dispose]: () => entrance.close() };
 }
 
-function usersText(cluster: string, serviceKey: string, password: string): string[] {
-  const denied = (subjects: readonly string[]): string =>
-    [`${REFUSED_PREFIX}.>`, `q.${cluster}.>`, ...subjects.map((subject) => `quorate.${cluster}.${subject}`)]
-      .map(quoted)
-      .join(", ");
-  const sent = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
-  const heard = [...REQUESTS.map((group) => `${group}.>`), "backup.*", `inbox.${loginOf(serviceKey)}.>`];
-  return [
-    "authorization {",
-    "  timeout: 10",
-    "  users: [",
-    `    { nkey: ${quoted(serviceKey)} }`,
-    `    { user: ${quoted(ANONYMOUS_USER)}, password: ${quoted(password)}, permissions {`,
-    `      publish { deny: [${denied(sent)}] }`,
-    `      subscribe { deny: [${denied(heard)}] }`,
-    "    } }",
-    "  ]",
-    "}",
-  ];
-}
-
-function writeConfig(dataDir: string, url: string, users: readonly string[]): void {
+function writeConfig(dataDir: string, listenUrl: string, users?: string): void {
   const path = brokerConfigPath(dataDir);
-  const lines = [
-    `server_name: "broker1${PRIVATE_BROKER_SUFFIX}"`,
-    `listen: ${quoted(new URL(url).host)}`,
-    "# Quorate sends at most 512 KiB in one message. The limit is higher for other clients of this broker.",
-    "max_payload: 8MB",
-    ...users,
-  ];
   mkdirSync(dirname(path), { recursive: true });
   rmSync(path, { force: true }); // an existing file would keep its mode
-  writeFileSync(path, `${lines.join("\n")}\n`, { mode: 0o600 });
+  writeFileSync(path, brokerConfig({ name: "broker1", listenUrl, users }), { mode: 0o600 });
 }

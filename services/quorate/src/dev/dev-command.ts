@@ -1,5 +1,5 @@
 import { dirname, resolve } from "node:path";
-import { maxOf, systemClock, messageOf } from "@quorate/base";
+import { maxOf, messageOf } from "@quorate/base";
 import { CommandError, usageError } from "../terminal/command-error";
 import { readClusterFile } from "../connection/cluster-file";
 import { controlPath, isSupervisorRunning } from "./control";
@@ -15,7 +15,7 @@ import {
   accepts,
   addressOf,
   HeldPorts,
-} from "@quorate/broker";
+} from "@quorate/programs";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
@@ -142,7 +142,6 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
       readyTimeoutMs: READY_TIMEOUT_MS,
     },
     {
-      clock: systemClock,
       showLine: (name, line) => {
         if (!options.logs) return; // the line is in the log file of its process
         const rendered = renderLogLine(name, line, { color, nameWidth });

@@ -1,3 +1,4 @@
+import { brokerLogLine } from "@quorate/broker";
 import { printable } from "@quorate/base";
 
 export interface LogLineOptions {
@@ -79,16 +80,9 @@ function pinoRecord(line: string): LogRecord | undefined {
   };
 }
 
-/** nats-server writes `[pid] 2024/01/31 10:20:30.000001 [INF] text`. */
 function natsRecord(line: string): LogRecord | undefined {
-  const match = /^\[\d+\] (\d{4})\/(\d\d)\/(\d\d) (\d\d:\d\d:\d\d\.\d{3})\d* \[([A-Z]{3})\] (.*)$/.exec(line);
-  if (match === null) return undefined;
-  const [, year, month, day, time, level, message] = match;
-  return {
-    time: Date.parse(`${year}-${month}-${day}T${time}`),
-    level: NATS_LEVELS[level!],
-    message: message!,
-  };
+  const record = brokerLogLine(line);
+  return record && { ...record, level: NATS_LEVELS[record.level] };
 }
 
 function shownFields(fields: Readonly<Record<string, unknown>>): string[] {

@@ -1,7 +1,5 @@
 import { createWriteStream, renameSync, statSync, type WriteStream } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import type { Readable } from "node:stream";
 
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const RECENT_LINES_MAX = 20;
@@ -25,17 +23,13 @@ export class ProcessLog {
     return this.#recent;
   }
 
-  follow(output: Readable): void {
-    createInterface({ input: output, crlfDelay: Infinity }).on("line", (line) => this.#line(line));
-  }
-
   close(): Promise<void> {
     const file = this.#file;
     this.#file = undefined;
     return file === undefined ? Promise.resolve() : new Promise((resolve) => void file.end(resolve));
   }
 
-  #line(line: string): void {
+  write(line: string): void {
     this.#file ??= this.#open();
     this.#file.write(`${line}\n`);
     this.#recent.push(line);

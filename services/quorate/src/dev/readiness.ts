@@ -1,7 +1,7 @@
 import { pause, messageOf } from "@quorate/base";
 import { AccessError, QuorateClient, QuorateError } from "@quorate/client";
 import { CommandError } from "../terminal/command-error";
-import { accepts, addressOf } from "@quorate/broker";
+import { accepts, addressOf } from "@quorate/programs";
 
 export interface ReadinessOptions {
   readonly cluster: string;

@@ -1,13 +1,13 @@
-import { pause, type Clock, messageOf } from "@quorate/base";
+import { pause } from "@quorate/base";
 import { CommandError } from "../terminal/command-error";
 import { withProgress } from "../terminal/progress-notice";
 import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
-import { serveControl, type ControlRequest, type ControlResponse } from "./control";
+import { serveControl, type ControlRequest } from "./control";
 import { markInitialized } from "./data-directory";
 import { commandFor } from "../connection/hints";
 import { ManagedProcess } from "./managed-process";
 import { addMember, removeMember } from "./member-changes";
-import { accepts, addressOf } from "@quorate/broker";
+import { accepts, addressOf } from "@quorate/programs";
 import { ProcessLog } from "./process-log";
 import type { ProcessPlan } from "./process-plan";
 import { waitUntilReady } from "./readiness";
@@ -28,7 +28,6 @@ export interface SupervisorOptions {
 }
 
 export interface SupervisorDependencies {
-  readonly clock: Clock;
   /** Prints a line of a process's output. */
   readonly showLine: (name: string, line: string) => void;
   readonly report: (message: string) => void;
@@ -100,7 +99,7 @@ export class Supervisor {
 
   /** Kills all processes at once. Synchronous, because this process may be ending. */
   killAll(): void {
-    for (const managed of this.#processes) managed.killAtOnce();
+    for (const managed of this.#processes) void managed.process.kill();
   }
 
   async #startAll(): Promise<void> {
@@ -113,30 +112,36 @@ export class Supervisor {
 
   async #brokerListens(): Promise<void> {
     const { host, port } = addressOf(this.options.brokerUrl);
-    const deadline = this.dependencies.clock.now() + BROKER_TIMEOUT_MS;
+    const deadline = performance.now() + BROKER_TIMEOUT_MS;
     while (!(await accepts(host, port, 500))) {
       const reason = this.#startFailure();
       if (reason !== undefined) throw new CommandError(reason.split("\n"));
-      if (this.dependencies.clock.now() > deadline) {
+      if (performance.now() > deadline) {
         throw new CommandError(
           `The broker did not listen on ${this.options.brokerUrl} within ${BROKER_TIMEOUT_MS / 1000} s.`,
         );
       }
-      await pause(BROKER_POLL_MS, this.dependencies.clock);
+      await pause(BROKER_POLL_MS);
     }
   }
 
   /** Notes that the cluster has worked. The members are no longer started as new ones. */
   #markInitialized(): void {
     markInitialized(this.options.dataDir);
-    for (const plan of this.options.plan()) this.#find(plan.name)?.setPlan(plan);
+    this.#replan();
+  }
+
+  #replan(): void {
+    const plans = this.options.plan();
+    for (const managed of this.#processes)
+      managed.plan = plans.find(({ name }) => name === managed.plan.name) ?? managed.plan;
   }
 
   #manage(plan: ProcessPlan): ManagedProcess {
     const log = new ProcessLog(this.options.dataDir, plan.name, this.dependencies.showLine);
-    const { clock, report } = this.dependencies;
+    const { report } = this.dependencies;
     const startHint = commandFor(this.options.dataDir, `dev start ${plan.name}`);
-    return new ManagedProcess(plan, { log, clock, startHint, report, changed: () => this.#record() });
+    return new ManagedProcess(plan, { log, startHint, report, changed: () => this.#record() });
   }
 
   #find(name: string): ManagedProcess | undefined {
@@ -169,15 +174,17 @@ export class Supervisor {
 
   /** Stops a removed member, and restarts the gateways that showed its status. */
   async #stopRemoved(name: string): Promise<void> {
-    await this.#find(name)?.leave(LEAVE_GRACE_MS);
-    this.#processes = this.#processes.filter(({ plan }) => plan.name !== name);
-    for (const plan of this.options.plan()) {
-      const managed = this.#find(plan.name);
-      const hasChanged = plan.service === "kv-gateway" && managed?.plan.args.join() !== plan.args.join();
-      managed?.setPlan(plan);
-      if (!hasChanged || managed?.status !== "running") continue;
-      await managed.kill();
-      managed.start();
+    const removed = this.#find(name);
+    await removed?.process.stop({ graceMs: LEAVE_GRACE_MS });
+    await removed?.log.close();
+    this.#processes = this.#processes.filter((managed) => managed !== removed);
+    const gateways = this.#processes.filter(({ plan }) => plan.service === "kv-gateway");
+    const before = gateways.map(({ plan }) => plan.args.join());
+    this.#replan();
+    for (const [at, gateway] of gateways.entries()) {
+      if (gateway.plan.args.join() === before[at] || gateway.process.status !== "running") continue;
+      await gateway.process.kill();
+      gateway.start();
     }
     this.#record();
   }
@@ -185,7 +192,7 @@ export class Supervisor {
   /** Returns the reason if the cluster can't become ready any more. */
   #startFailure(): string | undefined {
     if (this.#isStopping) return "It was stopped before it was ready.";
-    const failed = this.#processes.find((managed) => managed.status === "failed");
+    const failed = this.#processes.find((managed) => managed.process.status === "failed");
     if (failed === undefined) return undefined;
     const lines = failed.log.recent.map((line) => `  ${line}`).join("\n");
     return `${failed.plan.name} ends again and again. Its last output (the rest is in ${failed.log.path}):\n${lines}`;
@@ -202,32 +209,21 @@ export class Supervisor {
     this.#allStopped.resolve(undefined);
   }
 
-  async #handle(request: ControlRequest): Promise<ControlResponse> {
-    if (request.command === "stop") {
+  /** @returns The text to print. @throws {CommandError} */
+  async #handle(request: ControlRequest): Promise<string> {
+    const { command, name = "" } = request;
+    if (command === "stop") {
       this.requestStop();
       await this.#allStopped.promise;
-      return { ok: true, message: `Stopped ${this.#processes.length} processes.` };
+      return `Stopped ${this.#processes.length} processes.`;
     }
-    if (request.command === "status") return { ok: true, message: JSON.stringify(this.#describe()) };
-    if (request.command === "add" || request.command === "remove") {
-      if (this.#isStopping) return { ok: false, message: "The cluster is being stopped." };
-      try {
-        return { ok: true, message: await this.#changeMembers(request) };
-      } catch (error) {
-        return { ok: false, message: messageOf(error) };
-      }
-    }
-    const managed = this.#find(request.name ?? "");
-    if (managed === undefined) {
-      const names = this.#processes.map(({ plan }) => plan.name).join(", ");
-      return { ok: false, message: `There is no "${request.name ?? ""}" here. Choose from ${names}.` };
-    }
-    if (this.#isStopping) return { ok: false, message: "The cluster is being stopped." };
-    try {
-      return { ok: true, message: await perform(request.command, managed, this.options.dataDir) };
-    } catch (error) {
-      return { ok: false, message: messageOf(error) };
-    }
+    if (command === "status") return JSON.stringify(this.#describe());
+    if (this.#isStopping) throw new CommandError("The cluster is being stopped.");
+    if (command === "add" || command === "remove") return await this.#changeMembers(request);
+    const managed = this.#find(name);
+    if (managed !== undefined) return await perform(command, managed, this.options.dataDir);
+    const names = this.#processes.map(({ plan }) => plan.name).join(", ");
+    throw new CommandError(`There is no "${name}" here. Choose from ${names}.`);
   }
 
   #describe(): ClusterProcess[] {
@@ -251,18 +247,26 @@ async function perform(
   managed: ManagedProcess,
   dataDir: string,
 ): Promise<string> {
-  const { name } = managed.plan;
+  const {
+    plan: { name },
+    process,
+  } = managed;
+  const isRunning = process.pid !== undefined;
   switch (command) {
     case "kill":
-      await managed.kill();
+      if (!isRunning && process.status !== "restarting") throw new CommandError(`${name} does not run.`);
+      await process.kill();
       return `Killed ${name}; \`${commandFor(dataDir, `dev start ${name}`)}\` brings it back.`;
     case "pause":
-      managed.pause();
+      if (!isRunning) throw new CommandError(`${name} does not run.`);
+      process.pause();
       return `Paused ${name}; \`${commandFor(dataDir, `dev resume ${name}`)}\` lets it go on.`;
     case "resume":
-      managed.resume();
+      if (process.status !== "paused") throw new CommandError(`${name} is not paused.`);
+      process.resume();
       return `Resumed ${name}.`;
     case "start":
+      if (isRunning) throw new CommandError(`${name} runs already.`);
       managed.start();
       return `Started ${name}.`;
     default:

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { findProgram } from "@quorate/broker";
+import { findProgram, searchedFolders } from "@quorate/programs";
 
 export interface CommandPlace {
   readonly env: NodeJS.ProcessEnv;
@@ -16,7 +16,7 @@ export function commandName({ env, root }: CommandPlace = { env: process.env, ro
   const isCheckout = existsSync(join(root, "tsconfig.base.json"));
   if (!isCheckout) return "quorate";
   if (env.npm_lifecycle_event !== undefined) return "npm run -s quorate --";
-  return findProgram("quorate", env.PATH) === undefined ? "npx quorate" : "quorate";
+  return findProgram("quorate", searchedFolders(env.PATH)) === undefined ? "npx quorate" : "quorate";
 }
 
 /** This program is in `services/quorate/bin` or `services/quorate/dist`. */

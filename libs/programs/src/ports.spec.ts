@@ -15,6 +15,14 @@ describe("the ports of a cluster that starts", () => {
     expect(await second.take(HOST, wanted)).toBe(true);
   });
 
+  it("are never reserved for two clusters", async () => {
+    // So many that two draws would have common ports if nobody held them.
+    const many = 400;
+    using first = new HeldPorts();
+    using second = new HeldPorts();
+    expect(new Set([...(await first.reserve(many)), ...(await second.reserve(many))]).size).toBe(2 * many);
+  });
+
   it("are none that a server uses", async () => {
     const server = createServer();
     await new Promise<void>((resolve) => void server.listen(0, HOST, resolve));

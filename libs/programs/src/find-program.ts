@@ -1,0 +1,48 @@
+import { accessSync, constants } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+
+/** Debian installs servers in folders that are not in the PATH of an ordinary user. */
+const SERVER_FOLDERS = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
+
+export function pathFolders(path = process.env.PATH ?? ""): string[] {
+  return path.split(delimiter).filter((folder) => folder !== "");
+}
+
+export function searchedFolders(path?: string): string[] {
+  return [...pathFolders(path), ...SERVER_FOLDERS];
+}
+
+/** Returns the path of a program, or `undefined` if it is not installed. */
+export function findProgram(
+  name: string,
+  folders: readonly string[] = searchedFolders(),
+): string | undefined {
+  return folders.map((folder) => join(folder, name)).find(isExecutable);
+}
+
+/**
+ * Returns the path of nats-server.
+ *
+ * @param ownFolder Where Quorate keeps one for machines that have none on the PATH. Default: `node_modules/.bin` of a checkout.
+ */
+export function findNatsServer(
+  ownFolder = join(dirname(process.execPath), "../../.bin"),
+): string | undefined {
+  return findProgram("nats-server", [...pathFolders(), ownFolder, ...SERVER_FOLDERS]);
+}
+
+/** Returns what installs nats-server on this system. */
+export function natsServerInstallation(): string {
+  if (findProgram("apt-get") !== undefined) return "`sudo apt-get install nats-server`";
+  if (process.platform === "darwin" || findProgram("brew") !== undefined) return "`brew install nats-server`";
+  return "an archive from https://github.com/nats-io/nats-server/releases";
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

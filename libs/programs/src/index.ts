@@ -1,0 +1,10 @@
+export {
+  findNatsServer,
+  findProgram,
+  natsServerInstallation,
+  pathFolders,
+  searchedFolders,
+} from "./find-program";
+export { accepts, addressOf, freePort, HeldPorts, isPortFree } from "./ports";
+export { RestartPolicy } from "./restart-policy";
+export { SupervisedProcess, type Exit, type Launch, type ProcessStatus } from "./supervised-process";
