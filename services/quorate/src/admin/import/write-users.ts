@@ -1,4 +1,4 @@
-import type { QuorateClient } from "@quorate/client";
+import { startingAt, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { ExportedUsers } from "../export/export-format";
 import { CALL_TIMEOUT_MS } from "../../connection/retries";
 
@@ -17,8 +17,12 @@ export async function writeUsers(
   for (const { name, permissions } of roles) {
     if (existingRoles.includes(name)) continue;
     await auth.addRole(name, options);
-    for (const { access, start, end } of permissions)
-      await auth.grantPermission(name, access, { start, ...(end && { end }) }, options);
+    for (const { access, start, end } of permissions) {
+      // A server shows the role root with a permission from the empty key on, which nobody has granted.
+      if (name === "root" && start.length === 0) continue;
+      const range = grantable(start, end);
+      if (range !== undefined) await auth.grantPermission(name, access, range, options);
+    }
   }
   for (const { name, passwordHash, roles: granted } of users) {
     if (existingUsers.includes(name)) continue;
@@ -31,4 +35,16 @@ export async function writeUsers(
     ...roles.filter(({ name }) => existingRoles.includes(name)).map(({ name }) => `role ${name}`),
     ...users.filter(({ name }) => existingUsers.includes(name)).map(({ name }) => `user ${name}`),
   ];
+}
+
+/**
+ * Earlier versions of etcd have stored ranges that begin with the empty key or hold no key. A server now refuses both.
+ *
+ * @returns A range with the same keys, or `undefined` if there are none.
+ */
+function grantable(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
+  if (end === undefined) return start.length > 0 ? { start } : undefined;
+  const open = startingAt(start);
+  if (end.length === 0 || Buffer.compare(end, open.end!) === 0) return open;
+  return Buffer.compare(open.start, end) < 0 ? { start: open.start, end } : undefined;
 }
