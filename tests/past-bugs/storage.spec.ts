@@ -2,13 +2,13 @@ import { copyOf, VirtualTime } from "@quorate/base";
 import type { Configuration, Entry, LogIndex, MemberId } from "@quorate/raft";
 import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
 import {
-  MemoryAnchor,
   MemoryAnchorDisk,
   MemoryKeyValueStore,
   MemoryLogDisk,
   MemoryLogStorage,
   StorageWriteError,
   type LogStorage,
+  SlottedAnchor,
 } from "@quorate/storage";
 import { logOf } from "../../libs/raft/testing/log-fixtures";
 import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
@@ -59,7 +59,7 @@ class LogBench {
   /** Starts the member with the data on its disks. @returns Its decision, and the end of its log. */
   restart(): StartDecision & { readonly last: number } {
     const log = MemoryLogStorage.open(this.disk);
-    const anchor = anchorFindings(MemoryAnchor.open(this.anchorDisk), log);
+    const anchor = anchorFindings(SlottedAnchor.open(this.anchorDisk), log);
     const position = { index: 0, term: 0 } as AppliedPosition; // nothing was applied
     const decision = decideStart("here", { start: log.start, anchor, position, membership: UNFOUNDED });
     this.#actor = this.#begin(log, decision.promised);
@@ -69,7 +69,7 @@ class LogBench {
   #begin(storage: LogStorage, promised: StartDecision["promised"]): LogWriterActor {
     const clock = this.#time;
     const options = { lagMsMax: 100, lagEntriesMax: 1000, strict: false };
-    const kept = MemoryAnchor.open(this.anchorDisk);
+    const kept = SlottedAnchor.open(this.anchorDisk);
     const actor = new LogWriterActor(
       { compactionEntriesMax: 100, compactionPauseMs: 10 },
       {
@@ -158,7 +158,7 @@ describe("the log on disk", () => {
     bench.write(log);
     // The log is new, as after a change of the disk. The anchor has the member's promises.
     const empty = MemoryLogStorage.create(new MemoryLogDisk(), { identity, configuration: THREE });
-    const anchor = anchorFindings(MemoryAnchor.open(bench.anchorDisk), empty);
+    const anchor = anchorFindings(SlottedAnchor.open(bench.anchorDisk), empty);
     const position = { index: 0, term: 0 } as AppliedPosition;
     const decision = decideStart("here", { start: empty.start, anchor, position, membership: UNFOUNDED });
     expect(decision.promised).toMatchObject({ at: { index: 5 } });

@@ -1,4 +1,4 @@
-import { MemoryAnchor, MemoryAnchorDisk } from "@quorate/storage";
+import { MemoryAnchorDisk, SlottedAnchor } from "@quorate/storage";
 import type { Boundary } from "./schedule";
 
 /** The disk of an anchor. The process may end before a write, or in the middle of it. */
@@ -25,7 +25,7 @@ export class CrashingAnchorDisk extends MemoryAnchorDisk {
     if (length === 0) return false;
     const middle = ((slot + 0.5) * length) / 2;
     this.flip(middle);
-    if (MemoryAnchor.open(this).found !== undefined) return true;
+    if (SlottedAnchor.open(this).found !== undefined) return true;
     this.flip(middle);
     return false;
   }

@@ -2,14 +2,13 @@ import { randomInteger, type Prng } from "@quorate/base";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
-  MemoryAnchor,
   MemoryDisk,
   MemoryLogDisk,
   MemoryLogStorage,
   MemorySnapshotStorage,
   MemoryStatePlace,
   type LogStorage,
-  type SlottedAnchor,
+  SlottedAnchor,
 } from "@quorate/storage";
 import type { Boundary, Disk } from "./schedule";
 import { MemoryHoldMarks } from "../../services/raft-node/src/apply/hold-mark";
@@ -70,7 +69,7 @@ export class SimulatedDisks {
   }
 
   openAnchor(): SlottedAnchor {
-    return MemoryAnchor.open(this.#anchor);
+    return SlottedAnchor.open(this.#anchor);
   }
 
   /** The end of the log according to the anchor. */

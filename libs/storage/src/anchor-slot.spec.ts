@@ -1,7 +1,8 @@
 import { copyOf, crc32c, writeUint32 } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { ANCHOR_SLOT_BYTES, decodeAnchorSlot, encodeAnchorSlot } from "./anchor-slot";
-import { MemoryAnchor, MemoryAnchorDisk } from "./memory-anchor";
+import { MemoryAnchorDisk } from "./memory-anchor";
+import { SlottedAnchor } from "./slotted-anchor";
 
 const record = {
   clusterId: 1n,
@@ -51,7 +52,7 @@ describe("An anchor slot", () => {
 
     const before = copyOf(disk.read());
 
-    expect(() => MemoryAnchor.open(disk)).toThrow(expect.objectContaining({ code: "unsupported-version" }));
+    expect(() => SlottedAnchor.open(disk)).toThrow(expect.objectContaining({ code: "unsupported-version" }));
     expect(disk.read()).toEqual(before);
   });
 });

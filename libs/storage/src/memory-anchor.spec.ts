@@ -1,7 +1,8 @@
 import { anchorContract } from "../testing/anchor.contract";
-import { MemoryAnchor, MemoryAnchorDisk } from "./memory-anchor";
+import { MemoryAnchorDisk } from "./memory-anchor";
+import { SlottedAnchor } from "./slotted-anchor";
 
 anchorContract("MemoryAnchor", async () => {
   const disk = new MemoryAnchorDisk();
-  return { open: () => MemoryAnchor.open(disk), flip: async (offset) => disk.flip(offset) };
+  return { open: () => SlottedAnchor.open(disk), flip: async (offset) => disk.flip(offset) };
 });

@@ -1,8 +1,8 @@
 import { copyOf } from "@quorate/base";
-import { SlottedAnchor, type AnchorMedium } from "./slotted-anchor";
+import type { AnchorMedium } from "./slotted-anchor";
 import { ANCHOR_SLOT_BYTES } from "./anchor-slot";
 
-/** The slots of a {@link MemoryAnchor}. They survive every crash. */
+/** The slots of an anchor in memory. They survive every crash. */
 export class MemoryAnchorDisk implements AnchorMedium {
   readonly place = "the memory disk";
   #bytes = new Uint8Array(0);
@@ -23,8 +23,3 @@ export class MemoryAnchorDisk implements AnchorMedium {
 
   [Symbol.dispose](): void {}
 }
-
-/** An anchor in memory, with the same slots as a file. */
-export const MemoryAnchor = {
-  open: (disk: MemoryAnchorDisk): SlottedAnchor => SlottedAnchor.open(disk),
-};

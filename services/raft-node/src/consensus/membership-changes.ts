@@ -47,10 +47,6 @@ export class MembershipChanges {
     this.#membership = dependencies.membership;
   }
 
-  get membership(): Membership {
-    return this.#membership;
-  }
-
   applied(membership: Membership): void {
     this.#membership = membership;
   }
@@ -66,12 +62,10 @@ export class MembershipChanges {
     this.#foundedIn = view.term;
     this.#propose({ changeId: 0n, change: { kind: "found", clusterId, members: founders } }, view.term, {
       ...NOBODY,
-      answer: (bytes) => this.#foundingAnswered(bytes),
+      answer: (bytes) => {
+        if (decodeNodeAnswer(bytes).kind === "refused") this.#foundedIn = undefined;
+      },
     });
-  }
-
-  #foundingAnswered(bytes: Uint8Array): void {
-    if (decodeNodeAnswer(bytes).kind === "refused") this.#foundedIn = undefined;
   }
 
   /** Called on the leader, once every member can apply `version`. A second call does no harm. */

@@ -9,7 +9,7 @@ import {
   type Term,
 } from "@quorate/raft";
 import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
-import { MemoryAnchor, MemoryAnchorDisk, MemoryLogDisk, MemoryLogStorage } from "@quorate/storage";
+import { MemoryAnchorDisk, MemoryLogDisk, MemoryLogStorage, SlottedAnchor } from "@quorate/storage";
 import { decodeCommandBatch, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
 import { AnchorKeeper } from "../log/anchor-keeper";
 import { LogWriterActor } from "../log/log-writer-actor";
@@ -47,7 +47,7 @@ class Bench {
         storage,
         anchor: new AnchorKeeper(
           { lagMsMax: 100, lagEntriesMax: 1000, strict: false },
-          { anchor: MemoryAnchor.open(new MemoryAnchorDisk()), storage, clock },
+          { anchor: SlottedAnchor.open(new MemoryAnchorDisk()), storage, clock },
         ),
         reports: { tell: (report) => void (report.kind === "begun" || this.#reports.push(report)) },
         clock,

@@ -4,21 +4,19 @@ import type { KeyValueStore, SnapshotStorage } from "@quorate/storage";
 
 /** The current database and the state machine on it. A snapshot replaces both. */
 export class AppliedState {
+  readonly storage: SnapshotStorage<StateColumn>;
   #stateMachine: StateMachine;
 
   constructor(
-    private readonly dependencies: { readonly storage: SnapshotStorage<StateColumn> },
+    dependencies: { readonly storage: SnapshotStorage<StateColumn> },
     private readonly options: StateMachineOptions = {},
   ) {
+    this.storage = dependencies.storage;
     this.#stateMachine = this.stateMachineOn(this.store);
   }
 
-  get storage(): SnapshotStorage<StateColumn> {
-    return this.dependencies.storage;
-  }
-
   get store(): KeyValueStore<StateColumn> {
-    return this.dependencies.storage.store;
+    return this.storage.store;
   }
 
   get stateMachine(): StateMachine {
@@ -41,8 +39,8 @@ export class AppliedState {
 
   /** Replaces the state by the sealed snapshot. Until `installed` is called nothing may be read or applied. */
   install(index: LogIndex, installed: () => void): void {
-    this.dependencies.storage.install(index, () => {
-      this.#stateMachine = this.stateMachineOn(this.store);
+    this.storage.install(index, () => {
+      this.reload();
       installed();
     });
   }

@@ -1,12 +1,12 @@
 import { VirtualTime } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import {
-  MemoryAnchor,
   MemoryAnchorDisk,
   MemoryLogDisk,
   MemoryLogStorage,
   type AnchorRecord,
   type LogWrite,
+  SlottedAnchor,
 } from "@quorate/storage";
 import { AnchorKeeper } from "./anchor-keeper";
 
@@ -40,7 +40,7 @@ function build(options: { readonly strict?: boolean; readonly promisedIndex?: nu
   const time = new VirtualTime();
   const keeper = new AnchorKeeper(
     { lagMsMax: 100, lagEntriesMax: 5, strict: options.strict ?? false },
-    { anchor: MemoryAnchor.open(disk), storage, clock: time },
+    { anchor: SlottedAnchor.open(disk), storage, clock: time },
   );
   const { promisedIndex } = options;
   const at = { term: 1 as Term, index: promisedIndex as LogIndex };
@@ -50,7 +50,7 @@ function build(options: { readonly strict?: boolean; readonly promisedIndex?: nu
     storage.append(writes);
     keeper.synced(writes);
   };
-  return { keeper, storage, time, sync, found: (): AnchorRecord => MemoryAnchor.open(disk).found! };
+  return { keeper, storage, time, sync, found: (): AnchorRecord => SlottedAnchor.open(disk).found! };
 }
 
 describe("AnchorKeeper", () => {

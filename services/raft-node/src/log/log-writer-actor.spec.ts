@@ -1,13 +1,13 @@
 import { VirtualTime } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import {
-  MemoryAnchor,
   MemoryAnchorDisk,
   MemoryLogDisk,
   MemoryLogStorage,
   StorageWriteError,
   type LogStorage,
   type LogWrite,
+  SlottedAnchor,
 } from "@quorate/storage";
 import { AnchorKeeper } from "./anchor-keeper";
 import { LogWriterActor } from "./log-writer-actor";
@@ -61,7 +61,7 @@ function build() {
   };
   const reports: (LogWriterReport | LogWriterBegun)[] = [];
   const time = new VirtualTime();
-  const kept = MemoryAnchor.open(new MemoryAnchorDisk());
+  const kept = SlottedAnchor.open(new MemoryAnchorDisk());
   const anchor = new AnchorKeeper(ANCHOR_OPTIONS, { anchor: kept, storage, clock: time });
   const actor = new LogWriterActor(OPTIONS, {
     storage,
@@ -142,7 +142,7 @@ describe("LogWriterActor", () => {
       },
     } as unknown as LogStorage;
     const clock = new VirtualTime();
-    const anchor = MemoryAnchor.open(new MemoryAnchorDisk());
+    const anchor = SlottedAnchor.open(new MemoryAnchorDisk());
     const actor = new LogWriterActor(OPTIONS, {
       storage: failing,
       anchor: new AnchorKeeper(ANCHOR_OPTIONS, { anchor, storage: failing, clock }),
