@@ -281,8 +281,8 @@ function nodeMetrics() {
   const counts = () => ({ traffic, directPeers: [peer], reads: 0, slow: 0, failed: 0, leaders: 0 });
   registerNodeMetrics(
     registry,
-    { memberId: self, dataDir: root },
-    { meters, counts, roundTrips, waits: waitHistograms() },
+    { memberId: self },
+    { meters, counts, roundTrips, waits: waitHistograms(), disk: { last: { freeBytes: 1, sizeBytes: 1 } } },
   );
   clock.advance(1);
   roundTrips[Symbol.dispose]();

@@ -28,6 +28,12 @@ export interface Certificates {
   readonly ca?: string[];
 }
 
+/** Returns the content of a file. @throws {Error} It can't be read. */
+export type ReadFile = (path: string) => Buffer;
+
+// eslint-disable-next-line quorate/no-blocking-calls -- for the start; `TlsFileWatch` reads replaced files
+export const readNow: ReadFile = (path) => readFileSync(path);
+
 /** A file can't be read, or certificate and key don't match. */
 export class TlsFilesError extends Error {
   override readonly name = "TlsFilesError";
@@ -56,20 +62,25 @@ const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *EN
  *
  * @throws {TlsFilesError}
  */
-export function readCertificates(files: CertificateFiles): Certificates {
+export function readCertificates(files: CertificateFiles, read = readNow): Certificates {
   const { cert, key, trustedCa, flags = CLIENT_PORT_FLAGS } = files;
   return {
-    ...(cert !== undefined && key !== undefined && readPair(cert, key, flags)),
+    ...(cert !== undefined && key !== undefined && readPair(cert, key, flags, read)),
     ...(trustedCa !== undefined && {
-      ca: readTlsFile(flags.trustedCa, trustedCa, certificatesIn).map(String),
+      ca: readTlsFile(flags.trustedCa, trustedCa, certificatesIn, read).map(String),
     }),
   };
 }
 
 /** @throws {TlsFilesError} The file can't be read, or `parse` has thrown. */
-export function readTlsFile<Content>(flag: string, path: string, parse: (file: Buffer) => Content): Content {
+export function readTlsFile<Content>(
+  flag: string,
+  path: string,
+  parse: (file: Buffer) => Content,
+  read: ReadFile,
+): Content {
   try {
-    return parse(readFileSync(path));
+    return parse(read(path));
   } catch (cause) {
     throw new TlsFilesError(`Cannot use ${flag} ${path}: ${(cause as Error).message}`, { cause, flag });
   }
@@ -93,16 +104,21 @@ export function certificatesIn(file: Buffer): X509Certificate[] {
   }
 }
 
-function readPair(certPath: string, keyPath: string, flags: TlsFlags): Certificates {
-  const privateKey = readTlsFile(flags.key, keyPath, keyIn);
-  return readTlsFile(flags.cert, certPath, (file) => {
-    const chain = certificatesIn(file);
-    if (!chain[0]!.checkPrivateKey(privateKey))
-      throw new Error(`the key in ${flags.key} ${keyPath} does not belong to its first certificate`);
-    const pair = { cert: chain.join(""), key: String(privateKey.export({ type: "pkcs8", format: "pem" })) };
-    secureContextOf(pair); // throws for a key or signature that is too weak
-    return pair;
-  });
+function readPair(certPath: string, keyPath: string, flags: TlsFlags, read: ReadFile): Certificates {
+  const privateKey = readTlsFile(flags.key, keyPath, keyIn, read);
+  return readTlsFile(
+    flags.cert,
+    certPath,
+    (file) => {
+      const chain = certificatesIn(file);
+      if (!chain[0]!.checkPrivateKey(privateKey))
+        throw new Error(`the key in ${flags.key} ${keyPath} does not belong to its first certificate`);
+      const pair = { cert: chain.join(""), key: String(privateKey.export({ type: "pkcs8", format: "pem" })) };
+      secureContextOf(pair); // throws for a key or signature that is too weak
+      return pair;
+    },
+    read,
+  );
 }
 
 function keyIn(file: Buffer): KeyObject {

@@ -4,6 +4,7 @@ export {
   TlsFilesError,
   type TlsFlags,
   readCertificates,
+  readNow,
   type CertificateFiles,
 } from "./certificate-files";
 export { isForHost, isForServer } from "./host-names";

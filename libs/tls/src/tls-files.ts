@@ -1,5 +1,13 @@
-import { statSync } from "node:fs";
-import { readCertificates, readTlsFile, type CertificateFiles, type Certificates } from "./certificate-files";
+import { statSync, type Stats } from "node:fs";
+import { readFile, stat } from "node:fs/promises";
+import {
+  readCertificates,
+  readNow,
+  readTlsFile,
+  type ReadFile,
+  type CertificateFiles,
+  type Certificates,
+} from "./certificate-files";
 import { readRevocations, type Revocations } from "./revocations";
 
 /** Paths of files. */
@@ -13,61 +21,54 @@ export interface TlsSecrets extends Certificates {
   readonly revocations?: Revocations;
 }
 
-/** The shortest interval between two checks of the files. */
-export const CHECK_INTERVAL_MS = 1000;
-
-/** Detects certificates that were replaced on disk, which happens before they expire. */
+/** Detects certificates that were replaced on disk, which happens before they expire. A disk that hangs doesn't block the thread. */
 export class TlsFileWatch {
-  #checkedAt: number;
+  readonly #paths: readonly string[];
   #stamp: string;
 
-  /** @param now In milliseconds, from any origin. */
-  constructor(
-    private readonly files: TlsFiles,
-    private readonly now: () => number,
-  ) {
-    this.#checkedAt = now();
-    this.#stamp = stampOf(files);
+  constructor({ cert, key, trustedCa, crl }: TlsFiles) {
+    this.#paths = [cert, key, trustedCa, crl].filter((path) => path !== undefined);
+    this.#stamp = this.#paths.map(firstStampOf).join();
   }
 
-  /**
-   * Checks the files, at most once a second.
-   *
-   * @returns The new contents if the files have changed since the last check.
-   * @throws {TlsFilesError} The new files are invalid. The next change is checked again.
-   */
-  changed(): TlsSecrets | undefined {
-    if (this.now() - this.#checkedAt < CHECK_INTERVAL_MS) return undefined;
-    this.#checkedAt = this.now();
-    const stamp = stampOf(this.files);
-    if (stamp === this.#stamp) return undefined;
-    this.#stamp = stamp;
-    return readTlsFiles(this.files);
+  /** @returns The new contents, for {@link readTlsFiles}, if the files have changed since the last call. */
+  async changed(): Promise<ReadFile | undefined> {
+    const stamps = await Promise.all(this.#paths.map((path) => stat(path).then(stampOf, () => UNREADABLE)));
+    if (stamps.join() === this.#stamp) return undefined;
+    this.#stamp = stamps.join();
+    const contents = await Promise.allSettled(this.#paths.map((path) => readFile(path)));
+    return (path) => {
+      const content = contents[this.#paths.indexOf(path)]!;
+      if (content.status === "rejected") throw content.reason;
+      return content.value;
+    };
   }
 }
 
 /** @throws {TlsFilesError} */
-export function readTlsFiles(files: TlsFiles): TlsSecrets {
+export function readTlsFiles(files: TlsFiles, read = readNow): TlsSecrets {
   const { crl, flags } = files;
   return {
-    ...readCertificates(files),
+    ...readCertificates(files, read),
     ...(crl !== undefined && {
-      revocations: readTlsFile(flags?.crl ?? "--client-crl-file", crl, readRevocations),
+      revocations: readTlsFile(flags?.crl ?? "--client-crl-file", crl, readRevocations, read),
     }),
   };
 }
 
+/** Reading the file says why. */
+const UNREADABLE = "unreadable";
+
 /** Returns a text that changes when a file is written or replaced. */
-function stampOf({ cert, key, trustedCa, crl }: TlsFiles): string {
-  return [cert, key, trustedCa, crl]
-    .filter((path) => path !== undefined)
-    .map((path) => {
-      try {
-        const { ino, size, mtimeMs, ctimeMs } = statSync(path);
-        return `${ino}:${size}:${mtimeMs}:${ctimeMs}`;
-      } catch {
-        return "unreadable"; // reading the file says why
-      }
-    })
-    .join(" ");
+function stampOf({ ino, size, mtimeMs, ctimeMs }: Stats): string {
+  return `${ino}:${size}:${mtimeMs}:${ctimeMs}`;
+}
+
+function firstStampOf(path: string): string {
+  try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start, just before the first read
+    return stampOf(statSync(path));
+  } catch {
+    return UNREADABLE;
+  }
 }

@@ -12,7 +12,7 @@ import { hasPlainChain, type TlsRole } from "./certificate-chain";
 import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
 import type { CertificatePair } from "./issue-certificate";
 import type { Revocations } from "./revocations";
-import { CHECK_INTERVAL_MS, readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls-files";
+import { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls-files";
 
 export interface TlsGuardOptions {
   readonly files: TlsFiles;
@@ -27,8 +27,6 @@ export interface TlsGuardOptions {
 }
 
 export interface TlsGuardDependencies {
-  /** Returns the time in milliseconds, from any origin. */
-  readonly now: () => number;
   /** Gets what happens to certificates, and why connections are refused or ended. */
   readonly logger?:
     Record<"info" | "warn", (message: string, facts?: Record<string, unknown>) => void> | undefined;
@@ -52,7 +50,7 @@ export interface TlsPeer {
 
 /** More certificates than members and applications have at a time. Older ones are forgotten. */
 const ACCEPTED_MAX = 4096;
-const WATCH_EVERY_MS = CHECK_INTERVAL_MS / 4;
+const CHECK_MS = 250;
 
 const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const CHAIN_ERRORS: Readonly<Record<string, string>> = {
@@ -71,7 +69,7 @@ const CHAIN_ERRORS: Readonly<Record<string, string>> = {
  * connections end when their certificate is revoked.
  */
 export class TlsGuard {
-  readonly #watches: readonly TlsFileWatch[];
+  readonly #parts: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
   /** The certificates that each open connection has shown. Empty without a list of revoked ones. */
   readonly #open = new Map<TLSSocket, readonly X509Certificate[]>();
   /** The chains that were accepted, by their fingerprints. Empty without `dependencies.revoked`. */
@@ -79,7 +77,7 @@ export class TlsGuard {
   #secrets: TlsSecrets = {};
   #trusted: readonly X509Certificate[] = [];
   #context: SecureContext;
-  #timer: NodeJS.Timeout | undefined;
+  #checked = Promise.resolve();
   /** The list whose age was reported. */
   #reported: Revocations | undefined;
 
@@ -94,16 +92,22 @@ export class TlsGuard {
   ) {
     // Each part is renewed apart: a new list of revoked certificates counts even if a new key is still missing.
     const parts = partsOf(options.files);
-    this.#watches = parts.map((part) => new TlsFileWatch(part, dependencies.now));
-    const secrets = parts.map(readTlsFiles).reduce((all, part) => ({ ...all, ...part }), {});
+    this.#parts = parts.map((files) => ({ files, watch: new TlsFileWatch(files) }));
+    const secrets = parts.map((part) => readTlsFiles(part)).reduce((all, part) => ({ ...all, ...part }), {});
     this.#context = this.#use({ ...secrets, ...options.pair });
     this.#checkAge();
+    if (parts.length > 0) TlsGuard.#watch(new WeakRef(this));
   }
 
   /** Returns the context for the next handshake. */
   context(): SecureContext {
-    this.#reload();
     return this.#context;
+  }
+
+  /** Resolves once files that were replaced before the call count. */
+  checkFiles(): Promise<void> {
+    this.#checked = this.#checked.then(() => this.#reload());
+    return this.#checked;
   }
 
   /** Returns why the other side is refused. Call it once: Node gives the chain of a socket only to the first caller. */
@@ -116,7 +120,6 @@ export class TlsGuard {
       this.#open.set(socket, shown);
       socket.once("close", () => this.#open.delete(socket));
       if (this.dependencies.revoked !== undefined) this.#remember(shown);
-      this.#keepWatching();
     }
     return reason;
   }
@@ -149,22 +152,25 @@ export class TlsGuard {
     if (this.#accepted.size > ACCEPTED_MAX) this.#accepted.delete(this.#accepted.keys().next().value!);
   }
 
-  /** Looks at the files while there is somebody to shut out. */
-  #keepWatching(): void {
-    this.#timer ??= setInterval(() => {
-      if (this.#open.size + this.#accepted.size > 0) return this.#reload();
-      clearInterval(this.#timer);
-      this.#timer = undefined;
-    }, WATCH_EVERY_MS).unref();
+  /** The timer doesn't keep the guard, so it ends with the guard's owner. One check follows the other, however long they take. */
+  static #watch(guard: WeakRef<TlsGuard>): void {
+    setTimeout(
+      () =>
+        void guard
+          .deref()
+          ?.checkFiles()
+          .then(() => TlsGuard.#watch(guard)),
+      CHECK_MS,
+    ).unref();
   }
 
-  #reload(): void {
+  async #reload(): Promise<void> {
     const { logger } = this.dependencies;
-    for (const watch of this.#watches) {
+    for (const { files, watch } of this.#parts) {
       try {
-        const changed = watch.changed();
-        if (changed === undefined) continue;
-        this.#context = this.#use({ ...this.#secrets, ...changed });
+        const read = await watch.changed();
+        if (read === undefined) continue;
+        this.#context = this.#use({ ...this.#secrets, ...readTlsFiles(files, read) });
         logger?.info("replaced certificate files are in use");
         this.#endRevoked();
       } catch (error) {

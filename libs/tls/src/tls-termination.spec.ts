@@ -9,7 +9,7 @@ import { testCertificate, testKey, type TestCertificateName } from "@quorate/tes
 import { TlsFilesError } from "./certificate-files";
 import { selfSignedCertificate } from "./self-signed-certificate";
 import { sampleRevocations } from "../testing/sample-revocations";
-import { TlsFileWatch } from "./tls-files";
+import { readTlsFiles, TlsFileWatch } from "./tls-files";
 import { TlsTermination, type TlsOptions } from "./tls-termination";
 
 const ca = readFileSync(testCertificate("authority"));
@@ -17,6 +17,7 @@ const ca = readFileSync(testCertificate("authority"));
 let folder: string;
 let now = 0;
 let server: Server | undefined;
+let tls: TlsTermination;
 let logged: string[] = [];
 
 beforeEach(() => {
@@ -40,9 +41,10 @@ function install(name: "cert" | "key" | "ca" | "crl", from: string | Buffer): vo
 }
 
 async function serve(options: Partial<TlsOptions> = {}): Promise<void> {
+  const lines = logged; // the listeners of earlier tests still look at their files
   const log = (message: string, facts: object = {}): void =>
-    void logged.push(`${message} ${JSON.stringify(facts)}`);
-  const tls = new TlsTermination(
+    void lines.push(`${message} ${JSON.stringify(facts)}`);
+  tls = new TlsTermination(
     {
       files: { cert: path("cert"), key: path("key") },
       clientCertificates: false,
@@ -72,6 +74,7 @@ async function ask(
   prepare: (socket: TLSSocket) => void = () => undefined,
 ): Promise<string> {
   now += 1000;
+  await tls.checkFiles();
   const { port } = server!.address() as AddressInfo;
   const socket = connect({ host: "127.0.0.1", port, ca, ...options });
   let served = "";
@@ -106,6 +109,14 @@ describe("replaced files", () => {
       expect.stringMatching(/^replaced certificate files are in use/),
       expect.stringMatching(/^cannot use replaced certificate files yet.*ENOENT/),
     ]);
+  });
+
+  it("are found without a client", async () => {
+    await serve();
+    install("cert", testCertificate("replacement"));
+    install("key", testKey("replacement"));
+    while (!logged.some((line) => line.includes("files are in use"))) await new Promise(setImmediate);
+    expect(await shownName()).toBe("replacement");
   });
 
   it("count apart: a new CA is trusted while a new key is missing", async () => {
@@ -218,29 +229,24 @@ describe("clients", () => {
 describe("TlsFileWatch", () => {
   const files = (): { cert: string; key: string } => ({ cert: path("cert"), key: path("key") });
 
-  it("reads files after a change, and checks them once a second", () => {
-    const watch = new TlsFileWatch(files(), () => now);
-    now += 1000;
-    expect(watch.changed()).toBeUndefined();
+  it("reads files once after a change", async () => {
+    const watch = new TlsFileWatch(files());
+    expect(await watch.changed()).toBeUndefined();
     install("cert", testCertificate("replacement"));
     install("key", testKey("replacement"));
-    now += 999;
-    expect(watch.changed()).toBeUndefined();
-    now += 1;
-    expect(watch.changed()?.cert).toEqual(readFileSync(testCertificate("replacement"), "utf8"));
-    now += 1000;
-    expect(watch.changed()).toBeUndefined();
+    const read = await watch.changed();
+    expect(await watch.changed()).toBeUndefined();
+    rmSync(path("cert"));
+    expect(readTlsFiles(files(), read).cert).toEqual(readFileSync(testCertificate("replacement"), "utf8"));
   });
 
-  it("reports invalid files once", () => {
-    const watch = new TlsFileWatch(files(), () => now);
+  it("reports invalid files once", async () => {
+    const watch = new TlsFileWatch(files());
     install("cert", Buffer.from("half a certifi"));
-    now += 1000;
-    expect(() => watch.changed()).toThrow(TlsFilesError);
-    now += 1000;
-    expect(watch.changed()).toBeUndefined();
+    const read = await watch.changed();
+    expect(() => readTlsFiles(files(), read!)).toThrow(TlsFilesError);
+    expect(await watch.changed()).toBeUndefined();
     install("cert", testCertificate("server"));
-    now += 1000;
-    expect(watch.changed()).toBeDefined();
+    expect(await watch.changed()).toBeDefined();
   });
 });

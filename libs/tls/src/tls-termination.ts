@@ -24,6 +24,8 @@ export interface TlsOptions extends TlsGuardOptions {
 }
 
 export interface TlsDependencies extends TlsGuardDependencies {
+  /** Returns the time in milliseconds, from any origin. */
+  readonly now: () => number;
   /** Gets the decrypted socket after each handshake. */
   readonly opened: (socket: Socket) => void;
 }
@@ -64,6 +66,11 @@ export class TlsTermination {
       sessionIdContext: "quorate",
       ...(clientCertificates && files.trustedCa === undefined && { ca: systemAuthorities() }),
     });
+  }
+
+  /** Looks for replaced files at once, which otherwise happens several times a second. */
+  checkFiles(): Promise<void> {
+    return this.#guard.checkFiles();
   }
 
   /** Starts a handshake. The connection belongs to this object afterwards. */

@@ -34,7 +34,7 @@ export async function trialHandshake(
         { ...(isClient ? other : owner), ...VERSIONS, clientCertificates: isClient },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
       ).take(far);
-      new TlsDialer(isClient ? { ...owner, expects: "anybody" } : { ...other, expects: "any-host" }, { now })
+      new TlsDialer(isClient ? { ...owner, expects: "anybody" } : { ...other, expects: "any-host" }, {})
         .connect({ socket: near }, () => !isClient && resolve(undefined))
         .on("error", (error: Error) => resolve(error.message));
     });

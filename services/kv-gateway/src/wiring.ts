@@ -206,7 +206,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   const { homeMember } = identity(options);
   using starting = new DisposableStack();
-  const { namedMetrics } = starting.use(startInspection(options, { ...parts, homeMember, registry }));
+  const { namedMetrics } = starting.use(await startInspection(options, { ...parts, homeMember, registry }));
   const servesJson = options.enableGrpcGateway === "true";
   const api = httpApi(
     { ...identity(options), messageBytesMax, servesJson },

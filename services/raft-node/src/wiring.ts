@@ -6,6 +6,7 @@ import { explainFence, fenceOf } from "@quorate/storage";
 import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
+import { DiskSpace } from "./monitoring/disk-space";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
 import { type FoundDamage, FencedError } from "./disk/damage";
@@ -92,6 +93,8 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     report: (message) => later.node?.reports.tell(message),
     meters,
   });
+  const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
+  await disk.start();
   const handOver = async (): Promise<void> => later.node?.handOver(handOverMs(options));
   const status = (): NodeStatus | undefined => later.node?.status();
   const connections = await joinCluster(options, data, stack, { ...environment, status, handOver });
@@ -105,18 +108,18 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   );
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
-  registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits });
+  registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits, disk });
   const node = createNode(options, environment, data, {
     ...connections,
     waits,
     metrics: () => metrics.text(),
-    machine: () => machineFacts(options, meters),
+    machine: () => machineFacts(options, meters, disk.last),
   });
   later.node = node;
   node.start();
   stack.defer(() => {
     node.stop();
-    markStop(options.dataDir);
+    return markStop(options.dataDir);
   });
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
   return runningNode(node, options, { ...connections, metrics, logger, owned: stack.move() });

@@ -1,6 +1,5 @@
-import { readFileSync } from "node:fs";
 import { certificatesIn } from "@quorate/service";
-import { readTlsFiles, type TlsFiles } from "@quorate/tls";
+import { readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
 /** Go skips a block that doesn't begin a line, as after a byte order mark, and knows no trust settings. */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
@@ -11,10 +10,10 @@ const KEY_TYPES = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521
  *
  * @throws {TlsFilesError} This process can't use them either.
  */
-export function whyBrokerCannotRead(files: TlsFiles): string | undefined {
-  const { cert = "", ca = [] } = readTlsFiles(files);
+export function whyBrokerCannotRead(files: TlsFiles, read = readNow): string | undefined {
+  const { cert = "", ca = [] } = readTlsFiles(files, read);
   const odd = [files.cert, files.key, files.trustedCa].find(
-    (path) => path !== undefined && UNREADABLE_PEM.test(readFileSync(path, "latin1")),
+    (path) => path !== undefined && UNREADABLE_PEM.test(read(path).toString("latin1")),
   );
   if (odd !== undefined)
     return `nats-server can't read ${odd}: it has a byte order mark, or is not plain PEM`;

@@ -28,19 +28,23 @@ export function directRoutes(
       running = broker;
       if (tls === undefined) return;
       const files = { ...tls, flags: PEER_FLAGS };
-      const watch = new TlsFileWatch(files, () => performance.now());
-      timer = setInterval(() => {
+      const watch = new TlsFileWatch(files);
+      const check = async (): Promise<void> => {
         try {
-          if (watch.changed() === undefined) return;
-          const reason = whyBrokerCannotRead(files);
+          const read = await watch.changed();
+          if (read === undefined) return;
+          const reason = whyBrokerCannotRead(files, read);
           if (reason !== undefined) throw new TlsFilesError(reason);
           logger.info("the certificates of the peer URL were replaced, and count for new connections");
           broker.reload();
         } catch (error) {
           logger.warn("cannot use the replaced certificates of the peer URL yet", { error });
         }
-      }, CHECK_MS);
-      timer.unref();
+      };
+      let checking: Promise<void> | undefined;
+      timer = setInterval(() => {
+        checking ??= check().finally(() => (checking = undefined));
+      }, CHECK_MS).unref();
     },
     connect: (peerUrls) => {
       // A URL that needs a relay counts from the next start.

@@ -71,6 +71,6 @@ export function peerDialerOf(
       allowedNames: { commonNames, hostnames },
       expects: isGenerated ? "anybody" : "member",
     },
-    { now: () => performance.now(), ...dependencies },
+    dependencies,
   );
 }

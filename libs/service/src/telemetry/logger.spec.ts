@@ -37,7 +37,7 @@ describe("createLogger", () => {
     expect(records()).toMatchObject([{ service: "kv-gateway", name: "n1", term: 2 }]);
   });
 
-  it("appends to all files that are named as outputs", () => {
+  it("appends to all files that are named as outputs", async () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-logger-"));
     try {
       const files = ["a.log", "b.log"].map((name) => join(directory, name));
@@ -45,9 +45,13 @@ describe("createLogger", () => {
       const identity = { service: "quorate", name: "n1", level: "info" } as const;
       createLogger({ ...identity, outputs: files }).info("started");
       createLogger({ ...identity, outputs: [files[1]!], pretty: true }).info("readable");
-      const [first = "", second = ""] = files.map((file) => readFileSync(file, "utf8"));
+      const contents = (): string[] => files.map((file) => readFileSync(file, "utf8"));
+      expect(contents()).toEqual(["before\n", ""]); // nobody has waited for the disk
+      while (contents().join("").split("\n").length <= 4) await new Promise(setImmediate);
+      const [first = "", second = ""] = contents();
       expect(first).toMatch(/^before\n\{.*"started"\}\n$/);
-      expect(second).toMatch(/^\{.*"started"\}\n.* INFO.*: readable\n$/);
+      expect(second).toMatch(/^\{.*"started"\}$/m);
+      expect(second).toMatch(/^[^{]* INFO.*: readable$/m);
     } finally {
       rmSync(directory, { recursive: true });
     }

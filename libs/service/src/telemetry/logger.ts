@@ -2,6 +2,7 @@ import { isatty } from "node:tty";
 import { hexId, printable } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
+import { LogFile } from "./log-file";
 import { traceIdsOf, type TraceContext } from "./trace-context";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
@@ -44,7 +45,7 @@ export interface LogDestination {
   write(line: string): void;
 }
 
-/** Makes a logger for standard output or `destination`. Writes are synchronous, so that the last lines before a crash are not lost. */
+/** Makes a logger for standard output or `destination`. The last lines before an exit are not lost. */
 export function createLogger(options: LoggerOptions, destination?: LogDestination): Logger {
   const settings: pino.LoggerOptions = {
     level: options.level,
@@ -154,14 +155,8 @@ function fileOf(output: string): number | string {
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;
 }
 
-/** Lines that wait for a file on a full disk, in bytes. Further ones are dropped. */
-const WAITING_BYTES_MAX = 1024 * 1024;
-
-function outputStream(dest: number | string): ReturnType<typeof pino.destination> {
-  if (typeof dest === "number") return pino.destination({ dest, sync: true });
-  const file = pino.destination({ dest, sync: true, append: true, maxLength: WAITING_BYTES_MAX });
-  file.on("error", () => undefined); // a log that can't be written must not end the process
-  return file;
+function outputStream(dest: number | string): LogDestination {
+  return typeof dest === "number" ? pino.destination({ dest, sync: true }) : new LogFile(dest);
 }
 
 function withHexIds(facts: LogFacts | undefined): Record<string, unknown> {

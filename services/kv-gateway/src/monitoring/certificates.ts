@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { maxOf, minOf, type Clock } from "@quorate/base";
 import type { GatewayFacts } from "@quorate/inspection";
 import { certificatesIn } from "@quorate/service";
@@ -18,24 +18,32 @@ export class Certificates {
     private readonly clock: Clock,
   ) {}
 
+  /** As of the last read. It begins the next one if that is due. */
   get expiries(): GatewayFacts["certificates"] {
-    if (this.clock.now() - this.#readAt < READ_AGAIN_MS) return this.#known;
-    this.#readAt = this.clock.now();
-    this.#known = Object.entries(this.files).flatMap(([flag, path]) => {
-      if (path === undefined) return [];
-      const ends = endsIn(path);
-      // The process goes on with the last good certificate if a file is damaged.
-      if (ends.length === 0) return this.#known.filter((each) => each.flag === flag);
-      // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
-      return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(ends) : minOf(ends) }];
-    });
+    if (this.clock.now() - this.#readAt >= READ_AGAIN_MS) void this.read();
     return this.#known;
+  }
+
+  async read(): Promise<void> {
+    this.#readAt = Infinity; // no second read while the disk hangs
+    const found = await Promise.all(
+      Object.entries(this.files).map(async ([flag, path]) => {
+        if (path === undefined) return [];
+        const ends = await endsIn(path);
+        // The process goes on with the last good certificate if a file is damaged.
+        if (ends.length === 0) return this.#known.filter((each) => each.flag === flag);
+        // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
+        return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(ends) : minOf(ends) }];
+      }),
+    );
+    this.#known = found.flat();
+    this.#readAt = this.clock.now();
   }
 }
 
-function endsIn(path: string): number[] {
+async function endsIn(path: string): Promise<number[]> {
   try {
-    return certificatesIn(readFileSync(path)).map(({ validToDate }) => validToDate.getTime());
+    return certificatesIn(await readFile(path)).map(({ validToDate }) => validToDate.getTime());
   } catch {
     return [];
   }

@@ -30,10 +30,10 @@ export interface InspectionDependencies {
 }
 
 /** Starts what a gateway does by itself for the page and the metrics. */
-export function startInspection(
+export async function startInspection(
   options: GatewayProcessOptions,
   dependencies: InspectionDependencies,
-): RunningInspection {
+): Promise<RunningInspection> {
   const { gateway, homeMember, registry, transport, otherCertificates } = dependencies;
   const openAddresses = openAddressesOf(options, dependencies);
   const security = (): GatewaySecurity => ({
@@ -44,6 +44,7 @@ export function startInspection(
     brokerVersion: transport.brokerVersion?.(),
   });
   const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
+  await certificates.read();
   // A restarted gateway of a member replaces its own note.
   const id =
     homeMember === undefined

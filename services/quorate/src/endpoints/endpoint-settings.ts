@@ -69,7 +69,7 @@ function booleanOf(name: string, text: string | boolean): boolean {
 
 function dialerOf(options: TlsDialerOptions): TlsDialer {
   try {
-    return new TlsDialer(options, { now: () => performance.now() });
+    return new TlsDialer(options, {});
   } catch (error) {
     throw error instanceof TlsFilesError ? usageError(`${error.message}.`) : error;
   }

@@ -1,13 +1,16 @@
-import { statfsSync } from "node:fs";
 import { COMPACTION_SETTING, NO_COMPACTION, sizeText, type MachineFacts } from "@quorate/inspection";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 
-export function machineFacts(options: NodeOptions, meters: ThreadMeters): MachineFacts {
-  const { dataDir, quotaBytes, electionTimeoutMs, autoCompaction, alarmClear } = options;
+export function machineFacts(
+  options: NodeOptions,
+  meters: ThreadMeters,
+  disk: MachineFacts["disk"],
+): MachineFacts {
+  const { quotaBytes, electionTimeoutMs, autoCompaction, alarmClear } = options;
   return {
     memoryBytes: process.memoryUsage.rss(),
-    disk: diskOf(dataDir),
+    disk,
     syncMs: meters.recentSyncMs,
     settings: {
       quota: Number.isFinite(quotaBytes) ? sizeText(quotaBytes) : "no limit",
@@ -23,14 +26,4 @@ function retentionText(compaction: NodeOptions["autoCompaction"]): string {
   return compaction.mode === "periodic"
     ? `${compaction.periodMs / 1000} s`
     : `${compaction.revisions} revisions`;
-}
-
-/** Returns `undefined` if the file system doesn't tell its size. */
-export function diskOf(directory: string): MachineFacts["disk"] {
-  try {
-    const { bsize, bavail, blocks } = statfsSync(directory);
-    return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
-  } catch {
-    return undefined;
-  }
 }

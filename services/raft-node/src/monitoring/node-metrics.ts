@@ -1,13 +1,14 @@
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../meters/peer-traffic";
-import { diskOf } from "./machine-facts";
+import type { DiskSpace } from "./disk-space";
 import type { WaitHistograms } from "../meters/request-waits";
 import type { NodeCounts } from "../raft-node";
 import type { RoundTrips } from "./round-trips";
 import type { AppliedCount, ThreadMeters } from "../meters/thread-meters";
 
 export interface NodeMetricsDependencies {
+  readonly disk: Pick<DiskSpace, "last">;
   readonly meters: ThreadMeters;
   readonly counts: () => NodeCounts;
   readonly roundTrips: RoundTrips;
@@ -19,8 +20,8 @@ export interface NodeMetricsDependencies {
  */
 export function registerNodeMetrics(
   registry: MetricRegistry,
-  { memberId, dataDir }: { readonly memberId: MemberId; readonly dataDir: string },
-  { meters, counts, roundTrips, waits }: NodeMetricsDependencies,
+  { memberId }: { readonly memberId: MemberId },
+  { meters, counts, roundTrips, waits, disk }: NodeMetricsDependencies,
 ): void {
   for (const [step, histogram] of Object.entries(waits))
     registry.show(
@@ -33,13 +34,13 @@ export function registerNodeMetrics(
     "gauge",
     "quorate_disk_free_bytes",
     "Free space on the disk of the data directory.",
-    () => diskOf(dataDir)?.freeBytes,
+    () => disk.last?.freeBytes,
   );
   registry.observe(
     "gauge",
     "quorate_disk_size_bytes",
     "Size of the disk of the data directory.",
-    () => diskOf(dataDir)?.sizeBytes,
+    () => disk.last?.sizeBytes,
   );
   registry.show(
     "etcd_disk_wal_fsync_duration_seconds",

@@ -1,6 +1,6 @@
 import { randomFillSync } from "node:crypto";
 import { existsSync, rmSync, statfsSync, statSync, truncateSync } from "node:fs";
-import { open, statfs } from "node:fs/promises";
+import { open, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pause, type Clock, type Timer } from "@quorate/base";
 import type { Logger } from "@quorate/service";
@@ -60,12 +60,12 @@ export class Ballast implements AsyncDisposable {
     const { logger } = this.dependencies;
     const path = join(dataDir, BALLAST_FILE);
     try {
-      const missing = ballastBytes - sizeOf(path);
+      const missing = ballastBytes - ((await stat(path).catch(() => undefined))?.size ?? 0);
       if (missing <= 0 || (await this.#free()) * PART_OF_FREE_MAX < missing) return;
       if (await this.#grow(path)) logger.info("the ballast file is complete", { bytes: ballastBytes });
     } catch (error) {
       logger.warn("the ballast file could not be written", { error: error as Error });
-      rmSync(path, { force: true });
+      await rm(path, { force: true }).catch(() => undefined);
     }
   }
 
@@ -80,7 +80,7 @@ export class Ballast implements AsyncDisposable {
   async #grow(path: string): Promise<boolean> {
     const { ballastBytes } = this.options;
     await using file = await open(path, "a", 0o600);
-    for (let size = sizeOf(path); size < ballastBytes; size = sizeOf(path)) {
+    for (let { size } = await file.stat(); size < ballastBytes; { size } = await file.stat()) {
       if (this.#stopped || (await this.#free()) < ballastBytes) return false;
       // Random bytes, because a file system can't compress them.
       await file.write(randomFillSync(new Uint8Array(Math.min(STEP_BYTES, ballastBytes - size))));
@@ -94,6 +94,8 @@ export class Ballast implements AsyncDisposable {
     return (this.dependencies.freeBytes ?? freeBytes)(this.options.dataDir);
   }
 }
+
+/* eslint-disable quorate/no-blocking-calls -- the rest runs at the start, or when the start has failed */
 
 /**
  * Called before the databases are opened. Removes the ballast if the disk is nearly full, and shrinks it if the option

@@ -18,8 +18,8 @@ describe("the mark of an orderly stop", () => {
 
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  it("tells once how long the member has been silent", () => {
-    markStop(folder);
+  it("tells once how long the member has been silent", async () => {
+    await markStop(folder);
     change({ at: sinceBootMs() - 5000 });
     expect(takeSilentMs(folder)).toBeGreaterThanOrEqual(5000);
     expect(takeSilentMs(folder)).toBe(0);
@@ -30,14 +30,14 @@ describe("the mark of an orderly stop", () => {
     ["another boot", { boot: "another", at: 0 }],
     ["the future", { at: Number.MAX_SAFE_INTEGER }],
     ["no time", { at: null, boot: undefined }],
-  ])("tells nothing if it comes from %s", (_what, fields) => {
-    markStop(folder);
+  ])("tells nothing if it comes from %s", async (_what, fields) => {
+    await markStop(folder);
     change(fields);
     expect(takeSilentMs(folder)).toBe(0);
   });
 
-  it("is not needed", () => {
-    markStop(join(folder, "gone"));
+  it("is not needed", async () => {
+    await markStop(join(folder, "gone"));
     expect(takeSilentMs(join(folder, "gone"))).toBe(0);
     writeFileSync(join(folder, "stopped.json"), "{");
     expect(takeSilentMs(folder)).toBe(0);

@@ -1,4 +1,5 @@
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { bootId } from "../disk/boot-id";
 
@@ -12,11 +13,14 @@ interface StopMark {
 }
 
 /** Notes that this member hears no leader from now on. Without the note it only starts a little later. */
-export function markStop(directory: string): void {
+export async function markStop(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
   try {
-    writeFileSync(join(directory, STOP_FILE), JSON.stringify({ boot, at: sinceBootMs() } satisfies StopMark));
+    await writeFile(
+      join(directory, STOP_FILE),
+      JSON.stringify({ boot, at: sinceBootMs() } satisfies StopMark),
+    );
   } catch {
     // The disk is full, or the directory is gone.
   }
@@ -29,6 +33,7 @@ export function markStop(directory: string): void {
 export function takeSilentMs(directory: string): number {
   const path = join(directory, STOP_FILE);
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     const { boot, at } = JSON.parse(readFileSync(path, "utf8")) as StopMark;
     const silentMs = boot === bootId() ? sinceBootMs() - at : 0;
     return Number.isFinite(silentMs) ? Math.max(0, silentMs) : 0;
@@ -36,6 +41,7 @@ export function takeSilentMs(directory: string): number {
     return 0;
   } finally {
     // If it can't be removed, the next start must not believe it, so this one fails.
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     rmSync(path, { force: true });
   }
 }

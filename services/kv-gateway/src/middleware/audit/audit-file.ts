@@ -1,15 +1,6 @@
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  openSync,
-  readSync,
-  renameSync,
-  rmSync,
-  statSync,
-  write,
-  writeSync,
-} from "node:fs";
+import { close, fstat, fstatSync, open, openSync, readSync, write, writeSync } from "node:fs";
+import { rename, rm, stat } from "node:fs/promises";
+import { promisify } from "node:util";
 import type { Clock, Timer } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 
@@ -35,6 +26,12 @@ export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 const RETRY_MS = 1000;
 const LINE_FEED = 0x0a;
 
+// The last lines are written at the exit of the process, which needs a plain descriptor.
+const openAsync = promisify(open);
+const closeAsync = promisify(close);
+const fstatAsync = promisify(fstat);
+const writeAsync = promisify(write);
+
 /**
  * A file of lines that is replaced when it is full. All lines of one turn of the event loop are written together, without
  * waiting for the disk. Lines that can't be written wait until they can.
@@ -48,6 +45,7 @@ export class AuditFile {
   /** What is being written, or was when a write failed. */
   #chunk: Buffer | undefined;
   #written = 0;
+  #writing = Promise.resolve();
   #isScheduled = false;
   #hasRefused = false;
   #retry: Timer | undefined;
@@ -59,7 +57,9 @@ export class AuditFile {
     private readonly options: AuditFileOptions,
     private readonly dependencies: AuditFileDependencies,
   ) {
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#descriptor = openSync(options.path, "a+", 0o600);
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#size = fstatSync(this.#descriptor).size;
     if (this.#endsWithinLine()) this.#waiting.push("");
     process.on("exit", this.#onExit);
@@ -89,6 +89,7 @@ export class AuditFile {
 
   /** Writes what waits, unless the disk refuses it. @returns The number of lines that were not written. */
   async close(): Promise<number> {
+    await this.#writing; // it may be another try after a failure
     if (this.#failure === undefined && (this.#chunk !== undefined || this.#waiting.length > 0)) {
       const idle = new Promise<void>((resolve) => (this.#idle = resolve));
       this.#schedule();
@@ -96,7 +97,7 @@ export class AuditFile {
     }
     this.#retry?.cancel();
     process.off("exit", this.#onExit);
-    closeSync(this.#descriptor);
+    await closeAsync(this.#descriptor);
     const left = this.#chunk?.subarray(this.#written).filter((byte) => byte === LINE_FEED).length ?? 0;
     return left + this.#waiting.length;
   }
@@ -106,6 +107,7 @@ export class AuditFile {
     // A chunk of which a part is written ends within a line.
     if (this.#waiting.length === 0 || (this.#chunk !== undefined && this.#written > 0)) return;
     try {
+      // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
       writeSync(this.#descriptor, linesOf(this.#waiting));
     } catch {
       // Nobody is left to be told.
@@ -130,24 +132,26 @@ export class AuditFile {
     this.#chunk = linesOf(this.#waiting);
     this.#waiting = [];
     this.#written = 0;
-    this.#write(this.#chunk);
+    this.#writing = this.#write(this.#chunk);
   }
 
-  #write(chunk: Buffer): void {
+  /** @param isRetry An earlier write of this chunk has failed. */
+  async #write(chunk: Buffer, isRetry = false): Promise<void> {
     try {
+      if (isRetry) await this.#openAgain(chunk);
       if (this.#written === 0 && this.#size > 0 && this.#size + chunk.length > this.options.fileBytesMax)
-        this.#replace();
+        await this.#replace();
+      // A full disk takes the first part of a chunk, and refuses the rest in the next call.
+      while (this.#written < chunk.length) {
+        const left = chunk.length - this.#written;
+        const { bytesWritten } = await writeAsync(this.#descriptor, chunk, this.#written, left, null);
+        this.#size += bytesWritten;
+        this.#written += bytesWritten;
+      }
     } catch (error) {
       return this.#failed(error as Error);
     }
-    write(this.#descriptor, chunk, this.#written, chunk.length - this.#written, null, (error, written) => {
-      if (error !== null) return this.#failed(error);
-      this.#size += written;
-      this.#written += written;
-      // A full disk takes the first part of a chunk, and refuses the rest in the next call.
-      if (this.#written < chunk.length) return this.#write(chunk);
-      this.#succeeded(chunk);
-    });
+    this.#succeeded(chunk);
   }
 
   #succeeded(chunk: Buffer): void {
@@ -173,54 +177,50 @@ export class AuditFile {
       });
     this.#failure = error.message;
     if (this.#idle !== undefined) return this.#idle();
-    this.#retry = this.dependencies.clock.setTimer(RETRY_MS, () => this.#tryAgain());
-  }
-
-  #tryAgain(): void {
-    const chunk = this.#chunk!;
-    try {
-      this.#openAgain(chunk);
-    } catch (error) {
-      return this.#failed(error as Error);
-    }
-    this.#write(chunk);
+    this.#retry = this.dependencies.clock.setTimer(RETRY_MS, () => {
+      this.#writing = this.#write(this.#chunk!, true);
+    });
   }
 
   /** Somebody may have moved the file to make room. The new one begins with a whole line. */
-  #openAgain(chunk: Buffer): void {
-    const { path } = this.options;
-    const current = statSync(path, { throwIfNoEntry: false });
-    const { ino, dev } = fstatSync(this.#descriptor);
+  async #openAgain(chunk: Buffer): Promise<void> {
+    const current = await stat(this.options.path).catch(unlessMissing);
+    const { ino, dev } = await fstatAsync(this.#descriptor);
     if (current !== undefined && current.ino === ino && current.dev === dev) return;
-    this.#open();
+    await this.#open();
     if (this.#written > 0) this.#written = chunk.lastIndexOf(LINE_FEED, this.#written - 1) + 1;
   }
 
   /** Renames all files by one, deletes the oldest, and begins a new one. */
-  #replace(): void {
+  async #replace(): Promise<void> {
     const { path, filesMax } = this.options;
     const nameOf = (age: number): string => (age === 0 ? path : `${path}.${age}`);
-    rmSync(nameOf(filesMax - 1), { force: true });
-    for (let age = filesMax - 2; age >= 0; age -= 1) {
-      if (existsSync(nameOf(age))) renameSync(nameOf(age), nameOf(age + 1));
-    }
-    this.#open();
+    await rm(nameOf(filesMax - 1), { force: true });
+    for (let age = filesMax - 2; age >= 0; age -= 1)
+      await rename(nameOf(age), nameOf(age + 1)).catch(unlessMissing);
+    await this.#open();
   }
 
-  #open(): void {
-    const opened = openSync(this.options.path, "a+", 0o600);
-    closeSync(this.#descriptor);
-    this.#descriptor = opened;
-    this.#size = fstatSync(opened).size;
+  async #open(): Promise<void> {
+    const former = this.#descriptor;
+    this.#descriptor = await openAsync(this.options.path, "a+", 0o600);
+    this.#size = (await fstatAsync(this.#descriptor)).size;
+    await closeAsync(former);
   }
 
   /** True if the process ended while it wrote a line. */
   #endsWithinLine(): boolean {
     if (this.#size === 0) return false;
     const last = Buffer.alloc(1);
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     readSync(this.#descriptor, last, 0, 1, this.#size - 1);
     return last[0] !== LINE_FEED;
   }
+}
+
+function unlessMissing(error: unknown): undefined {
+  if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  return undefined;
 }
 
 function linesOf(lines: readonly string[]): Buffer {
