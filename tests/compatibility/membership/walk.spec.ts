@@ -1,16 +1,18 @@
 import { temporaryFolder } from "../../harness/temporary-folder";
 import { whereEtcdIsInstalled } from "../etcd-installed";
-import { cellName, CELLS, Walk } from "./walk";
+import { cellName, cellsOf, Walk } from "./walk";
 import { ACCEPTED, WalkedCluster } from "./walked-cluster";
 
+const USUAL = { sizes: [1, 2, 3, 4], removes: "leader", restartsAll: false } as const;
 const WALKS = [
-  { hasTls: false, hasUsers: false, removes: "leader", restartsAll: false },
-  { hasTls: true, hasUsers: true, removes: "leader", restartsAll: false },
-] as const;
-/** Added by `MEMBERSHIP_WALKS=all`. */
+  { ...USUAL, hasTls: true, hasUsers: true },
+  { ...USUAL, hasTls: false, hasUsers: false, sizes: [1, 2] },
+];
+/** Added by `MEMBERSHIP_WALKS=all`. Each costs about two minutes of processor time. */
 const LONG_WALKS = [
-  { hasTls: true, hasUsers: false, removes: "follower", restartsAll: false },
-  { hasTls: false, hasUsers: true, removes: "follower", restartsAll: true },
+  { ...USUAL, hasTls: false, hasUsers: false },
+  { ...USUAL, hasTls: true, hasUsers: false, removes: "follower" },
+  { ...USUAL, hasTls: false, hasUsers: true, removes: "follower", restartsAll: true },
 ] as const;
 
 /** The installed etcd adds no member while a voter is down. Quorate does if a majority is left without the new member. */
@@ -24,7 +26,7 @@ const SAFE_ADDITIONS = [
 // cluster of each program takes the same walk, with etcdctl's commands and the same flags.
 whereEtcdIsInstalled("every change of members", () => {
   it.concurrent.each([...WALKS, ...(process.env["MEMBERSHIP_WALKS"] === "all" ? LONG_WALKS : [])])(
-    "ends as in etcd, with TLS: $hasTls, with users: $hasUsers",
+    "ends as in etcd, with TLS: $hasTls, with users: $hasUsers, from $sizes voters",
     async (options) => {
       await using folder = await temporaryFolder("walk");
       const walk = async (program: "etcd" | "quorate") => {
@@ -35,12 +37,10 @@ whereEtcdIsInstalled("every change of members", () => {
       await Promise.allSettled(walks); // no process may outlive the folder
       const [etcd, quorate] = await Promise.all(walks);
 
-      for (const cell of SAFE_ADDITIONS)
-        etcd[cell] = (etcd[cell] ?? []).map((answer) =>
-          answer.replace("etcdserver: unhealthy cluster", ACCEPTED),
-        );
+      for (const cell of SAFE_ADDITIONS.filter((name) => name in etcd))
+        etcd[cell] = etcd[cell]!.map((answer) => answer.replace("etcdserver: unhealthy cluster", ACCEPTED));
       expect(quorate).toEqual(etcd);
-      expect(Object.keys(quorate)).toEqual(expect.arrayContaining(CELLS));
+      expect(Object.keys(quorate)).toEqual(expect.arrayContaining(cellsOf(options)));
     },
     1_800_000,
   );

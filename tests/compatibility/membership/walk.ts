@@ -8,7 +8,6 @@ import {
   type WalkedMember,
 } from "./walked-cluster";
 
-const SIZES = [1, 2, 3, 4];
 const CHANGES = ["add voter", "add learner", "remove", "promote", "update"] as const;
 type Change = (typeof CHANGES)[number];
 
@@ -16,15 +15,19 @@ type Change = (typeof CHANGES)[number];
 const LAG_WRITES = 10;
 
 /** Each change from each number of voters, with none and with one member down. */
-export const CELLS = SIZES.flatMap((size) =>
-  CHANGES.flatMap((change) => [0, 1].map((down) => cellName(change, size, down))),
-);
+export function cellsOf({ sizes }: WalkOptions): string[] {
+  return sizes.flatMap((size) =>
+    CHANGES.flatMap((change) => [0, 1].map((down) => cellName(change, size, down))),
+  );
+}
 
 export function cellName(change: Change, voters: number, down: number): string {
   return `${change}: ${voters} voters, ${down} down`;
 }
 
 export interface WalkOptions {
+  /** The numbers of voters, counted up from 1. */
+  readonly sizes: readonly number[];
   /** Who is removed while all run. The leader is asked to remove itself. */
   readonly removes: "leader" | "follower";
   /** All members are killed and started again after each change that was made while all ran. */
@@ -48,7 +51,7 @@ export class Walk {
     try {
       await cluster.found();
       await this.#cell("remove", () => cluster.remove(cluster.voters[0]!));
-      for (const size of SIZES) {
+      for (const size of this.options.sizes) {
         await this.#cell("add learner", () => cluster.add("learner"));
         await this.#withOneDown();
         if (cluster.voters.length < size) await this.#prepare(() => cluster.add("voter"));

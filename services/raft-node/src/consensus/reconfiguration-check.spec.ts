@@ -121,4 +121,8 @@ describe("the strict reconfiguration check", () => {
   ])("%s", (_, change, status, expected) => {
     expect(judgeReconfiguration(change, status)).toBe(expected);
   });
+
+  it("counts a member as started that was down already when the leader was elected", () => {
+    expect(judgeReconfiguration(addVoter, leader(3, { silent: [3] }), [id(3)])).toBe("unhealthy-cluster");
+  });
 });
