@@ -1,5 +1,6 @@
 // Rules that find mistakes; how code looks is Prettier's business.
 import tseslint from "typescript-eslint";
+import { noBlockingCalls } from "./no-blocking-calls.mjs";
 import { noBytesSlice } from "./no-bytes-slice.mjs";
 import { projects } from "./scripts/projects.mjs";
 
@@ -114,7 +115,7 @@ export default tseslint.config(
     extends: [tseslint.configs.strictTypeChecked],
     languageOptions: { parserOptions: { projectService: true } },
     linterOptions: { reportUnusedDisableDirectives: "error" },
-    plugins: { quorate: { rules: { "no-bytes-slice": noBytesSlice } } },
+    plugins: { quorate: { rules: { "no-blocking-calls": noBlockingCalls, "no-bytes-slice": noBytesSlice } } },
     rules: {
       "quorate/no-bytes-slice": "error",
       "@typescript-eslint/switch-exhaustiveness-check": [
@@ -164,6 +165,12 @@ export default tseslint.config(
     // The one place with timers of any length.
     ignores: [...testFiles, "libs/base/src/timers.ts"],
     rules: { "no-restricted-syntax": ["error", ...failsWhenLarge] },
+  },
+  {
+    files: ["libs/*/src/**/*.{ts,tsx}", "services/*/src/**/*.ts"],
+    // The command line and the helpers for tests serve nobody while they wait.
+    ignores: [...testFiles, "services/quorate/**", "libs/testcontainers/**"],
+    rules: { "quorate/no-blocking-calls": "error" },
   },
   {
     files: coreFiles,

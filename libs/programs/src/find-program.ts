@@ -40,6 +40,7 @@ export function natsServerInstallation(): string {
 
 function isExecutable(path: string): boolean {
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     accessSync(path, constants.X_OK);
     return true;
   } catch {

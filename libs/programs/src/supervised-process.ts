@@ -160,6 +160,7 @@ export class SupervisedProcess {
   }
 }
 
+/* eslint-disable quorate/no-blocking-calls -- only commands and tests give a file as the output */
 function launched({ command, env, output, isDetached = false, isBackground, guard }: Launch): ChildProcess {
   const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD, "sh", guard.signal, guard.folder ?? ""];
   const [program = "", ...args] = [...shell, ...command];

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
 import type { KeyValueBatch, KeyValueIterator, KeyValueScanOptions, KeyValueStore } from "@quorate/storage";
 import type { ColumnOptions } from "@nxtedition/rocksdb/binding";
 import { readdirSync, statSync } from "node:fs";

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
 import {
   KeyValueLogStorage,
   LOG_COLUMNS,

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";

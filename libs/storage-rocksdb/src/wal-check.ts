@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
 import { crc32c } from "@quorate/base";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -141,6 +141,7 @@ export class JwtTokens implements TokenProvider {
 function fileOf(field: string, path: string | undefined): Buffer | undefined {
   if (path === undefined) return undefined;
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readFileSync(path);
   } catch (error) {
     throw new TokenSettingsError(`--auth-token: cannot read ${field}: ${(error as Error).message}`);

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { isIP } from "node:net";

@@ -27,6 +27,7 @@ export function applicationLogins(folder: string): readonly BrokerLogin[] {
 
 function namesIn(folder: string): readonly string[] {
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readdirSync(folder).sort();
   } catch (cause) {
     throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${(cause as Error).message}`, {

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";

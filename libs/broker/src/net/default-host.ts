@@ -31,6 +31,7 @@ export function defaultHost(
 /** Only Linux has this file. */
 function routes(): string {
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readFileSync("/proc/net/route", "utf8");
   } catch {
     return "";

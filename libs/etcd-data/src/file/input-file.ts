@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
 /** A file that is read in parts. */

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- /proc is no disk */
 import { readdirSync, readFileSync } from "node:fs";
 import type { MetricRegistry } from "./metric-registry";
 

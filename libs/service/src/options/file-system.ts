@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Advice } from "./cluster-advice";

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { open, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- read at the start, and written before a damaged member does anything else */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "./durable-files";

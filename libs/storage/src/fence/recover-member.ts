@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "./durable-files";

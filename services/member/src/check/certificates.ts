@@ -106,5 +106,6 @@ async function handshakeFinding(
 }
 
 function isKeyOpen(key: string): boolean {
+  // eslint-disable-next-line quorate/no-blocking-calls -- runs only in a command
   return (statSync(key).mode & 0o044) !== 0;
 }

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 export interface Listener {

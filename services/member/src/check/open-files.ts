@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { existsSync, readFileSync } from "node:fs";
 import { ok, warning, type Finding } from "./finding";
 

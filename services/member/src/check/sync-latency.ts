@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { readFileSync, statSync } from "node:fs";
 
 /** "1: FLOCK  ADVISORY  WRITE 1234 fe:00:131081 0 EOF": process, device (major and minor number in hexadecimal) and inode. */

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { MEMBER_FILE } from "./member-file";

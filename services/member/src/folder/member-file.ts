@@ -26,6 +26,7 @@ export const MEMBER_FILE = "member.json";
 export function readMember(dataDir: string): MemberIdentity | undefined {
   let content: string;
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     content = readFileSync(join(dataDir, MEMBER_FILE), "utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;

@@ -73,6 +73,7 @@ export function flagsOfFile(path: string, isFlag: (name: string) => boolean): Co
 function yamlIn(path: string): unknown {
   let kind: string | undefined;
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const bytes = readFileSync(path);
     kind = fileKindOf(bytes);
     if (kind === undefined) return parse(editedText(bytes), { uniqueKeys: false });

@@ -74,6 +74,7 @@ function askDns(services: readonly string[], hosts: readonly string[]): DnsAnswe
       const addresses = await all(known, async (host) => (await dns.lookup(host, { all: true })).map(({ address }) => address));
       console.log(JSON.stringify({ targets, addresses: Object.fromEntries(known.map((host, at) => [host, addresses[at]])) }));
     })();`;
+  // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
   const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([services, hosts])], {
     encoding: "utf8",
     timeout: ANSWER_MS,

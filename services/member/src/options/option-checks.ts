@@ -11,6 +11,7 @@ export function checkLogOutputs(outputs: readonly string[]): string[] {
   return outputs.flatMap((path) => {
     if (STREAMS.has(path)) return [];
     try {
+      // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
       accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
       return [];
     } catch (error) {

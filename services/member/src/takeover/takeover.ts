@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { hexId, pause, type Clock } from "@quorate/base";

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

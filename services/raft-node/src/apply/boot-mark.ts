@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BOOT_FILE, replaceFile } from "@quorate/storage";

@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "@quorate/storage";

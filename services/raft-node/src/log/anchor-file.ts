@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts */
 import { closeSync, fdatasyncSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { StorageOpenError, StorageWriteError, type AnchorMedium, syncDirectory } from "@quorate/storage";

@@ -22,6 +22,7 @@ export const LOG_DIRECTORY = "raft";
  */
 export function anchorOf(dataDir: string): AnchorRecord | undefined {
   const path = join(dataDir, ANCHOR_FILE);
+  // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   if (!existsSync(path)) return undefined;
   using anchor = SlottedAnchor.open(new AnchorFile(path));
   return anchor.found;

@@ -28,6 +28,7 @@ export interface LogWriterThreadData {
 void runThread("log-writer", unpackLogWriterMessage, packLogWriterReport, async (reports) => {
   const { directory: member, create, options, expected, meters } = workerData as LogWriterThreadData;
   const directory = join(member, LOG_DIRECTORY);
+  // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   const damagedWal = existsSync(directory) ? checkWal(directory) : [];
   const anchor = SlottedAnchor.open(new AnchorFile(join(member, ANCHOR_FILE)));
   const storage = await (create === undefined

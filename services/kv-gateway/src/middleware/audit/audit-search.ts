@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs in the audit thread, or in a command */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { AuditEntry } from "./audit-entry";
 import { entryMatcher, linePrefilter, type AuditQuery } from "./audit-query";

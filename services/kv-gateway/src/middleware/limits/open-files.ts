@@ -11,6 +11,7 @@ export function connectionsWithinOpenFiles(wanted: number): number {
 /** Node raises the soft limit to the hard one. Without /proc the limit isn't known. */
 function openFilesMax(): number {
   try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- /proc is no disk
     const limit = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
     return limit === undefined ? Infinity : Number(limit);
   } catch {

@@ -32,6 +32,7 @@ export async function forceNewCluster(
     throw new StorageIdentityError(`Cannot make a new cluster of ${name} in ${dataDir}: ${why}.`);
   };
   const directory = join(dataDir, LOG_DIRECTORY);
+  // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
   if (!existsSync(directory)) refuse("there is no member in it; leave out --force-new-cluster");
   await using log: LogStorage = await RocksLogStorage.open({ directory });
   const { identity, compacted } = log.start;

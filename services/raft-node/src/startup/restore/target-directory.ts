@@ -1,3 +1,4 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
