@@ -39,7 +39,7 @@ export {
   type RevisionMark,
 } from "./manifest";
 export { planRetention, type RetentionPlan, type RetentionPolicy, type RetentionReason } from "./retention";
-export * from "./blobs/blob-store";
+export type { BlobInfo, BlobStore } from "./blobs/blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
 export { openBlobStore } from "./blobs/open-blob-store";

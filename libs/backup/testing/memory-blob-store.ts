@@ -1,6 +1,5 @@
 import { copyOf } from "@quorate/base";
-import { checkBlobName, checkBlobPrefix } from "../src/blobs/blob-name";
-import type { BlobInfo, BlobStore } from "../src/blobs/blob-store";
+import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "../src/blobs/blob-store";
 import { BlobExistsError, BlobMissingError } from "../src/blobs/errors";
 
 /** Blobs in memory, for tests. */

@@ -1,4 +1,3 @@
-export { applicationLogins } from "./config/application-logins";
 export { brokerConfig, type BrokerPlan, type RoutesPlan, withRoutes } from "./config/broker-config";
 export {
   brokerUsersText,
@@ -6,9 +5,9 @@ export {
   type BrokerLogin,
   type BrokerUsers,
 } from "./config/broker-users";
-export { keepOrWriteCredentials, writeNewCredentials } from "./config/credential-files";
+export { applicationLogins, keepOrWriteCredentials, writeNewCredentials } from "./config/credential-files";
 export { NatsEntrance } from "./entrance/nats-entrance";
-export { reachableUrls } from "./net/default-host";
+export { reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
 export { dialPeer } from "./peers/dial-peer";
 export { reasonInFiles, directRoutes } from "./peers/direct-routes";

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { testCertificate } from "@quorate/testing";
 import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
-import { selfSignedCertificate } from "./self-signed-certificate";
+import { selfSignedCertificate } from "./issue-certificate";
 
 const hosts = ["m1.example", "*.members.example", "10.0.0.1", "fd00::1"];
 const member = new X509Certificate(selfSignedCertificate({ hosts }).cert);

@@ -11,13 +11,13 @@ export { isForHost, isForServer } from "./host-names";
 export {
   issueCertificate,
   issueRevocations,
+  selfSignedCertificate,
   type CertificatePair,
   type CertificateRequest,
 } from "./issue-certificate";
 export { replaceFile } from "./replace-file";
 export { readRevocations } from "./revocations";
 export { secureContextOf } from "./secure-context";
-export { selfSignedCertificate } from "./self-signed-certificate";
 export { selfSignedFiles } from "./self-signed-files";
 export { TlsDialer, type TlsDialerOptions } from "./tls-dialer";
 export { readTlsFiles, type TlsFiles, TlsFileWatch } from "./tls-files";

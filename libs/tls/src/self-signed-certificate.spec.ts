@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { AddressInfo } from "node:net";
 import { connect, createServer } from "node:tls";
-import { selfSignedCertificate } from "./self-signed-certificate";
+import { selfSignedCertificate } from "./issue-certificate";
 
 describe("selfSignedCertificate", () => {
   it("names its hosts and is valid from now on", () => {

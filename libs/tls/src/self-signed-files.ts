@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { TlsFilesError } from "./certificate-files";
 import { replaceFile } from "./replace-file";
-import { selfSignedCertificate, type SelfSignedRequest } from "./self-signed-certificate";
+import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 
 /**
  * Returns the paths of a self-signed certificate and its key, `cert.pem` and `key.pem` in `directory` as with etcd. As in etcd, they are

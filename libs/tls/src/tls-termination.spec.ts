@@ -7,7 +7,7 @@ import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { X509Certificate } from "node:crypto";
 import { testCertificate, testKey, type TestCertificateName } from "@quorate/testing";
 import { TlsFilesError } from "./certificate-files";
-import { selfSignedCertificate } from "./self-signed-certificate";
+import { selfSignedCertificate } from "./issue-certificate";
 import { sampleRevocations } from "../testing/sample-revocations";
 import { readTlsFiles, TlsFileWatch } from "./tls-files";
 import { TlsTermination, type TlsOptions } from "./tls-termination";

@@ -2,8 +2,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { checkBlobName, checkBlobPrefix } from "./blob-name";
-import type { BlobInfo, BlobStore } from "./blob-store";
+import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 
 /** The folder of blobs that are being written. No blob name begins with a dot. */

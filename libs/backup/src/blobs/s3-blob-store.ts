@@ -24,8 +24,7 @@ import {
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
-import { checkBlobName, checkBlobPrefix } from "./blob-name";
-import type { BlobInfo, BlobStore } from "./blob-store";
+import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 import { s3Place, type S3Place } from "./s3-place";
 

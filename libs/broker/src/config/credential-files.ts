@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
-import { newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { BrokerAccessError, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
+import type { BrokerLogin } from "./broker-users";
 
 /**
  * Writes the secret of a new user to a file that only its owner may read.
@@ -23,4 +24,36 @@ export function writeNewCredentials(path: string): string {
  */
 export function keepOrWriteCredentials(path: string): string {
   return existsSync(path) ? publicKeyIn(path) : writeNewCredentials(path);
+}
+
+/** The names that `quorate broker-config --clients` gives to secrets. */
+const SECRET = /^(client-.+)\.nkey$/;
+
+/**
+ * Returns the broker's users for the applications whose secrets are in `folder`.
+ *
+ * @throws {BrokerAccessError} The folder or a secret can't be read, or there is none.
+ */
+export function applicationLogins(folder: string): readonly BrokerLogin[] {
+  const logins = namesIn(folder).flatMap((file): BrokerLogin[] => {
+    const [, name] = SECRET.exec(file) ?? [];
+    return name === undefined
+      ? []
+      : [{ name, roles: ["client"], publicKey: publicKeyIn(join(folder, file)) }];
+  });
+  if (logins.length === 0)
+    throw new BrokerAccessError(
+      `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
+    );
+  return logins;
+}
+
+function namesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder).sort();
+  } catch (cause) {
+    throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${(cause as Error).message}`, {
+      cause,
+    });
+  }
 }

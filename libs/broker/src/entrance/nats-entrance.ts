@@ -3,9 +3,8 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { listenOn, parseListenUrl, type Logger } from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import { ANONYMOUS_USER } from "@quorate/wire";
-import { reachableUrls } from "../net/default-host";
+import { reachableUrls } from "./default-host";
 import { InboxGuard, type InboxGuardOptions } from "./inbox-guard";
-import { readLine } from "./read-line";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
   /** Where applications connect: `tls://HOST:PORT` or `nats://HOST:PORT`. */
@@ -139,4 +138,30 @@ function changed(line: string, verb: string, change: (fields: Fields) => Fields)
 /** The same before and after the handshake, and no two clients have it at the same time. */
 function addressOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress}:${remotePort}`;
+}
+
+/**
+ * Reads the first line, with its end. The socket is paused afterwards, and has the bytes that follow.
+ *
+ * @returns `undefined` if the socket ends before, or the line is longer than `bytesMax`.
+ */
+export function readLine(socket: Socket, bytesMax: number): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    let received = Buffer.alloc(0);
+    const finish = (line: string | undefined): void => {
+      socket.off("data", take).off("end", fail).off("close", fail);
+      resolve(line);
+    };
+    const fail = (): void => finish(undefined);
+    const take = (chunk: Buffer): void => {
+      received = Buffer.concat([received, chunk]);
+      const end = received.indexOf("\n") + 1;
+      if (end === 0 && received.length <= bytesMax) return;
+      if (end === 0 || end > bytesMax) return fail();
+      socket.pause();
+      if (end < received.length) socket.unshift(received.subarray(end));
+      finish(received.toString("utf8", 0, end));
+    };
+    socket.on("data", take).once("end", fail).once("close", fail);
+  });
 }

@@ -4,10 +4,8 @@ import { isEncryptedUrl, socketPathOf } from "@quorate/service";
 import { freePort } from "@quorate/programs";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";
-import { Notices } from "./notices";
-import { PeerEntrance } from "./peer-entrance";
-import { PeerExits } from "./peer-exits";
 import type { PeerOptions } from "./peer-options";
+import { PeerRelay } from "./peer-relay";
 import { peerDialerOf, peerTlsOf } from "./peer-tls";
 
 /** Advertised by a member that has only unix sockets. Nobody can connect there (RFC 2606). */
@@ -27,7 +25,6 @@ export async function relayedRoutes(
   { advertised, others, folder }: RoutesOptions & { readonly folder: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
-  const notices = new Notices(logger);
   const loopback = new LoopbackTls();
   const brokerPort = await freePort();
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
@@ -36,23 +33,20 @@ export async function relayedRoutes(
     const address = addressOf(peerUrl);
     if (broker === undefined || known.has(address) || known.size > PEERS_MAX) return;
     known.add(address);
-    void exits.open(peerUrl).then((url) => {
+    void relay.addressFor(peerUrl, dialer).then((url) => {
       peers.push(url);
       broker?.connectTo(peers);
     });
   };
   const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
   const heardOf = (address: string): void => connect(`${scheme}://${address}`);
-  const entrance = new PeerEntrance(
-    { brokerPort, tls: peerTlsOf(options) },
-    { loopback, logger, heardOf, revoked },
-  );
+  const relay = new PeerRelay({ loopback, logger, heardOf, revoked });
+  const tls = peerTlsOf(options);
   // As in etcd, the files don't matter if no URL is encrypted.
   const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others].some(isEncryptedUrl);
-  const tls = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
-  const exits = new PeerExits({ tls, loopback, notices, heardOf });
-  await entrance.listen(options.listenPeerUrls);
-  const peers = await Promise.all(others.map((url) => exits.open(url)));
+  const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
+  for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls);
+  const peers = await Promise.all(others.map((url) => relay.addressFor(url, dialer)));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
   await writeFile(cert, loopback.cert, { mode: 0o600 });
   await writeFile(key, loopback.key, { mode: 0o600 });
@@ -68,10 +62,7 @@ export async function relayedRoutes(
       broker = running;
     },
     connect: (peerUrls) => peerUrls.forEach(connect),
-    close: () => {
-      entrance.close();
-      exits.close();
-    },
+    close: () => relay.close(),
   };
 }
 

@@ -1,5 +1,5 @@
 import { getContainerRuntimeClient, type StartedTestContainer } from "testcontainers";
-import type { ControlledMember } from "../cluster/controlled-member";
+import type { ControlledMember } from "../cluster/cluster-controls";
 import { TestClusterError } from "../cluster/errors";
 
 type Container = ReturnType<Awaited<ReturnType<typeof getContainerRuntimeClient>>["container"]["getById"]>;

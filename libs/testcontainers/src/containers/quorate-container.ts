@@ -9,10 +9,15 @@ import {
   type StartedTestContainer,
 } from "testcontainers";
 import { HeldPorts } from "../cluster/bundled";
-import { checkClusterName, checkMemberCount } from "../cluster/cluster-checks";
 import { ClusterControls } from "../cluster/cluster-controls";
 import { TestClusterError } from "../cluster/errors";
-import { memberArguments, memberNames, openBrokerConfig } from "../cluster/member-settings";
+import {
+  checkClusterName,
+  checkMemberCount,
+  memberArguments,
+  memberNames,
+  openBrokerConfig,
+} from "../cluster/member-settings";
 import { ContainerMember } from "./container-member";
 import { StartedQuorateContainer } from "./started-quorate-container";
 

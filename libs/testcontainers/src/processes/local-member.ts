@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SupervisedProcess } from "../cluster/bundled";
-import type { ControlledMember } from "../cluster/controlled-member";
+import type { ControlledMember } from "../cluster/cluster-controls";
 import { TestClusterError } from "../cluster/errors";
 
 export interface LocalMemberOptions {

@@ -3,10 +3,15 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HeldPorts } from "../cluster/bundled";
-import { checkClusterName, checkMemberCount } from "../cluster/cluster-checks";
 import { ClusterControls } from "../cluster/cluster-controls";
 import { isReady } from "../cluster/member-requests";
-import { memberArguments, memberNames, openBrokerConfig } from "../cluster/member-settings";
+import {
+  checkClusterName,
+  checkMemberCount,
+  memberArguments,
+  memberNames,
+  openBrokerConfig,
+} from "../cluster/member-settings";
 import type { TestCluster } from "../cluster/test-cluster";
 import { until } from "../cluster/until";
 import { findBroker, findQuorate } from "./find-programs";

@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { CommandError } from "../terminal/command-error";
@@ -64,7 +65,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
   );
   // The supervisor may have been ready just before the signal reached it. It stops all the same.
   if (report.kind === "failed" || isInterrupted) {
-    await exited(child.exitCode === null && child.signalCode === null ? child : undefined);
+    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);
   }
   child.removeAllListeners();
@@ -79,9 +80,4 @@ export function reportStart(report: StartReport): void {
   process.send?.(report, () => {
     if (process.connected) process.disconnect();
   });
-}
-
-function exited(child: ReturnType<typeof spawn> | undefined): Promise<void> {
-  if (child === undefined) return Promise.resolve();
-  return new Promise((resolve) => void child.once("exit", () => resolve()));
 }

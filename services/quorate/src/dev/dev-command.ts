@@ -14,12 +14,13 @@ import {
   natsServerInstallation,
   accepts,
   addressOf,
+  freePort,
+  isPortFree,
   HeldPorts,
 } from "@quorate/programs";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
-import { checkClientUrls } from "./client-urls";
 import { planProcesses, type ProcessPlan } from "./process-plan";
 import { summary } from "./summary";
 import { Supervisor } from "./supervisor";
@@ -56,6 +57,21 @@ export async function devCommand({ flags, supervised }: DevInvocation): Promise<
     return;
   }
   await supervise(options, { topology, natsServer, control, supervised });
+}
+
+/** @throws {CommandError} An address for a gateway is in use. */
+async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Promise<void> {
+  for (const url of urls) {
+    const { host, port } = addressOf(url);
+    if (await isFree(host, port)) continue;
+    const { hostname } = new URL(url);
+    const free = await freePort(host, port < 55_536 ? port + 10_000 : 0).catch(() => undefined);
+    const example = free === undefined ? "" : `: --client-urls http://${hostname}:${free}`;
+    throw new CommandError(
+      `Cannot listen on port ${port} of ${host}: it is in use, or this user may not use it. Stop the process that uses it, such as etcd, or choose ` +
+        `another port${example}.`,
+    );
+  }
 }
 
 /** Checks the schedule before the start, because the agent would only end again and again. @throws {CommandError} It is invalid. */

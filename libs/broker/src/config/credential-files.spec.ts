@@ -1,8 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeNewCredentials } from "./credential-files";
-import { applicationLogins } from "./application-logins";
+import { applicationLogins, writeNewCredentials } from "./credential-files";
 
 describe("applicationLogins", () => {
   let folder: string;

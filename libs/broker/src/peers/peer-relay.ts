@@ -1,0 +1,86 @@
+import { createServer, type Server, type Socket } from "node:net";
+import { isEncryptedUrl, listenOn } from "@quorate/service";
+import { TlsTermination, type TlsDialer, type TlsOptions } from "@quorate/tls";
+import type { RoutesDependencies } from "./broker-routes";
+import { dialPeer } from "./dial-peer";
+import { GossipFilter } from "./gossip-filter";
+import type { LoopbackTls } from "./loopback-tls";
+
+export interface PeerRelayDependencies extends RoutesDependencies {
+  readonly loopback: LoopbackTls;
+  /** Gets the addresses of brokers that another one tells about. */
+  readonly heardOf: (address: string) => void;
+}
+
+/** A broker gives up sooner, and tries again. */
+const CONNECT_MS = 5000;
+
+/** Carries the connections between this member's broker and those of the other members, whoever opens them. */
+export class PeerRelay {
+  readonly #servers: Server[] = [];
+
+  constructor(private readonly dependencies: PeerRelayDependencies) {}
+
+  /**
+   * Accepts other brokers at a peer URL of this member.
+   *
+   * @param brokerPort The broker's port for other brokers, on the loopback address.
+   * @param tls For `https://` and `unixs://` URLs.
+   * @throws {ListenError} The address is taken.
+   */
+  async accept(peerUrl: string, brokerPort: number, tls: TlsOptions | undefined): Promise<void> {
+    const { loopback, logger, revoked } = this.dependencies;
+    const opened = (socket: Socket): void => this.#join(loopback.connect(brokerPort), socket.setNoDelay());
+    const termination =
+      tls !== undefined && isEncryptedUrl(peerUrl)
+        ? new TlsTermination(tls, {
+            now: () => performance.now(),
+            opened,
+            logger: logger.child({ peerUrl }),
+            revoked,
+          })
+        : undefined;
+    const server = createServer((socket) => (termination ? termination.take(socket) : opened(socket)));
+    this.#servers.push(server);
+    await listenOn(server, peerUrl);
+  }
+
+  /** Returns an address on this machine from which the broker is connected to another member. */
+  async addressFor(peerUrl: string, tls: TlsDialer | undefined): Promise<string> {
+    // The broker tries every second, so a problem is logged only when it changes.
+    let problem: string | undefined;
+    const { server, port } = await this.dependencies.loopback.listen((broker) => {
+      const socket = dialPeer(peerUrl, tls, () => {
+        this.#join(broker, socket.setTimeout(0));
+        // A member that refuses this one's certificate closes the connection after the handshake.
+        socket.once("data", () => (problem = undefined));
+      });
+      socket.setNoDelay().setTimeout(CONNECT_MS, () => socket.destroy(new Error("no answer in time")));
+      socket.on("error", ({ message: reason }) => {
+        if (reason !== problem)
+          this.dependencies.logger.warn("cannot connect to a member", { subject: peerUrl, reason });
+        problem = reason;
+      });
+      socket.once("close", () => broker.destroy());
+      broker.once("close", () => socket.destroy());
+      broker.on("error", () => undefined); // "close" follows
+    });
+    this.#servers.push(server);
+    return `http://127.0.0.1:${port}`;
+  }
+
+  close(): void {
+    for (const server of this.#servers) server.close();
+  }
+
+  /** Passes on everything between this member's broker and another one. When one connection ends, so does the other. */
+  #join(own: Socket, other: Socket): void {
+    const filter = new GossipFilter(this.dependencies.heardOf);
+    own.pipe(other).pipe(filter).pipe(own);
+    const end = (): void => {
+      own.destroy();
+      other.destroy();
+    };
+    for (const stream of [own, other, filter]) stream.on("error", end).once("close", end);
+  }
+}
