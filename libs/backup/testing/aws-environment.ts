@@ -1,10 +1,9 @@
-import { isNativeError } from "node:util/types";
-
 // In jest's sandbox the errors of Node's sockets are no instances of `Error`, so the SDK would replace them and drop their codes.
 Object.defineProperty(Error, Symbol.hasInstance, {
   value(this: unknown, value: unknown): boolean {
     return (
-      (this === Error && isNativeError(value)) || Function.prototype[Symbol.hasInstance].call(this, value)
+      (this === Error && Object.prototype.toString.call(value) === "[object Error]") ||
+      Function.prototype[Symbol.hasInstance].call(this, value)
     );
   },
 });

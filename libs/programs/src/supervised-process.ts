@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { startTimer, type Timer } from "@quorate/base";
 
 /** How a process is started. */
 export interface Launch {
@@ -53,7 +54,7 @@ export class SupervisedProcess {
   #child: ChildProcess | undefined;
   #ended: Promise<void> = Promise.resolve();
   #status: ProcessStatus = "killed";
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   /** `start` was called while a stopped process was still there. */
   #startsAgain = false;
 
@@ -70,7 +71,7 @@ export class SupervisedProcess {
 
   /** Does nothing if the process runs. */
   start(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#startsAgain = this.#child !== undefined && this.#status === "killed";
     if (this.#child !== undefined) return;
     const child = (this.#child = launched(this.supervision.launch()));
@@ -121,7 +122,7 @@ export class SupervisedProcess {
     readonly signal?: NodeJS.Signals;
     readonly graceMs?: number;
   }): Promise<boolean> {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#startsAgain = false;
     const child = this.#child;
     if (child === undefined) {
@@ -139,9 +140,9 @@ export class SupervisedProcess {
       isInTime = false;
       killWithGuard(child);
     };
-    const timer = graceMs === undefined ? undefined : setTimeout(killLate, graceMs);
+    const timer = graceMs === undefined ? undefined : startTimer(graceMs, killLate);
     await this.#ended;
-    clearTimeout(timer);
+    timer?.cancel();
     return isInTime;
   }
 
@@ -150,7 +151,7 @@ export class SupervisedProcess {
     if (this.#startsAgain) return this.start();
     if (this.#status === "killed") return this.#become("killed");
     const delayMs = this.supervision.exited?.(exit);
-    if (delayMs !== undefined) this.#timer = setTimeout(() => this.start(), delayMs);
+    if (delayMs !== undefined) this.#timer = startTimer(delayMs, () => this.start());
     this.#become(delayMs === undefined ? "failed" : "restarting");
   }
 

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { STATUS_CODES } from "node:http";
 import type { Readable } from "node:stream";
-import { setTimeout as pause } from "node:timers/promises";
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
@@ -23,6 +22,7 @@ import {
   type ServiceInputTypes,
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
+import { startTimer } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
@@ -277,14 +277,27 @@ export class S3BlobStore implements BlobStore {
     attemptsMax = ATTEMPTS_MAX,
     idleMs = this.limits.idleMs,
   ): Promise<void> {
-    const fail = (): never => {
-      throw new BlobStoreError(this.place, reasonOf(failure, idleMs), failure);
-    };
-    if (attempt >= attemptsMax || !isTemporary(failure)) fail();
-    const longest = Math.min(PAUSE_MS_MAX, this.limits.firstPauseMs * 2 ** (attempt - 1));
-    // Random, so that clients that failed together don't come back together.
-    await pause(longest * (0.5 + Math.random() / 2), undefined, { signal: this.#closed.signal }).catch(fail);
+    const { signal } = this.#closed;
+    if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
+      const longest = Math.min(PAUSE_MS_MAX, this.limits.firstPauseMs * 2 ** (attempt - 1));
+      // Random, so that clients that failed together don't come back together.
+      await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), signal);
+      if (!signal.aborted) return;
+    }
+    throw new BlobStoreError(this.place, reasonOf(failure, idleMs), failure);
   }
+}
+
+function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = startTimer(delayMs, end);
+    signal.addEventListener("abort", end);
+  });
 }
 
 function clientOf({ endpoint, region, credentials }: S3Place, idleMs: number): S3Client {

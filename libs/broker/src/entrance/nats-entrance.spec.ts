@@ -10,7 +10,7 @@ import { parseClusterName } from "@quorate/wire";
 import { brokerUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
-import { NatsEntrance, readLine, withLogin } from "./nats-entrance";
+import { NatsEntrance, withLogin } from "./nats-entrance";
 
 const cluster = parseClusterName("c");
 const tls = {

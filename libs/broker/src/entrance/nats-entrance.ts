@@ -145,7 +145,7 @@ function addressOf({ remoteAddress, remotePort }: Socket): string {
  *
  * @returns `undefined` if the socket ends before, or the line is longer than `bytesMax`.
  */
-export function readLine(socket: Socket, bytesMax: number): Promise<string | undefined> {
+function readLine(socket: Socket, bytesMax: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     let received = Buffer.alloc(0);
     const finish = (line: string | undefined): void => {
