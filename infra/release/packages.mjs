@@ -1,7 +1,8 @@
 // The npm packages: `quorate`, and the libraries for other projects.
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../scripts/bundle-programs.mjs";
+import { projects } from "../scripts/projects.mjs";
 import { run, tell } from "./run.mjs";
 
 /**
@@ -17,7 +18,9 @@ export async function pack(target) {
 
 /** The folders of the libraries that other projects install: only their `package.json` says which files they have. */
 function libraries() {
-  const folders = readdirSync(join(root, "libs")).map((name) => join(root, "libs", name));
+  const folders = projects().flatMap(({ folder }) =>
+    folder.startsWith("libs/") ? [join(root, folder)] : [],
+  );
   return folders.filter((folder) => {
     return JSON.parse(readFileSync(join(folder, "package.json"), "utf8")).files !== undefined;
   });
