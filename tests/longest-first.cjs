@@ -9,6 +9,7 @@ const LONGEST = [
   "tests/simulation/cluster.spec.ts",
   "tests/simulation/first-seeds.spec.ts",
   "tests/e2e/quorum.spec.ts",
+  "tests/copies/",
   "tests/e2e/walk-throughs.spec.ts",
   "tests/chaos/chaos.spec.ts",
   "tests/containers/",

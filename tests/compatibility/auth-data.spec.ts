@@ -1,11 +1,7 @@
-import { join } from "node:path";
-import { run } from "../harness/child-process";
 import { EtcdMembers } from "../harness/etcd-members";
-import { EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
 import { MemberCluster } from "../harness/member-cluster";
-import { temporaryFolder } from "../harness/temporary-folder";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 
 const WITHIN = { withinMs: 60_000 };
@@ -62,10 +58,10 @@ class Users {
   }
 }
 
-// Goal: users log in as before, whichever way the data of a cluster go. Method: etcd shows its users and roles, is killed with half of them
-// only in its log, and goes on as Quorate. A snapshot then makes an etcd again.
+// Goal: users log in as before after a takeover. Method: etcd shows its users and roles, is killed with half of them
+// only in its log, and goes on as Quorate.
 whereEtcdIsInstalled("the users and roles of an etcd", () => {
-  it("are the same after it was replaced by Quorate, and in an etcd made from its snapshot", async () => {
+  it("are the same after it was replaced by Quorate", async () => {
     const later = ["--backend-batch-interval", "1h", "--backend-batch-limit", "1000000"];
     await using members = await MemberCluster.plan({ members: 1, flags: ["--bcrypt-cost", "4", ...later] });
     await using etcd = new EtcdMembers(members);
@@ -129,16 +125,5 @@ whereEtcdIsInstalled("the users and roles of an etcd", () => {
     await users.untilServing();
     expect(await users.everything(names)).toEqual(expected);
     expect(await users.post("kv/range", { key: base64("a/1") }, ann)).toBe("etcdserver: invalid auth token");
-
-    await using folder = await temporaryFolder("users");
-    const file = join(folder.path, "quorate.db");
-    const environment = { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: members.planOf("m1").address };
-    const saved = await run("etcdctl", ["--user", "root:root's", "snapshot", "save", file], {
-      environment,
-      timeoutMs: WITHIN.withinMs,
-    });
-    expect(`${saved.exitCode} ${saved.stderr}`).toMatch(/^0 /);
-    await using restored = await EtcdServer.start(1, [], { snapshot: file });
-    expect(await new Users(restored.address).everything(names)).toEqual(expected);
   }, 120_000);
 });

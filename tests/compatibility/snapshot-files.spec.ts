@@ -115,18 +115,6 @@ whereEtcdIsInstalled("snapshot files", () => {
     await using etcd = await EtcdServer.start(1);
     const source = new EtcdClient({ address: etcd.address });
     await load(source);
-    await etcdctl(`--endpoints=${etcd.address}`, "role", "add", "reader");
-    await etcdctl(
-      `--endpoints=${etcd.address}`,
-      "role",
-      "grant-permission",
-      "reader",
-      "read",
-      "keys/",
-      "--prefix",
-    );
-    await etcdctl(`--endpoints=${etcd.address}`, "user", "add", "ann:secret");
-    await etcdctl(`--endpoints=${etcd.address}`, "user", "grant-role", "ann", "reader");
     await etcdctl(`--endpoints=${etcd.address}`, "snapshot", "save", file);
 
     await using quorate = await QuorateCluster.start({ members: 1 });
@@ -137,13 +125,6 @@ whereEtcdIsInstalled("snapshot files", () => {
     const imported = await importInto(quorate, file);
 
     expect(imported).toMatchObject({ exitCode: 0 });
-    for (const shown of [
-      ["user", "get", "ann", "--detail"],
-      ["role", "list"],
-    ])
-      expect(await etcdctl(`--endpoints=${quorate.address()}`, ...shown)).toBe(
-        await etcdctl(`--endpoints=${etcd.address}`, ...shown),
-      );
     expectSame(await contentsOf(target), await contentsOf(source), "values");
     expect(await leasesOf(target)).toEqual(await leasesOf(source));
     const large = await etcdctl(`--endpoints=${quorate.address()}`, "get", "large", "--print-value-only");

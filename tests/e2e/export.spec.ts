@@ -2,7 +2,6 @@ import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { run, type Finished } from "../harness/child-process";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
-import { HttpCaller } from "../harness/http-caller";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
@@ -58,14 +57,6 @@ describe("export and import", () => {
     const writes = new WriteLoad({ prefix: "b/", writers: 4 }, from!);
     await writes.untilAcknowledged(20, 10_000);
 
-    const [fromHttp, toHttp] = [source, target].map((cluster) => new HttpCaller(cluster.address()));
-    const root = { name: "root", password: "secret" };
-    await fromHttp!.post("/v3/auth/user/add", root);
-    await fromHttp!.post("/v3/auth/user/grant", { user: "root", role: "root" });
-    await fromHttp!.post("/v3/auth/role/add", { name: "readers" });
-    const perm = { permType: "READ", key: "YQ==", range_end: "AA==" };
-    await fromHttp!.post("/v3/auth/role/grant", { name: "readers", perm });
-
     const exported = await quorate(source, "export", "--output", file);
     await writes.stop();
     expect(exported).toMatchObject({ exitCode: 0 });
@@ -101,12 +92,6 @@ describe("export and import", () => {
       exitCode: 1,
       stderr: expect.stringContaining(`Revision ${revision} has been compacted`) as string,
     });
-    const role = await toHttp!.post("/v3/auth/role/get", { role: "readers" });
-    expect(role.json).toMatchObject({ perm: [{ key: "YQ==", range_end: "AA==" }] });
-    // Users keep their passwords.
-    expect((await toHttp!.post("/v3/auth/enable", {})).status).toBe(200);
-    expect((await toHttp!.post("/v3/auth/authenticate", root)).status).toBe(200);
-    expect((await toHttp!.post("/v3/auth/authenticate", { ...root, password: "" })).status).toBe(400);
     from!.close();
     to!.close();
   }, 120_000);

@@ -54,3 +54,23 @@ describe("backups with the key of tokens", () => {
     expect([stored.includes('"name":"root"'), stored.includes(tokenKey!)]).toEqual([true, false]);
   });
 });
+
+// After the full backup only users changed, and then a key. These files must never change.
+describe("backups of format 2", () => {
+  it.each([
+    [2, 2587454935, [1, 2]],
+    [3, 1827592406, [1, 2, 2]],
+  ])("are restored to revision %d with the later users", async (revision, hash, formats) => {
+    const [place, directory] = [join(root, `format-2-${revision}`), mkdtempSync(join(root, "restored-"))];
+    cpSync(join(__dirname, "testdata/format-2"), place, { recursive: true });
+    await using store = await DirectoryBlobStore.open(place);
+    const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
+    const { chain } = chainTo((await repository.list()).manifests, { revision });
+    expect(chain.map(({ formatVersion }) => formatVersion)).toEqual(formats);
+    const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
+    expect(await restoreState({ directory, backups, revision })).toMatchObject({ hash });
+    const state = join(directory, "state");
+    const stored = readdirSync(state).map((name) => readFileSync(join(state, name), "latin1"));
+    expect(stored.join()).toContain('"name":"joiner"');
+  });
+});
