@@ -34,13 +34,7 @@ export async function copyFromEtcd(stage: Stage): Promise<void> {
 
     await etcdctl(...server.flags, "snapshot", "save", file);
     await stage.copy("import of a snapshot", facts, () => stage.imported(file));
-    if (!isMilestone(kind)) continue;
-    await stage.copy("snapshot from etcd", facts, () =>
-      stage.withSpare(async ({ dataDir, peerUrl }, start) => {
-        const cluster = ["--initial-cluster", `m1=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
-        await etcdctl("snapshot", "restore", file, "--data-dir", dataDir, "--name", "m1", ...cluster);
-        return await contentsOf(await start());
-      }),
-    );
+    if (isMilestone(kind))
+      await stage.copy("snapshot from etcd", facts, () => stage.restored(file, "quorate"));
   }
 }

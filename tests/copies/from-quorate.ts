@@ -1,11 +1,10 @@
 import { join } from "node:path";
-import { EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { etcdctl, quorate } from "./commands";
 import { contentsOf, isMilestone, KINDS, type Contents, type Kind } from "./kinds";
 import { rowsOf, type Rows } from "./member-rows";
-import { EVERY_KEY, Server } from "./server";
+import { EVERY_KEY, type Server } from "./server";
 import { FLAGS, KEEP_ALARMS, serverOf, type Copy, type Stage } from "./stage";
 
 /** The source after one kind has changed. */
@@ -79,8 +78,7 @@ export class QuorateSource implements AsyncDisposable {
       await stage.copy("snapshot to etcd", facts, async () => {
         const snapshot = stage.path("quorate.db");
         await etcdctl(...server.flags, "snapshot", "save", snapshot);
-        await using etcd = await EtcdServer.start(1, FLAGS, { snapshot });
-        return await contentsOf(await Server.at(etcd.address));
+        return await stage.restored(snapshot, "etcd");
       });
       await stage.copy("export and import", facts, async () => {
         const file = stage.path("export.jsonl");

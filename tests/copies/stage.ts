@@ -1,8 +1,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { EtcdMembers } from "../harness/etcd-members";
 import { MemberCluster, type MemberPlan } from "../harness/member-cluster";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
-import { quorate } from "./commands";
+import { etcdctl, quorate } from "./commands";
 import { contentsOf, KINDS, type Contents, type Kind } from "./kinds";
 import { Server } from "./server";
 
@@ -36,10 +37,9 @@ export class Stage implements AsyncDisposable {
   ) {}
 
   static async open(): Promise<Stage> {
-    const plan = (): Promise<MemberCluster> =>
-      MemberCluster.plan({ members: 1, flags: [...FLAGS, ...KEEP_ALARMS] });
+    const plan = (): Promise<MemberCluster> => MemberCluster.plan({ members: 1, flags: FLAGS });
     const stage = new Stage(await temporaryFolder("copies"), await plan(), await plan());
-    stage.importer.startFounders();
+    stage.importer.start("m1", ...KEEP_ALARMS);
     return stage;
   }
 
@@ -75,9 +75,21 @@ export class Stage implements AsyncDisposable {
     await using stack = new AsyncDisposableStack();
     stack.defer(() => rm(plan.dataDir, { recursive: true, force: true }));
     return await use(plan, (...flags) => {
-      this.spare.start("m1", ...flags);
+      this.spare.start("m1", ...KEEP_ALARMS, ...flags);
       stack.defer(() => this.spare.kill("m1"));
       return serverOf(this.spare, "m1");
+    });
+  }
+
+  /** Makes a data directory from a snapshot with etcd's tool, and starts a server there. */
+  restored(snapshot: string, server: "etcd" | "quorate"): Promise<Contents> {
+    return this.withSpare(async ({ dataDir, peerUrl }, start) => {
+      const cluster = ["--initial-cluster", `m1=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
+      await etcdctl("snapshot", "restore", snapshot, "--data-dir", dataDir, "--name", "m1", ...cluster);
+      if (server === "quorate") return await contentsOf(await start());
+      await using etcd = new EtcdMembers(this.spare);
+      etcd.start("m1");
+      return await contentsOf(await serverOf(this.spare, "m1"));
     });
   }
 
