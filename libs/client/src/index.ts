@@ -9,7 +9,7 @@ export {
 } from "./bucket/bucket";
 export type { BucketEntry } from "./bucket/bucket-entry";
 export { BucketWatch, type BucketEvent } from "./bucket/bucket-watch";
-export { InvalidValueError } from "./bucket/invalid-value-error";
+export { InvalidValueError } from "./bucket/bucket-entry";
 export type { InputOf, OutputOf, ParseSchema, Schema, StandardSchema } from "./bucket/schema";
 export type {
   ClientTransport,
@@ -47,7 +47,7 @@ export { between, everyKey, exactly, prefix, startingAt, type KeyRange } from ".
 export { KeyValue, type KeyValueFields } from "./values/key-value";
 export { Lease, LeaseLostError, type LeaseCalls, type LeaseFields } from "./kv/lease";
 export { AccessError, accessReasonOf, type AccessErrorReason } from "./calls/access-error";
-export type { Credentials, CredentialsSource } from "./login/credentials";
+export type { Credentials, CredentialsSource } from "./login/login";
 export type { LoginSession, RequestLogin } from "./calls/login-session";
 export {
   ClusterMembership,

@@ -84,3 +84,8 @@ export function timeoutMsOf(header: string | undefined): number | undefined {
 export function invalidTimeoutText(header: string | undefined): string {
   return `invalid grpc-timeout: ${header ?? ""}`;
 }
+
+/** Returns the first value of a header that may be repeated. */
+export function firstValue(header: string | string[] | undefined): string | undefined {
+  return Array.isArray(header) ? header[0] : header;
+}

@@ -21,5 +21,5 @@ export {
   MESSAGE_OVERHEAD_BYTES,
 } from "./messages";
 export { SharedMessages } from "./shared-messages";
-export { invalidTimeoutText, isGrpc, RESPONSE_HEADERS, timeoutMsOf, trailersOf } from "./headers";
+export { firstValue, invalidTimeoutText, isGrpc, RESPONSE_HEADERS, timeoutMsOf, trailersOf } from "./headers";
 export { GO_CODE_NAMES, GrpcCode, type GrpcStatus } from "./status";

@@ -81,13 +81,6 @@ export class UnsendableSubjectError extends Error {
   }
 }
 
-export type NatsTransportError =
-  | BrokerUnreachableError
-  | BrokerRefusedError
-  | BrokerAccessError
-  | BrokerDeniedError
-  | TransportConfigurationError;
-
 function describe(cause: unknown): string {
   if (!(cause instanceof Error)) return String(cause);
   return cause.message === "" ? cause.name : cause.message;

@@ -16,8 +16,7 @@ import { BrokerPings, type BrokerPingsOptions } from "./broker-pings";
 import { endpointStatsOf, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
 import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
-import { natsHeaders } from "./nats-headers";
-import { NatsMessage } from "./nats-message";
+import { natsHeaders, NatsMessage } from "./nats-message";
 import type { TransportNotice } from "./notice";
 import { reportStatus } from "./status-events";
 

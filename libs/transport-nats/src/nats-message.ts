@@ -1,5 +1,5 @@
 import type { LinkMessage, Headers } from "@quorate/transport";
-import type { Msg } from "nats";
+import { type Msg, headers as newHeaders, type MsgHdrs } from "nats";
 import { headerBytesOf } from "./client-internals";
 import { readHeaderBlock, type HeaderBlock } from "./header-block";
 
@@ -41,4 +41,11 @@ export class NatsMessage implements LinkMessage {
     const bytes = headerBytesOf(this.message);
     return bytes === undefined ? undefined : (this.#block = readHeaderBlock(bytes));
   }
+}
+
+/** They encode themselves, so connections of the successor of `nats` take them, too. */
+export function natsHeaders(headers: Headers): MsgHdrs {
+  const result = newHeaders();
+  for (const [name, value] of Object.entries(headers)) result.set(name, value);
+  return result;
 }

@@ -1,4 +1,4 @@
-import { isNeeded } from "./needs";
+import { isNeeded } from "./connect-patiently";
 
 const NEEDS = { publish: ["q.c.raft.a.*", "q.c.leader"], subscribe: ["q.c.inbox.U.>"], probes: [] };
 

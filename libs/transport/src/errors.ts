@@ -30,5 +30,3 @@ export class MessageTooLargeError extends Error {
     super(`Cannot send a request of ${bytes} bytes: at most ${bytesMax} are possible. Divide it`);
   }
 }
-
-export type TransportError = NotConnectedError | TransportClosedError | MessageTooLargeError;

@@ -1,9 +1,8 @@
 import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
-import { lastingPayload } from "./lasting-payload";
+import { transportContract } from "../testing/transport.contract";
+import { lastingPayload, type RequestResult, type Transport } from "./transport";
 import { MemoryNetwork } from "./memory/memory-network";
 import { ProcessExchange } from "./process-exchange";
-import type { RequestResult, Transport } from "./transport";
-import { transportContract } from "../testing/transport.contract";
 
 transportContract("the in-memory network, all clients in one process", () => {
   const dependencies = { clock: systemClock, scheduler: systemScheduler, prng: seededPrng(7) };

@@ -1,6 +1,11 @@
 import { copyOf, type Scheduler } from "@quorate/base";
-import type { BrokerLink, LinkMessage, LinkReceiver, ShortWay } from "./broker-link";
-import { LinkLayer } from "./link-layer";
+import {
+  type BrokerLink,
+  type LinkMessage,
+  type LinkReceiver,
+  type ShortWay,
+  LinkLayer,
+} from "./broker-link";
 import { inboxOf } from "./subject";
 import type { Headers, Subscription, TransportStatus } from "./transport";
 

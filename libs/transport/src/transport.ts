@@ -1,3 +1,5 @@
+import { copyOf } from "@quorate/base";
+
 /**
  * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
  * durable. A message may be lost, duplicated, late or reordered; each method tells what is guaranteed.
@@ -77,7 +79,7 @@ export type Headers = Readonly<Record<string, string>>;
 
 export interface PublishOptions {
   readonly reply?: string;
-  readonly headers?: Headers;
+  readonly headers?: Headers | undefined;
   /**
    * True: the message is sent in one piece or not at all, because its receiver can't join parts. It may then have up to
    * {@link Transport.wholeBytesMax} bytes. See `takesParts`.
@@ -106,7 +108,7 @@ export interface InboundMessage {
 export interface RequestOptions {
   /** Milliseconds until "timeout". */
   readonly timeoutMs: number;
-  readonly headers?: Headers;
+  readonly headers?: Headers | undefined;
 }
 
 export type RequestResult =
@@ -151,4 +153,12 @@ export interface ServiceEndpoint {
 
 export interface ServiceHandle {
   stop(): Promise<void>;
+}
+
+/** Returns the payload for use after the handler has returned. Copies it only if its memory may change. */
+export function lastingPayload({
+  payload,
+  isLasting = false,
+}: Pick<InboundMessage, "payload" | "isLasting">): Uint8Array {
+  return isLasting ? payload : copyOf(payload);
 }

@@ -6,7 +6,7 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 /** Half of the largest message of the transport. */
 const REVISION_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Joins the parts of a revision for subscribers of earlier builds, which take whole revisions only. */
+/** Joins the parts of a revision for programs with an early client library, which takes whole revisions only. */
 export class PartJoiner {
   readonly #parts = new Map<WatcherNumber, { readonly events: Uint8Array[]; bytes: number }>();
 

@@ -22,7 +22,7 @@ export type Received =
     }
   /** The delivery was repeated or belongs to another stream. */
   | { readonly kind: "ignored" }
-  /** A delivery was lost, or the source can't continue within a revision. The owner must open a new stream. */
+  /** A delivery was lost. The owner must open a new stream. */
   | { readonly kind: "broken" };
 
 export interface Control {
@@ -171,7 +171,7 @@ export class WatchSubscriber {
     const expected = items.length > 0 ? this.#received + 1 : this.#received;
     if (sequence < expected) return { kind: "ignored" };
     if (sequence > expected) return { kind: "broken" };
-    if (items.some((item) => this.#repeatsRevision(item))) return { kind: "broken" };
+
     this.#received = sequence;
     this.#confirmCommands(delivery.commands);
     // Before the items, because the last position doesn't cover watchers that this delivery creates.
@@ -179,12 +179,6 @@ export class WatchSubscriber {
     const forConsumer = items.flatMap((item) => this.#take(item));
     this.#moveTo(delivery);
     return { kind: "items", items: forConsumer, delivery: this.#earlier + sequence };
-  }
-
-  /** Whether a source of an earlier build would repeat events of a revision that was received in part. */
-  #repeatsRevision(item: WatchItem): boolean {
-    if (item.kind !== "created") return false;
-    return (item.nextSub ?? 0) < (this.#watchers.get(item.watcher)?.nextSub ?? 0);
   }
 
   /** @returns The items that the consumer gets. */

@@ -16,11 +16,11 @@ import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { parseClusterName, Subjects } from "@quorate/wire";
-import { MESSAGE_OVERHEAD_BYTES, type GrpcStatus } from "@quorate/grpc";
+import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { GatewayAudit } from "./monitoring/gateway-audit";
 import type { MemberId } from "./routing/leader-view";
 import { apiMethods } from "./operations/methods";
-import { unquotedText } from "./call/unquoted-text";
+import { unquotedText, type FailureListener } from "./call/status";
 import { Gateway } from "./gateway";
 import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";
@@ -30,8 +30,7 @@ import type { CertificateFiles } from "./monitoring/certificates";
 import { startInspection } from "./monitoring/start-inspection";
 import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./middleware/limits/incomplete-requests";
 import { LimitCounters } from "./middleware/limits/limit-counters";
-import { metered } from "./middleware/metrics/call-meter";
-import { CallMeters } from "./middleware/metrics/call-meters";
+import { metered, CallMeters } from "./middleware/metrics/call-meters";
 import { natsMethods } from "./front/nats/api-methods";
 import { NatsApi } from "./front/nats/nats-api";
 import type { GatewayProcessOptions } from "./options";
@@ -306,7 +305,7 @@ function identity(options: GatewayProcessOptions): {
 }
 
 /** Logs failed calls. Only an unknown outcome is a warning, because other failures are for the caller to handle. */
-function failureLog(logger: Logger): (method: string, status: GrpcStatus, unknownOutcome: boolean) => void {
+function failureLog(logger: Logger): FailureListener {
   return (method, { code, message }, unknownOutcome) => {
     if (unknownOutcome)
       logger.warn("outcome of a request is unknown", { method, code, text: unquotedText(message) });

@@ -3,7 +3,7 @@ import { MetricRegistry, StopNotice } from "@quorate/service";
 import { apiMethods } from "../src/operations/methods";
 import type { StreamMethod } from "../src/call/stream-method";
 import type { ClientPort, ClientPortOptions } from "../src/front/client-port/client-port";
-import { ClientPortServer } from "../src/front/client-port/client-port-server";
+import { ClientPortServer } from "../src/front/client-port/client-ports";
 import { httpApi, type HttpApi } from "../src/front/http/http-api";
 import { IncompleteRequests } from "../src/middleware/limits/incomplete-requests";
 import { CallMeters } from "../src/middleware/metrics/call-meters";

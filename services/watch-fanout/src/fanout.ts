@@ -17,6 +17,7 @@ import {
   type Subscription,
   takesParts,
   type Transport,
+  serviceErrorHeaders,
 } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
 import {
@@ -113,8 +114,7 @@ export class Fanout {
         tracer,
         tokens,
         subjects,
-        publish: (subject, payload, headers) =>
-          void transport.publish(subject, payload, headers === undefined ? undefined : { headers }),
+        publish: (subject, payload, headers) => void transport.publish(subject, payload, { headers }),
         flush: () => this.#flush(),
         refuse: (reply, { code, text }) => this.#refuse(reply, text, code),
         publishWhole: (subject, payload) => this.#publishWhole(subject, payload),
@@ -320,7 +320,7 @@ export class Fanout {
 
   /** @param code A code of gRPC. */
   #refuse(reply: string, text: string, code: number): void {
-    const headers = { "Nats-Service-Error-Code": String(code), "Nats-Service-Error": text };
+    const headers = serviceErrorHeaders({ code, message: text });
     this.dependencies.transport.publish(reply, EMPTY_BYTES, { headers });
   }
 }

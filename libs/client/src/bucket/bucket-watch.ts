@@ -1,8 +1,6 @@
 import type { Watch, WatchEvent } from "../watch/watch";
-import { entryOf, type BucketEntry } from "./bucket-entry";
-import { InvalidValueError } from "./invalid-value-error";
+import { entryOf, type BucketEntry, InvalidValueError, type ValueCodec } from "./bucket-entry";
 import type { OutputOf, Schema } from "./schema";
-import type { ValueCodec } from "./value-codec";
 
 /** A change in a bucket. */
 export type BucketEvent<T> =

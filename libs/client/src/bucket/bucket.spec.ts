@@ -3,7 +3,7 @@ import { KeyConflictError } from "../errors";
 import { prefix } from "../values/key-range";
 import type { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";
-import { InvalidValueError } from "./invalid-value-error";
+import { InvalidValueError } from "./bucket-entry";
 
 const jobSchema = z.object({ state: z.enum(["new", "done"]), due: z.coerce.date().optional() });
 

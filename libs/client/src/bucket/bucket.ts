@@ -7,11 +7,9 @@ import type { ReadOptions } from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
 import { during, type Transaction } from "../transact/transaction-scope";
 import type { Watch, WatchOptions } from "../watch/watch";
-import { entryOf, type BucketEntry } from "./bucket-entry";
+import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
-import { InvalidValueError } from "./invalid-value-error";
 import { checkSchema, type InputOf, type OutputOf, type Schema } from "./schema";
-import { ValueCodec } from "./value-codec";
 
 /** The calls of a client that a bucket makes. */
 export interface BucketClient {

@@ -1,10 +1,16 @@
 import type { Scheduler } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
-import { decodeBatchResponse, encodeBatchRequest, type BatchAnswer, type BatchCall } from "@quorate/wire";
+import {
+  decodeBatchResponse,
+  encodeBatchRequest,
+  type BatchAnswer,
+  type BatchCall,
+  tryDecode,
+} from "@quorate/wire";
 import { errorCodeOf } from "../errors";
 import { ANONYMOUS, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
-import { attempt } from "./transport-failure";
+import { attempt, failed } from "./transport-failure";
 
 export interface CallBatcherOptions {
   /** The subject for batches. */
@@ -93,25 +99,12 @@ function settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {
     for (const { call } of batch) call.settle(result);
     return;
   }
-  let answers: readonly BatchAnswer[];
-  try {
-    answers = decodeBatchResponse(result.payload);
-  } catch {
-    answers = [];
-  }
+  const answers = tryDecode(decodeBatchResponse, result.payload) ?? [];
   batch.forEach(({ call }, at) => call.settle(attemptResultOfAnswer(answers[at])));
 }
 
 function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {
-  if (answer === undefined) {
-    return {
-      kind: "failed",
-      code: "INTERNAL",
-      message: "Cannot read the gateway's answer",
-      unknownOutcome: true,
-    };
-  }
+  if (answer === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
   if (answer.ok) return { kind: "ok", payload: answer.bytes };
-  const { code, message, unknownOutcome } = answer;
-  return { kind: "failed", code: errorCodeOf(code), message, unknownOutcome };
+  return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome);
 }

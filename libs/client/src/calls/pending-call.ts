@@ -130,9 +130,14 @@ export class PendingCall<T> {
     else this.#logIn(login);
   }
 
-  #mayRenew({ message, unknownOutcome }: Extract<AttemptResult, { kind: "failed" }>): boolean {
+  #mayRenew({ code, message, unknownOutcome }: Extract<AttemptResult, { kind: "failed" }>): boolean {
     const { login } = this.#dependencies;
-    return login !== undefined && !this.#hasRenewed && !unknownOutcome && needsLogin(message);
+    return (
+      login !== undefined &&
+      !this.#hasRenewed &&
+      !unknownOutcome &&
+      needsLogin(callError(code, message, "definite"))
+    );
   }
 
   #renew(): void {

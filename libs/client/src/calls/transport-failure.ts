@@ -1,12 +1,6 @@
-import type { Headers, RequestResult, Transport } from "@quorate/transport";
-import { errorCodeOf } from "../errors";
+import { type Headers, type RequestResult, type Transport, serviceErrorOf } from "@quorate/transport";
+import { errorCodeOf, type QuorateErrorCode } from "../errors";
 import type { AttemptResult } from "./pending-call";
-
-/** Headers of the NATS services framework for errors. */
-const ERROR_CODE = "Nats-Service-Error-Code";
-const ERROR_TEXT = "Nats-Service-Error";
-/** The gateway's header for a write that may have taken effect despite the error. */
-const OUTCOME = "Quorate-Outcome";
 
 /** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
 export function attempt(
@@ -33,10 +27,9 @@ export interface AttemptRequest {
 export function attemptResultOf(result: RequestResult): AttemptResult {
   switch (result.kind) {
     case "answer": {
-      const status = result.headers?.[ERROR_CODE];
-      if (status === undefined) return { kind: "ok", payload: result.payload };
-      const isUnknown = result.headers?.[OUTCOME] === "unknown";
-      return failed(errorCodeOf(Number(status)), result.headers?.[ERROR_TEXT] ?? "", isUnknown);
+      const error = serviceErrorOf(result.headers);
+      if (error === undefined) return { kind: "ok", payload: result.payload };
+      return failed(errorCodeOf(error.code), error.message, error.unknownOutcome);
     }
     case "no-responders":
       return failed("UNAVAILABLE", "no gateway of this cluster answers on the broker", false);
@@ -54,10 +47,6 @@ export function attemptResultOf(result: RequestResult): AttemptResult {
   }
 }
 
-function failed(
-  code: ReturnType<typeof errorCodeOf>,
-  message: string,
-  unknownOutcome: boolean,
-): AttemptResult {
+export function failed(code: QuorateErrorCode, message: string, unknownOutcome: boolean): AttemptResult {
   return { kind: "failed", code, message, unknownOutcome };
 }

@@ -16,9 +16,10 @@ import {
   encodeWatchControl,
   encodeWatchOpen,
   type WatchOrigin,
+  tryDecode,
 } from "@quorate/wire";
 import type { QuorateError } from "../errors";
-import { accessReasonOf, callError, needsLogin } from "./access-error";
+import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import { isTemporary } from "./repeat";
 import { attemptResultOf } from "./transport-failure";
@@ -235,13 +236,13 @@ export class WatchConnection {
     const { login, refused } = this.dependencies;
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
-    const { code, message } = failure;
-    if (accessReasonOf(message) === undefined) return false;
-    if (login !== undefined && !this.#hasRenewed && needsLogin(message)) {
+    const error = callError(failure.code, failure.message, "definite");
+    if (!(error instanceof AccessError)) return false;
+    if (login !== undefined && !this.#hasRenewed && needsLogin(error)) {
       this.#hasRenewed = true;
       this.#closeStream();
       this.#logIn(login, session);
-    } else this.#fail(callError(code, message, "definite"));
+    } else this.#fail(error);
     return true;
   }
 
@@ -323,7 +324,7 @@ export class WatchConnection {
     const headers = this.#nextHeaders;
     this.#nextHeaders = undefined;
     if (token !== undefined) return { timeoutMs, headers: { ...headers, Authorization: token } };
-    return headers === undefined ? { timeoutMs } : { timeoutMs, headers };
+    return { timeoutMs, headers };
   }
 
   #control(close: boolean): Uint8Array {
@@ -336,8 +337,8 @@ export class WatchConnection {
   #receive(payload: Uint8Array): void {
     if (this.#closed || this.#isReopening) return;
     // Copied, because the consumer gets views into it.
-    const message = readable(Uint8Array.from(payload));
-    if (message === undefined) return;
+    const message = tryDecode(decodeWatchDelivery, Uint8Array.from(payload));
+    if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
       return;
@@ -359,18 +360,6 @@ export class WatchConnection {
 }
 
 function sourceOf(result: RequestResult): SourceId | undefined {
-  if (result.kind !== "answer" || result.headers?.["Nats-Service-Error-Code"] !== undefined) return undefined;
-  try {
-    return decodeWatchOpened(result.payload);
-  } catch {
-    return undefined;
-  }
-}
-
-function readable(payload: Uint8Array): ReturnType<typeof decodeWatchDelivery> | undefined {
-  try {
-    return decodeWatchDelivery(payload);
-  } catch {
-    return undefined; // it counts as lost, and the next delivery shows the gap
-  }
+  const opened = attemptResultOf(result);
+  return opened.kind === "ok" ? tryDecode(decodeWatchOpened, opened.payload) : undefined;
 }

@@ -9,7 +9,7 @@ import { everyKey, rangeOf, type KeyRange } from "../values/key-range";
 import { checkOptions } from "../calls/options";
 import { rangePages, type RangeCall } from "../kv/range-pages";
 import { givenWholeNumber } from "../values/whole-number";
-import { withDeadline } from "../calls/with-deadline";
+import { withDeadline } from "../calls/abort";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "../watch/new-watch-connection";
 import { watchEvent } from "../watch/watch";
 import { InformerCache, type Decode } from "./informer-cache";

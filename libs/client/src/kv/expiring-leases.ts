@@ -2,8 +2,7 @@ import type { Clock } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import type { LeaseGrant } from "../values/results";
-import { untilAborted } from "../calls/until-aborted";
-import { withDeadline } from "../calls/with-deadline";
+import { untilAborted, withDeadline } from "../calls/abort";
 
 export interface TimeToLiveOptions {
   /**

@@ -2,11 +2,37 @@ import type { Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb } from "@quorate/wire";
 import type { ClientTransport } from "../calls/client-transport";
 import type { SecrecyCheck } from "../connection/broker-privacy";
-import { QuorateError } from "../errors";
+import { QuorateError, invalidArgument } from "../errors";
 import { PendingCall } from "../calls/pending-call";
 import { attempt } from "../calls/transport-failure";
-import { checkCredentials, type Credentials, type CredentialsSource } from "./credentials";
 import { ANONYMOUS, sessionOf, type LoginSession, type RequestLogin } from "../calls/login-session";
+import { described } from "../values/bytes";
+import { RefusalError } from "../calls/access-error";
+
+/** A user of the cluster with the password, or a token that `authenticate` has returned or that you have signed yourself. */
+export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
+
+/** The credentials, or a function that is called at each login, so that they can be replaced while the client runs. */
+export type CredentialsSource = Credentials | (() => Credentials | Promise<Credentials>);
+
+/** A token travels in a header, which is one line. */
+const TOKEN = /^[ -~]+$/;
+
+/** @throws {QuorateError} INVALID_ARGUMENT. The text never contains the secret. */
+export function checkCredentials(given: unknown): asserts given is Credentials {
+  const { user, password, token } = (given ?? {}) as Readonly<Record<string, unknown>>;
+  const isUser = typeof user === "string" && user !== "" && typeof password === "string";
+  const isToken = typeof token === "string" && TOKEN.test(token);
+  if (isUser !== isToken) return;
+  throw invalidArgument(
+    `The option credentials must be { user, password } or { token }, or a function that returns one of them, not ${described(given)}`,
+  );
+}
+
+/** @throws {QuorateError} INVALID_ARGUMENT */
+export function checkCredentialsSource(given: unknown): void {
+  if (given !== undefined && typeof given !== "function") checkCredentials(given);
+}
 
 export interface LoginOptions {
   readonly credentials: CredentialsSource;
@@ -21,8 +47,6 @@ export interface LoginDependencies {
   readonly clock: Clock;
   readonly secrecy?: SecrecyCheck | undefined;
 }
-
-const NOT_ENABLED = "etcdserver: authentication is not enabled";
 
 /** Logs in when the first request needs it, and again when a token is refused. Requests that wait at the same time share a login. */
 export class Login implements RequestLogin {
@@ -102,7 +126,7 @@ export class Login implements RequestLogin {
     try {
       return await call.promise;
     } catch (error) {
-      if (error instanceof QuorateError && error.message === NOT_ENABLED) return undefined;
+      if (error instanceof RefusalError && error.reason === "auth-not-enabled") return undefined;
       throw error;
     }
   }

@@ -1,13 +1,13 @@
 import { bytesOf, kept, type Bytes } from "../values/bytes";
-import { FirstAbort } from "../calls/first-abort";
+import { FirstAbort, withDeadline } from "../calls/abort";
 import { checkOptions } from "../calls/options";
-import { cancelled } from "../calls/repeat";
-import { withDeadline } from "../calls/with-deadline";
+import { cancelled, repeat } from "../calls/repeat";
+import type { Lease } from "../kv/lease";
 import { ClaimLostError, type ClaimFields } from "./claim";
-import type { ClaimLease } from "./claim-source";
+import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "./claim-source";
 import { ContenderQueue } from "./contender-queue";
-import { OwnLeases } from "./own-leases";
 import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
+import { RepeatingStore } from "./repeating-store";
 
 const TTL_SECONDS = 10;
 /** The longest wait for a revocation when a contender gives up. If it fails, the lease expires, since nothing renews it. */
@@ -101,4 +101,28 @@ async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise
     };
     lease.revoke().then(done, done);
   });
+}
+
+/** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
+const GRANT_MS = 5000;
+
+/**
+ * Gives each claim a lease of its own. So a call whose response was lost can be repeated: the second attempt finds the key of the
+ * first one. A first attempt that arrives after the claim has ended fails, because its lease was revoked.
+ */
+export class OwnLeases implements ClaimSource {
+  constructor(private readonly dependencies: RecipeDependencies) {}
+
+  async start({ ttlSeconds, signal }: ClaimOptions): Promise<ClaimStart> {
+    const { client, clock } = this.dependencies;
+    const options = signal === undefined ? {} : { signal };
+    // It is safe to repeat: a lease whose response was lost has no keys and expires.
+    const grant = (): Promise<Lease> => client.lease(ttlSeconds, options);
+    const lease = await repeat(grant, { clock, signal, forMs: GRANT_MS });
+    return {
+      lease,
+      keySuffix: "",
+      store: (giveUp) => new RepeatingStore(giveUp, this.dependencies),
+    };
+  }
 }

@@ -7,7 +7,7 @@ import { repeat } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import { decidedCommit, type CommitDependencies } from "../transact/decided-commit";
-import { untilAborted } from "../calls/until-aborted";
+import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 

@@ -12,7 +12,6 @@ import {
   type TransactionBuilder,
   type TransactionPlan,
 } from "../kv/transaction";
-import { growingTimeout } from "./growing-timeout";
 import type { Marker, Markers } from "./markers";
 
 /** The calls that a decided commit makes. */
@@ -144,4 +143,17 @@ function markerSteps({ key, lease, revision }: Marker): {
 function keyOf({ results }: TransactionResult): KeyValue | undefined {
   const last: OperationResult | undefined = results.at(-1);
   return last?.kind === "range" ? last.keyValues[0] : undefined;
+}
+
+/**
+ * Returns a function that gives the timeout of each next attempt. It begins short, because an answer may be lost, and doubles
+ * up to `maxMs`, because the cluster may be slow.
+ */
+export function growingTimeout(firstMs: number, maxMs: number): () => number {
+  let nextMs = firstMs;
+  return () => {
+    const timeoutMs = nextMs;
+    nextMs = Math.min(maxMs, nextMs * 2);
+    return timeoutMs;
+  };
 }

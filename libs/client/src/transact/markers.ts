@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
 import type { LeaseGrant } from "../values/results";
-import { untilAborted } from "../calls/until-aborted";
+import { untilAborted } from "../calls/abort";
 
 /**
  * A key that a transaction changes together with the caller's keys. If the answer is lost, it tells whether the transaction

@@ -4,8 +4,8 @@ import type { CallOptions } from "../calls/pending-call";
 import { cancelled, delay, repeat } from "../calls/repeat";
 import type { RangeOptions } from "../kv/requests";
 import type { RangeResult, ResponseHeader } from "../values/results";
-import { decidedCommit, type CommitClient, type CommitDependencies } from "./decided-commit";
-import { growingTimeout } from "./growing-timeout";
+import { RefusalError } from "../calls/access-error";
+import { decidedCommit, type CommitClient, type CommitDependencies, growingTimeout } from "./decided-commit";
 import { TransactionScope, type Transaction } from "./transaction-scope";
 
 export interface TransactOptions {
@@ -121,7 +121,9 @@ async function runOnce<T>(
   } catch (error) {
     if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
     if (error.code === "UNAVAILABLE") return { kind: "failed", error };
-    throw error.message.includes("too many operations") ? tooLarge(scope, error) : error;
+    throw error instanceof RefusalError && error.reason === "too-many-operations"
+      ? tooLarge(scope, error)
+      : error;
   }
 }
 

@@ -1,12 +1,7 @@
 import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
-import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
-import { announceHeld, HeldAnswer } from "./held-answer";
-import { headerBytesOf } from "./header-bytes";
-import { Reassembler } from "./reassembler";
-import { RequestMux } from "./request-mux";
+import { headerBytesOf } from "../headers";
 import { inboxOf, isAnswerSubject } from "../subject";
-import { SubscriptionIntake } from "./subscription-intake";
 import type {
   InboundMessage,
   Inbox,
@@ -20,6 +15,11 @@ import type {
   Transport,
   TransportStatus,
 } from "../transport";
+import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
+import { announceHeld, HeldAnswer } from "./held-answer";
+import { Reassembler } from "./reassembler";
+import { RequestMux } from "./request-mux";
+import { SubscriptionIntake } from "./subscription-intake";
 
 export interface TransportCoreOptions {
   /** Larger payloads are sent in parts of this size. Default 512 KiB: half of a broker's usual limit. */

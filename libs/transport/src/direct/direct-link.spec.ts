@@ -1,12 +1,12 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { LinkMessage } from "../broker-link";
-import { LentBuffer } from "../memory/lent-buffer";
+import { LentBuffer } from "../memory/lane";
 import { MemoryNetwork } from "../memory/memory-network";
 import { FaultPlan } from "../memory/network-faults";
 import type { RequestResult, Transport } from "../transport";
+import { MemoryChannels } from "../memory/memory-channels";
 import { DirectConnections } from "./direct-connections";
 import { GREETING_HEADER } from "./greeting";
-import { MemoryChannels } from "../memory/memory-channels";
 
 /** A node that answers on `own.*`, and a gateway that asks it. */
 class Place {

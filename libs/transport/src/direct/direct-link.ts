@@ -1,6 +1,5 @@
 import { textOf, utf8, type Clock } from "@quorate/base";
-import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
-import { LinkLayer } from "../link-layer";
+import { type BrokerLink, type LinkMessage, type LinkReceiver, LinkLayer } from "../broker-link";
 import { inboxOf } from "../subject";
 import type { Headers, Subscription, TransportStatus } from "../transport";
 import { DirectSession } from "./direct-session";

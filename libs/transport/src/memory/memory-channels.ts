@@ -1,10 +1,9 @@
 import { copyOf, randomChance, randomInteger, type Clock, type Prng, type Scheduler } from "@quorate/base";
 import type { LinkReceiver } from "../broker-link";
-import { Lane } from "./lane";
-import type { LentBuffer } from "./lent-buffer";
-import type { FaultPlan } from "./network-faults";
 import type { Headers } from "../transport";
 import type { ChannelSecret, PeerChannel, PeerChannels } from "../direct/peer-channels";
+import { Lane, type LentBuffer } from "./lane";
+import type { FaultPlan } from "./network-faults";
 
 export interface MemoryChannelsDependencies {
   readonly clock: Clock;

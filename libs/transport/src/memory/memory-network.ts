@@ -7,16 +7,15 @@ import {
   type Prng,
   type Scheduler,
 } from "@quorate/base";
-import { Lane } from "./lane";
-import { LentBuffer } from "./lent-buffer";
-import { MemoryLink, type RoutedMessage, type MemoryBroker } from "./memory-link";
 import type { BrokerLink, ShortWay } from "../broker-link";
 import { DirectLink, type DirectLinkOptions } from "../direct/direct-link";
+import type { Transport } from "../transport";
+import { TransportCore, type TransportCoreOptions } from "../core/transport-core";
+import { Lane, LentBuffer } from "./lane";
+import { MemoryLink, type RoutedMessage, type MemoryBroker } from "./memory-link";
 import { MemoryChannels } from "./memory-channels";
 import { FaultPlan, type NetworkFaults } from "./network-faults";
 import { SubscriptionTable, type TableEntry } from "./subscription-table";
-import type { Transport } from "../transport";
-import { TransportCore, type TransportCoreOptions } from "../core/transport-core";
 
 export interface MemoryNetworkOptions extends TransportCoreOptions {
   /**

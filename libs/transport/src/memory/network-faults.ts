@@ -62,11 +62,6 @@ export class FaultPlan {
     this.#between.set(direction(from, to), { ...this.#between.get(direction(from, to)), ...faults });
   }
 
-  setBetween(a: string, b: string, faults: Partial<NetworkFaults>): void {
-    this.setOneWay(a, b, faults);
-    this.setOneWay(b, a, faults);
-  }
-
   /** The faults for all pairs without their own settings. */
   get everywhere(): NetworkFaults {
     return this.#everywhere;

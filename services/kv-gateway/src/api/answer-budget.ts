@@ -1,3 +1,6 @@
+import type { AnswerParts } from "../call/answer-parts";
+import type { Reply } from "../call/api-method";
+
 /** Why a response gets no memory: it exceeds the budget, or it had to give way to others. */
 export type AnswerRefusal = "answer-too-large" | "too-many-requests";
 
@@ -97,4 +100,47 @@ export interface AnswerClaim {
   takeAll(bytes: number, settled: () => void): void;
   /** Frees the memory and ends a wait. Idempotent. */
   release(): void;
+}
+
+/**
+ * Joins the parts of a large response for a caller that doesn't take parts. It waits for memory as long as needed: the response
+ * may belong to a write that has taken effect.
+ *
+ * @param header The beginning of the response. Borrowed.
+ */
+export function joinParts(header: Uint8Array, parts: AnswerParts, answers: AnswerBudget, reply: Reply): void {
+  const claim = answers.open();
+  let whole: Uint8Array = new Uint8Array(header);
+  let length = whole.length;
+  let hasRoom = false;
+  const next = (): void =>
+    parts.next((part) => {
+      if (part.kind === "lost") {
+        claim.release();
+        return reply({ kind: "failed", failure: part.failure });
+      }
+      const add = (): void => {
+        whole.set(part.content, length);
+        length += part.content.length;
+        if (!part.isLast) return next();
+        replyHolding(whole, claim, reply);
+      };
+      if (hasRoom) return add();
+      const start = whole;
+      claim.takeAll(start.length + part.totalBytes, () => {
+        hasRoom = true;
+        whole = new Uint8Array(start.length + part.totalBytes);
+        whole.set(start);
+        add();
+      });
+    });
+  next();
+}
+
+/** Replies with bytes that `claim` has memory for, and frees it once they are sent. */
+export function replyHolding(bytes: Uint8Array, claim: AnswerClaim, reply: Reply): void {
+  let kept = false;
+  const release = (): void => claim.release();
+  reply({ kind: "ok", bytes, hold: { keep: () => void (kept = true), release } });
+  if (!kept) release();
 }

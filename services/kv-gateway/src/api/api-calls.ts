@@ -1,11 +1,11 @@
-import type { Clock } from "@quorate/base";
+import type { Clock, ActorRef } from "@quorate/base";
 import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import { DecodeError } from "@quorate/wire";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
-import type { AnswerBudget } from "./answer-budget";
-import type { Abandonable, CallContext, Reply } from "../call/api-method";
-import { definite, type FailureCode } from "../call/request-failure";
-import { joinParts } from "./whole-answer";
+import { type Abandonable, type CallContext, type Reply, fail } from "../call/api-method";
+import type { FailureCode } from "../call/request-failure";
+import { type AnswerBudget, joinParts } from "./answer-budget";
 
 export interface ApiCallsOptions {
   /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
@@ -23,10 +23,10 @@ export interface ApiCallsDependencies {
   readonly listener?: CallListener;
 }
 
-export type { Reply };
-
 /** etcd adds this envelope before it compares the size of a request. It is counted here too, so both refuse the same requests. */
 export const PROPOSAL_OVERHEAD_BYTES = 24;
+
+const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
 
 /** Turns the requests of all services into calls: checks, deadline, trace. */
 export class ApiCalls {
@@ -35,21 +35,19 @@ export class ApiCalls {
     private readonly dependencies: ApiCallsDependencies,
   ) {}
 
-  /** Runs `start`, which returns the call that it began, or the code of a failure. */
-  checked<Call extends Abandonable>(
+  /** Runs `start`, which returns the call that it began, the code of a failure, or nothing if its work can't be taken back. */
+  checked(
     context: CallContext,
     reply: Reply,
-    start: () => Call | FailureCode,
-  ): Call | undefined {
-    if (context.requireLeader && this.dependencies.tracker.leader === undefined) {
-      return refuse(reply, "no-leader");
-    }
+    start: () => Abandonable | FailureCode | void,
+  ): Abandonable | undefined {
+    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
     try {
-      const started = start();
-      return typeof started === "string" ? refuse(reply, started) : started;
+      const started = start() ?? NOTHING_TO_ABANDON;
+      return typeof started === "string" ? fail(reply, started) : started;
     } catch (error) {
-      if (!isDecodeError(error)) throw error;
-      return refuse(reply, "malformed", error.message);
+      if (!(error instanceof DecodeError)) throw error;
+      return fail(reply, "malformed", error.message);
     }
   }
 
@@ -85,6 +83,19 @@ export class ApiCalls {
         reply(outcome);
       },
     });
+    return call;
+  }
+
+  /** Begins a call that names no key, and hands it to the proposer or a reader. */
+  send<K extends CallKind>(
+    to: ActorRef<RoutedCall<K>>,
+    kind: K,
+    bytes: Uint8Array,
+    context: CallContext,
+    reply: Reply,
+  ): Abandonable {
+    const call = this.begin(kind, bytes, context, reply);
+    to.tell(call);
     return call;
   }
 
@@ -146,10 +157,24 @@ export function partOf(context: CallContext, whole: TraceContext | undefined): C
   return whole === undefined ? { ...context, traced: false } : { ...context, traceparent: whole };
 }
 
-function refuse(reply: Reply, code: FailureCode, detail?: string): undefined {
-  reply({ kind: "failed", failure: definite(code, detail) });
+/** Returns whether `request` is a message of that type. If not, it replies with the failure. */
+export function isReadable(
+  type: { decode(bytes: Uint8Array): unknown },
+  request: Uint8Array,
+  reply: Reply,
+): boolean {
+  try {
+    type.decode(request);
+    return true;
+  } catch (error) {
+    fail(reply, "malformed", String(error));
+    return false;
+  }
 }
 
-function isDecodeError(error: unknown): error is Error {
-  return error instanceof Error && "code" in error && error.code === "malformed";
+/** Returns whether the caller requires a leader and none is known. If so, it replies with the failure. */
+export function lacksLeader(context: CallContext, tracker: LeaderTracker, reply: Reply): boolean {
+  if (!context.requireLeader || tracker.leader !== undefined) return false;
+  fail(reply, "no-leader");
+  return true;
 }

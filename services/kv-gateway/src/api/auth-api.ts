@@ -12,14 +12,13 @@ import {
 } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
-import { PASSWORD_BYTES_MAX, type Passwords } from "../middleware/auth/passwords";
-import { hashForUnknown } from "../middleware/auth/unknown-user";
+import { PASSWORD_BYTES_MAX, type Passwords, hashForUnknown } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
-import type { ApiCalls } from "./api-calls";
-import type { ApiMethod, CallContext, Reply } from "../call/api-method";
-import { definite, tooManyRequests, type FailureCode } from "../call/request-failure";
+import { type ApiMethod, type CallContext, type Reply, fail } from "../call/api-method";
+import { tooManyRequests, type FailureCode } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
+import type { ApiCalls } from "./api-calls";
 
 export interface AuthApiDependencies {
   readonly calls: ApiCalls;
@@ -104,7 +103,6 @@ export class AuthApi {
         this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, reply);
       if (noPassword) add("");
       else this.#hashOf(request, context, reply, add);
-      return NOTHING_TO_ABANDON;
     });
 
   readonly userChangePassword: ApiMethod = (bytes, context, reply) =>
@@ -117,7 +115,6 @@ export class AuthApi {
       // As in etcd, no password logs in after a change to the empty one.
       if (password === "" && hashedPassword === "") change("");
       else this.#hashOf(request, context, reply, change);
-      return NOTHING_TO_ABANDON;
     });
 
   readonly replaceTokenKey: ApiMethod = (_bytes, context, reply) =>
@@ -128,7 +125,6 @@ export class AuthApi {
         if (!result.access.state.isEnabled) return fail(reply, "auth-not-enabled");
         this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, reply);
       });
-      return NOTHING_TO_ABANDON;
     });
 
   readonly authenticate: ApiMethod = (bytes, context, reply) =>
@@ -156,7 +152,7 @@ export class AuthApi {
         fail(reply, "timeout");
         return false;
       };
-      if (isRefused()) return NOTHING_TO_ABANDON;
+      if (isRefused()) return undefined;
       view.current((result) => {
         if ("code" in result) return reply({ kind: "failed", failure: result });
         const { state } = result.access;
@@ -213,10 +209,9 @@ export class AuthApi {
 
   #change<T>(type: Message<T>, commandOf: (request: T) => AuthCommand): ApiMethod {
     return (bytes, context, reply) =>
-      this.dependencies.calls.checked(context, reply, () => {
-        this.#propose(commandOf(decodeMessage("the request", type, bytes)), context, reply);
-        return NOTHING_TO_ABANDON;
-      });
+      this.dependencies.calls.checked(context, reply, () =>
+        this.#propose(commandOf(decodeMessage("the request", type, bytes)), context, reply),
+      );
   }
 
   #read<Request, Response>(
@@ -234,7 +229,6 @@ export class AuthApi {
           const response = { ...answer, header: result.header } as Response;
           reply({ kind: "ok", bytes: responseType.encode(response).finish() });
         });
-        return NOTHING_TO_ABANDON;
       });
   }
 
@@ -274,13 +268,12 @@ export class AuthApi {
 
   #send(command: AuthCommand, context: CallContext, reply: Reply): void {
     const { calls, proposer, view } = this.dependencies;
-    const call = calls.begin("auth", encodeAuthCommand(command), context, (outcome) => {
+    calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return reply(outcome);
       const bytes = new Uint8Array(outcome.bytes);
       // This gateway knows the change before its caller does.
       view.current(() => reply({ kind: "ok", bytes }));
     });
-    proposer.tell(call);
   }
 
   /** As in etcd, `hashedPassword` only counts without a `password`. */
@@ -314,10 +307,4 @@ export class AuthApi {
 /** Returns the client's address without its port. NATS clients count as one, because they could take another inbox for each attempt. */
 function hostOf({ client }: CallContext): string {
   return client === undefined || client.protocol === "nats" ? "nats" : client.address.replace(/:\d+$/, "");
-}
-
-const NOTHING_TO_ABANDON = { abandon: (): void => undefined };
-
-function fail(reply: Reply, code: FailureCode, detail?: string): void {
-  reply({ kind: "failed", failure: definite(code, detail) });
 }

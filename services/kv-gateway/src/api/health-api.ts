@@ -1,6 +1,5 @@
 import { grpc } from "@quorate/wire";
-import type { ApiMethod } from "../call/api-method";
-import { definite } from "../call/request-failure";
+import { type ApiMethod, fail } from "../call/api-method";
 import type { StreamMethod, StreamSink } from "../call/stream-method";
 
 const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
@@ -26,8 +25,7 @@ export class HealthService {
 
   readonly check: ApiMethod = (request, _context, reply) => {
     if (serviceNameOf(request) === "") reply({ kind: "ok", bytes: this.#response() });
-    else reply({ kind: "failed", failure: definite("unknown-service") });
-    return undefined;
+    else return fail(reply, "unknown-service");
   };
 
   readonly watch: StreamMethod = (_context, sink) => ({

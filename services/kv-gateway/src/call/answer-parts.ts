@@ -4,8 +4,8 @@ import {
   ALL_PARTS,
   decodeAnswerPart,
   encodeAnswerPartRequest,
-  type AnswerPart,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { RequestFailure } from "./request-failure";
 
@@ -114,7 +114,7 @@ export class AnswerParts {
       });
       return;
     }
-    const part = readablePart(result.payload);
+    const part = tryDecode(decodeAnswerPart, result.payload);
     if (part === undefined || part.totalBytes === 0) return this.#lost();
     const { totalBytes, content } = part;
     this.#size ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
@@ -159,13 +159,5 @@ export class AnswerParts {
       subjects.node(member, "read"),
       encodeAnswerPartRequest({ answer: id, index, neededFrom }),
     );
-  }
-}
-
-function readablePart(payload: Uint8Array): AnswerPart | undefined {
-  try {
-    return decodeAnswerPart(payload);
-  } catch {
-    return undefined;
   }
 }

@@ -1,9 +1,10 @@
 import type { Caller } from "@quorate/auth";
 import type { KeyRange } from "@quorate/mvcc";
 import type { JsonInputOptions, JsonOutputOptions } from "@quorate/wire";
+import { tooLargeText } from "@quorate/grpc";
 import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
-import type { FailureCode } from "./request-failure";
+import { type FailureCode, definite } from "./request-failure";
 
 /** The largest answer that fits into one NATS answer or one JSON text. */
 export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
@@ -15,19 +16,19 @@ export interface CallContext {
   /** True: fail at once if no leader is known (etcd's `hasleader` metadata). */
   readonly requireLeader: boolean;
   /** The largest answer that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
-  readonly answerBytesMax?: number;
+  readonly answerBytesMax?: number | undefined;
   /** True: a large answer may come in parts, see `parts` and `json` of `CallOutcome`. Otherwise it is joined first. */
   readonly takesParts?: true;
   /** How a request in JSON is read, and its answer written. Default: as in etcd. */
-  readonly json?: JsonInputOptions & JsonOutputOptions;
+  readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
   /** The caller's W3C trace context. */
-  readonly traceparent?: string;
+  readonly traceparent?: string | undefined;
   /** False: the call belongs to a request that is not traced. */
   readonly traced?: false;
   /** The caller's authentication token. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** The common name in the caller's certificate: the user who calls without a token. Only over gRPC with `--client-cert-auth`, as in etcd. */
-  readonly certifiedName?: string;
+  readonly certifiedName?: string | undefined;
   /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
   readonly caller?: Caller;
   /** Set for watches, whose ranges no member checks. */
@@ -76,3 +77,20 @@ export interface Abandonable {
  * @returns The call to abandon when the caller disconnects; `undefined` if there is nothing to abandon.
  */
 export type ApiMethod = (request: Uint8Array, context: CallContext, reply: Reply) => Abandonable | undefined;
+
+/** Answers a call with a failure that had no effect. */
+export function fail(reply: Reply, code: FailureCode, detail?: string): undefined {
+  reply({ kind: "failed", failure: definite(code, detail) });
+}
+
+/**
+ * Refuses the requests that are too large for gRPC. etcd's JSON gateway calls its own gRPC server, so it has the same limit. Here the
+ * limit also keeps requests to members below the broker's largest message.
+ */
+export function limited(method: ApiMethod, messageBytesMax: number): ApiMethod {
+  return (request, context, reply) => {
+    const { length } = request;
+    if (length <= messageBytesMax) return method(request, context, reply);
+    return fail(reply, "message-too-large", tooLargeText(length, messageBytesMax));
+  };
+}

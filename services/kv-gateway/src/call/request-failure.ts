@@ -2,14 +2,13 @@ import type { RequestError } from "@quorate/mvcc";
 import type { Failure } from "@quorate/wire";
 
 /**
- * Why a request failed. Only `grpc/status.ts` turns the code into the status and text that clients see.
+ * Why a request failed. Only `status.ts` turns the code into the status and text that clients see.
  */
 export interface RequestFailure {
   readonly code: FailureCode;
   /** True for a write that may still take effect. The gateway never repeats such a write. */
   readonly unknownOutcome: boolean;
-  /** Set if a member could not decode the read, as happens with an earlier build. */
-  readonly isUnknownToMember?: true;
+
   /** A text for people. Clients see it only if the code has no text of its own. */
   readonly detail?: string;
   /**

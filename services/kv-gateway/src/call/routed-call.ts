@@ -60,13 +60,6 @@ export interface Attempt {
   answerHeaders: Headers | undefined;
 }
 
-export function beginAttempt(calls: readonly RoutedCall[], sentAt: Instant): Attempt {
-  const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
-  const attempt = { sentAt, trace, answerHeaders: undefined };
-  for (const call of calls) call.attempt = attempt;
-  return attempt;
-}
-
 export interface RoutedCallFields<K extends CallKind> {
   readonly kind: K;
   /** The client's original message. Owned by the call. */

@@ -161,3 +161,14 @@ export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
   if (failure.code !== "malformed") return status;
   return { code: GrpcCode.INTERNAL, message: `grpc: error unmarshalling request: ${status.message}` };
 }
+
+/** Called for each call that failed. */
+export type FailureListener = (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
+
+/**
+ * Leaves out what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may
+ * read it, not whoever reads logs or statistics.
+ */
+export function unquotedText(text: string): string {
+  return text.replace(/".*"/s, '"…"');
+}

@@ -41,3 +41,11 @@ export interface StreamCall {
   /** The stream ended, but not by the method: the caller disconnected or sent a malformed request, or the server stops. */
   cancel(): void;
 }
+
+/** The call of a stream that ended while it was opened. */
+export const ENDED: StreamCall = {
+  receive: () => undefined,
+  endOfRequests: () => undefined,
+  drained: () => undefined,
+  cancel: () => undefined,
+};

@@ -6,16 +6,15 @@ import type { Logger, MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { Gateway } from "../gateway";
-import { registerAuditMetrics } from "./audit-metrics";
 import type { MemberId } from "../routing/leader-view";
 import { AuditFilter } from "../middleware/audit/audit-filter";
-import { lockAuditLog } from "../middleware/audit/audit-lock";
+import { lockAuditLog, AuditLogError } from "../middleware/audit/audit-lock";
 import { AuditLog } from "../middleware/audit/audit-log";
-import { AuditLogError } from "../middleware/audit/audit-log-error";
 import { AuditSearches } from "../middleware/audit/audit-searches";
 import { AuditServer } from "../middleware/audit/audit-server";
 import { LeaseExpiries } from "../middleware/audit/lease-expiries";
 import { RequestAudit } from "../middleware/audit/request-audit";
+import { registerAuditMetrics } from "./audit-metrics";
 
 export interface GatewayAuditOptions {
   /** The name of the gateway. */

@@ -1,12 +1,13 @@
 import type { RequestAudit } from "../middleware/audit/request-audit";
-import { guardedMethod } from "../middleware/auth/guarded-method";
-import { guardedStream } from "../middleware/auth/guarded-stream";
+import { guardedMethod, guardedStream } from "../middleware/auth/guards";
 import type { Login } from "../middleware/auth/login";
 import type { CallMeters } from "../middleware/metrics/call-meters";
 import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
 import type { ApiMethod } from "../call/api-method";
-import { limitedOperations, type Apis } from "./operations";
 import type { StreamMethod } from "../call/stream-method";
+import type { Gateway } from "../gateway";
+import type { Permission } from "../middleware/auth/permissions";
+import { OPERATIONS } from "./operations";
 
 /** The methods of the API by their gRPC names, `etcdserverpb.KV/Range`. Other operations are answered UNIMPLEMENTED. */
 export interface ApiMethods {
@@ -22,25 +23,37 @@ export interface ApiMethods {
  * @param audit Writes the requests to the audit log, if there is one.
  */
 export function apiMethods(
-  apis: Apis,
+  gateway: Gateway,
   login: Login | undefined,
   meters?: Pick<CallMeters, "messagesOf">,
   audit?: RequestAudit,
 ): ApiMethods {
   const unary: Record<string, ApiMethod> = {};
   const streams: Record<string, StreamMethod> = {};
-  for (const [name, { permission, call, stream }] of Object.entries(limitedOperations(apis.rates))) {
+  for (const [name, { permission, call, stream }] of Object.entries(OPERATIONS)) {
     const meter = meters?.messagesOf(name);
     if (call !== undefined) {
-      const guarded = login === undefined ? call(apis) : guardedMethod(permission, call(apis), login);
-      const method = audit?.method(name, guarded) ?? guarded;
+      const method = checkedMethod(name, permission, gateway.rates.method(name, call(gateway)), login, audit);
       unary[name] = meter ? countedMethod(method, meter) : method;
     }
     if (stream !== undefined) {
-      const guarded = login === undefined ? stream(apis) : guardedStream(permission, stream(apis), login);
+      const rated = gateway.rates.stream(name, stream(gateway));
+      const guarded = login === undefined ? rated : guardedStream(permission, rated, login);
       const method = audit?.stream(name, guarded) ?? guarded;
       streams[name] = meter ? countedStream(method, meter) : method;
     }
   }
   return { unary, streams };
+}
+
+/** Puts the audit log and the check of the caller in front of a method, in this order. */
+export function checkedMethod(
+  name: string,
+  permission: Permission,
+  method: ApiMethod,
+  login: Login | undefined,
+  audit: RequestAudit | undefined,
+): ApiMethod {
+  const guarded = login === undefined ? method : guardedMethod(permission, method, login);
+  return audit?.method(name, guarded) ?? guarded;
 }

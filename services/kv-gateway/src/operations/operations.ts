@@ -1,44 +1,10 @@
 import type { ApiService } from "@quorate/wire";
 import type { Permission } from "../middleware/auth/permissions";
-import type { HealthService } from "../api/health-api";
-import type { RequestRates } from "../middleware/limits/request-rates";
-import type { AlarmApi } from "../api/maintenance/alarm-api";
-import type { AuthApi } from "../api/auth-api";
-import type { ClusterApi } from "../api/cluster/cluster-api";
-import type { ElectionApi } from "../api/recipes/election-api";
-import type { InspectionApi } from "../api/inspection/inspection-api";
-import type { KeepAliveStreams } from "../api/lease/keep-alive-streams";
-import type { KvApi } from "../api/kv/kv-api";
-import type { LeaseApi } from "../api/lease/lease-api";
-import type { LockApi } from "../api/recipes/lock-api";
-import type { MaintenanceApi } from "../api/maintenance/maintenance-api";
-import type { MembershipApi } from "../api/cluster/membership-api";
-import type { SnapshotApi } from "../api/maintenance/snapshot-api";
-import type { WatchApi } from "../api/watch/watch-api";
 import { watchMethod } from "../api/watch/watch-method";
 import type { ApiMethod } from "../call/api-method";
-import { rangeStreamMethod } from "../api/kv/range-stream-method";
+import { rangeStreamMethod } from "../api/kv/range-stream-api";
 import type { StreamMethod } from "../call/stream-method";
-
-/** The services that answer the operations. */
-export interface Apis {
-  readonly auth: AuthApi;
-  readonly kv: KvApi;
-  readonly cluster: ClusterApi;
-  readonly membership: MembershipApi;
-  readonly alarms: AlarmApi;
-  readonly maintenance: MaintenanceApi;
-  readonly snapshots: SnapshotApi;
-  readonly lease: LeaseApi;
-  readonly keepAliveStreams: KeepAliveStreams;
-  readonly watch: WatchApi;
-  readonly lock: LockApi;
-  readonly election: ElectionApi;
-  readonly inspection: InspectionApi;
-  readonly health: HealthService;
-  /** Default: any number of requests is served. */
-  readonly rates?: RequestRates;
-}
+import type { Gateway } from "../gateway";
 
 /** The end of an operation's NATS subject, after `quorate.<cluster>.`. */
 export type NatsSubject = `${ApiService}.${string}`;
@@ -46,11 +12,11 @@ export type NatsSubject = `${ApiService}.${string}`;
 export interface Operation {
   readonly permission: Permission;
   /** Answers one request with one response. */
-  readonly call?: (apis: Apis) => ApiMethod;
+  readonly call?: (gateway: Gateway) => ApiMethod;
   /** Answers a stream. An operation with neither `call` nor `stream` is answered UNIMPLEMENTED. */
-  readonly stream?: (apis: Apis) => StreamMethod;
+  readonly stream?: (gateway: Gateway) => StreamMethod;
   /** Answers over NATS instead of `call`. */
-  readonly natsCall?: (apis: Apis) => ApiMethod;
+  readonly natsCall?: (gateway: Gateway) => ApiMethod;
   /** The default is the lower-case service and method: `kv.deleterange`. `none`: not served over NATS. */
   readonly subject?: NatsSubject | "none";
 }
@@ -189,23 +155,6 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   },
   "grpc.health.v1.Health/Watch": { permission: "anyone", stream: ({ health }) => health.watch },
 };
-
-/** Returns all operations. Their callers may not send more requests than `rates` allow. */
-export function limitedOperations(rates: RequestRates | undefined): Readonly<Record<string, Operation>> {
-  if (rates === undefined) return OPERATIONS;
-  const limitedOf = (name: string, operation: Operation): Operation => {
-    const { call, natsCall, stream } = operation;
-    return {
-      ...operation,
-      ...(call && { call: (apis) => rates.method(name, call(apis)) }),
-      ...(natsCall && { natsCall: (apis) => rates.method(name, natsCall(apis)) }),
-      ...(stream && { stream: (apis) => rates.stream(name, stream(apis)) }),
-    };
-  };
-  return Object.fromEntries(
-    Object.entries(OPERATIONS).map(([name, operation]) => [name, limitedOf(name, operation)]),
-  );
-}
 
 /** Returns the end of an operation's subject, after `quorate.<cluster>.`; `undefined` if it is not served over NATS. */
 export function natsSubjectOf(name: string, { call, natsCall, subject }: Operation): NatsSubject | undefined {

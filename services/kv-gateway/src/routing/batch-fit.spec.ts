@@ -1,4 +1,4 @@
-import { BatchFit } from "./batch-fit";
+import { BatchFit } from "./reader";
 
 const MIB = 1024 * 1024;
 

@@ -7,7 +7,7 @@ import {
   type Subjects,
 } from "@quorate/wire";
 import { definite, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
-import { LeaderTarget } from "./leader-target";
+import { LeaderTarget } from "./read-targets";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import { readableAnswer } from "./node-result";

@@ -1,6 +1,6 @@
 import { type Clock, EMPTY_BYTES, type Instant, type Timer } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, type Subjects, tryDecode } from "@quorate/wire";
 import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
 
 export interface LeaderTrackerOptions {
@@ -12,8 +12,6 @@ export interface LeaderTrackerDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Called with the error when a notice can't be decoded. The notice is ignored. */
-  readonly onMalformed?: (error: unknown) => void;
 }
 
 export interface KnownLeader extends LeaderAt {
@@ -89,14 +87,8 @@ export class LeaderTracker {
 
   #hear(payload: Uint8Array): void {
     if (payload.length === 0) return; // a request of another gateway
-    let notice: LeaderReport;
-    try {
-      notice = decodeLeaderNotice(payload);
-    } catch (error) {
-      this.dependencies.onMalformed?.(error);
-      return;
-    }
-    this.learn(notice);
+    const notice = tryDecode(decodeLeaderNotice, payload);
+    if (notice !== undefined) this.learn(notice);
   }
 
   #changed(): void {

@@ -12,6 +12,7 @@ import {
   type Note,
   type RawMaintenanceQuery,
   type Subjects,
+  tryDecode,
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
@@ -29,7 +30,7 @@ export class NodeQueries {
     this.#status(member, { metrics: false }, timeoutMs, reply);
   }
 
-  /** Like {@link status}, with the node's metrics. Nodes of earlier builds send none. */
+  /** Like {@link status}, with the node's metrics.  */
   metrics(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
     this.#status(member, { metrics: true }, timeoutMs, reply);
   }
@@ -62,7 +63,7 @@ export class NodeQueries {
   confirm(member: MemberId, timeoutMs: number, reply: (confirmed: boolean) => void): void {
     const nothing = encodeReadRequest({ reads: [], serializable: false });
     this.#ask(member, "read", nothing, timeoutMs, (payload) => {
-      reply(readable(payload, decodeNodeAnswer)?.kind === "results");
+      reply(payload !== undefined && tryDecode(decodeNodeAnswer, payload)?.kind === "results");
     });
   }
 
@@ -80,7 +81,7 @@ export class NodeQueries {
     const { transport, subjects } = this.dependencies;
     const payload = encodeMaintenanceRequest(query, timeoutMs);
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      if (result.kind === "answer") reply(readable(result.payload, decodeNodeAnswer));
+      if (result.kind === "answer") reply(tryDecode(decodeNodeAnswer, result.payload));
       else reply(result.kind === "no-responders" ? "absent" : undefined);
     });
   }
@@ -92,7 +93,7 @@ export class NodeQueries {
     reply: (status: NodeStatus | undefined) => void,
   ): void {
     this.#ask(member, "status", encodeNodeStatusRequest(request), timeoutMs, (payload) =>
-      reply(readable(payload, decodeNodeStatus)),
+      reply(payload && tryDecode(decodeNodeStatus, payload)),
     );
   }
 
@@ -107,15 +108,5 @@ export class NodeQueries {
     transport.request(subjects.node(member, operation), payload, { timeoutMs }, (result: RequestResult) => {
       reply(result.kind === "answer" ? result.payload : undefined);
     });
-  }
-}
-
-/** Returns `undefined` if the response can't be decoded. */
-function readable<T>(payload: Uint8Array | undefined, decode: (bytes: Uint8Array) => T): T | undefined {
-  if (payload === undefined) return undefined;
-  try {
-    return decode(payload);
-  } catch {
-    return undefined;
   }
 }

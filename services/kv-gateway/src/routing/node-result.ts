@@ -1,4 +1,4 @@
-import type { NodeAnswer, Result } from "@quorate/wire";
+import { type NodeAnswer, type Result, tryDecode } from "@quorate/wire";
 import { definite } from "../call/request-failure";
 import type { AnswerParts } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
@@ -12,13 +12,8 @@ export function readableAnswer(
   decode: (payload: Uint8Array) => NodeAnswer,
   count: number,
 ): NodeAnswer | undefined {
-  let answer: NodeAnswer;
-  try {
-    answer = decode(payload);
-  } catch {
-    return undefined;
-  }
-  return answer.kind === "results" && answer.results.length !== count ? undefined : answer;
+  const answer = tryDecode(decode, payload);
+  return answer?.kind === "results" && answer.results.length !== count ? undefined : answer;
 }
 
 /**

@@ -1,25 +1,16 @@
-import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Scheduler } from "@quorate/base";
-import { traceHeaders } from "@quorate/service";
-import type { RequestResult, Subscription, Transport } from "@quorate/transport";
-import {
-  decodeNodeAnswer,
-  encodeCommandBatch,
-  encodeProposeRequest,
-  type AnswerAs,
-  type Refusal,
-  type Subjects,
-} from "@quorate/wire";
+import { assertNever, EMPTY_BYTES } from "@quorate/base";
+import type { RequestResult, Subscription } from "@quorate/transport";
+import { decodeNodeAnswer, encodeCommandBatch, encodeProposeRequest, type Refusal } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
-import { DeadlineTimer } from "./deadline-timer";
 import { AnswerParts } from "../call/answer-parts";
-import { BackOff, type BackOffOptions } from "./back-off";
-import { CallQueue, type CallQueueOptions } from "./call-queue";
+import type { WriteCall } from "../call/routed-call";
+import { DeadlineTimer, BackOff, type BackOffOptions } from "./timers";
+import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
 import type { LeaderAt, MemberId } from "./leader-view";
-import type { NewestRevision } from "./newest-revision";
 import { readableAnswer, settleFromResult } from "./node-result";
-import { beginAttempt, type WriteCall } from "../call/routed-call";
 import type { TimeoutCause } from "./timeout-cause";
+import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 
 export interface ProposerOptions {
   /** Identifies this gateway. New at each start. */
@@ -36,25 +27,15 @@ export interface ProposerOptions {
   readonly backOff: BackOffOptions;
 }
 
-export interface ProposerDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
+export interface ProposerDependencies extends BatchDependencies {
   readonly tracker: LeaderTracker;
   readonly timeoutCause: TimeoutCause;
-  /** Returns the member that response headers name. */
-  readonly answerAs: () => AnswerAs;
-  readonly newest: NewestRevision;
 }
 
 interface Batch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderAt;
 }
-
-/** A call may fail this much after its deadline, so that close deadlines share a timer. */
-const DEADLINE_SPACING_MS = 10;
 
 /**
  * Sends writes to the leader in batches. A batch has the calls of one turn of the event loop, or those that arrived while too
@@ -67,11 +48,9 @@ const DEADLINE_SPACING_MS = 10;
  *   restart. So the outcome is unknown.
  * - A batch names its term. So a copy that the broker delivers late has no effect.
  */
-export class Proposer implements ActorRef<WriteCall> {
-  readonly #queue: CallQueue<WriteCall>;
-  readonly #inFlight = new Set<Batch>();
+export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #backOff: BackOff;
-  readonly #deadlines: DeadlineTimer;
+
   readonly #retryTimer: DeadlineTimer;
   readonly #deposedTimer: DeadlineTimer;
   readonly #leaderChange: Subscription;
@@ -79,89 +58,61 @@ export class Proposer implements ActorRef<WriteCall> {
   #refusedBy: LeaderAt | undefined;
   /** A leader that restarted during its term. It gets no more batches for that term. */
   #restartedLeader: LeaderAt | undefined;
-  /** Totals since the start, for metrics. */
-  readonly counters = { batches: 0, calls: 0, failed: 0 };
+
   #sequence = 0;
-  #turnPosted = false;
-  #stopping = false;
 
   constructor(
     private readonly options: ProposerOptions,
-    private readonly dependencies: ProposerDependencies,
+    protected override readonly dependencies: ProposerDependencies,
   ) {
+    super(options.queue, dependencies);
     const { clock, tracker } = dependencies;
-    this.#queue = new CallQueue(options.queue);
+
     this.#backOff = new BackOff(options.backOff);
-    this.#deadlines = new DeadlineTimer(clock, () => this.#answerExpired());
     this.#retryTimer = new DeadlineTimer(clock, () => this.#tryAgain());
     this.#deposedTimer = new DeadlineTimer(clock, () => this.#giveUpDeposed());
     this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
   }
 
-  /** True if no call waits for anything. */
-  get idle(): boolean {
-    return this.#queue.size === 0 && this.#inFlight.size === 0;
-  }
-
   /** The number of calls in the queue or in flight. */
   get pending(): number {
-    let calls = this.#queue.size;
-    for (const batch of this.#inFlight) calls += batch.calls.length;
+    let calls = this.queue.size;
+    for (const batch of this.inFlight) calls += batch.calls.length;
     return calls;
   }
 
-  /** Adds a write. It fails at once if the queue is full or the proposer stops. */
-  tell(call: WriteCall): void {
+  override tell(call: WriteCall): void {
     call.isWrite = true;
-    if (this.#stopping) return call.fail(definite("stopped"));
-    if (!this.#queue.push(call)) return this.#fail(call, definite("too-many-requests"));
-    this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
-    this.#postTurn();
+    super.tell(call);
   }
 
-  /** Refuses new calls and continues with the others. */
-  stopIntake(): void {
-    this.#stopping = true;
-  }
-
-  /** Fails all calls. */
-  close(): void {
-    this.stopIntake();
+  override close(): void {
     this.#leaderChange.unsubscribe();
-    for (const timer of [this.#deadlines, this.#retryTimer, this.#deposedTimer]) timer.cancel();
-    for (const call of this.#queue.takeAll()) call.fail(definite("stopped"));
-    for (const batch of [...this.#inFlight]) {
-      this.#inFlight.delete(batch);
-      for (const call of batch.calls) call.fail(unknownOutcome("stopped"));
-    }
+    this.#retryTimer.cancel();
+    this.#deposedTimer.cancel();
+    super.close();
   }
 
-  #postTurn(): void {
-    if (this.#turnPosted) return;
-    this.#turnPosted = true;
-    this.dependencies.scheduler.post(() => {
-      this.#turnPosted = false;
-      this.#sendBatches();
-    });
+  protected lateFailure(call: WriteCall, isInFlight: boolean): RequestFailure {
+    const code = this.dependencies.timeoutCause.of(call.startedAt);
+    return isInFlight ? unknownOutcome(code) : definite(code);
   }
 
-  #sendBatches(): void {
+  protected sendBatches(): void {
     const { leader } = this.dependencies.tracker;
     if (leader === undefined || isSame(leader, this.#restartedLeader)) return;
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
     while (!isSame(leader, this.#refusedBy) && this.#inFlightAt(leader) < this.options.batchesInFlightMax) {
-      const calls = this.#queue.takeBatch();
+      const calls = this.queue.takeBatch();
       if (calls.length === 0) return;
       this.#send({ calls, leader });
     }
   }
 
   #send(batch: Batch): void {
-    const { transport, subjects, clock } = this.dependencies;
+    const { subjects, clock } = this.dependencies;
     this.#sequence += 1;
-    this.counters.batches += 1;
-    this.counters.calls += batch.calls.length;
-    this.#inFlight.add(batch);
+    this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
     const payload = encodeProposeRequest({
       expectedTerm: batch.leader.term,
@@ -171,18 +122,12 @@ export class Proposer implements ActorRef<WriteCall> {
       answerAs: this.dependencies.answerAs(),
       takesParts: true,
     });
-    const timeoutMs = Math.max(1, latestDeadline(batch.calls) - clock.now());
-    const attempt = beginAttempt(batch.calls, clock.now());
-    const headers = traceHeaders(attempt.trace);
-    const options = headers === undefined ? { timeoutMs } : { timeoutMs, headers };
-    transport.request(subject, payload, options, (result) => {
-      if (result.kind === "answer") attempt.answerHeaders = result.headers;
-      this.#answered(batch, result);
-    });
+    const timeoutMs = latestDeadline(batch.calls) - clock.now();
+    this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result));
   }
 
   #answered(batch: Batch, result: RequestResult): void {
-    if (!this.#inFlight.delete(batch)) return; // it has failed already
+    if (!this.inFlight.delete(batch)) return; // it has failed already
     switch (result.kind) {
       case "answer":
         this.#settle(batch, result.payload);
@@ -200,7 +145,7 @@ export class Proposer implements ActorRef<WriteCall> {
       default:
         assertNever(result);
     }
-    this.#postTurn();
+    this.postTurn();
   }
 
   #settle(batch: Batch, payload: Uint8Array): void {
@@ -226,12 +171,12 @@ export class Proposer implements ActorRef<WriteCall> {
 
   #refused(batch: Batch, refusal: Refusal): void {
     if (refusal.reason === "overloaded") {
-      for (const call of batch.calls) this.#fail(call, definite("too-many-requests"));
+      for (const call of batch.calls) this.fail(call, definite("too-many-requests"));
       return;
     }
     if (refusal.reason === "malformed") {
       for (const call of batch.calls) {
-        this.#fail(call, definite("internal", "the leader could not read the proposal"));
+        this.fail(call, definite("internal", "the leader could not read the proposal"));
       }
       return;
     }
@@ -250,9 +195,9 @@ export class Proposer implements ActorRef<WriteCall> {
     const now = clock.now();
     const waiting = batch.calls.filter((call) => !call.settled);
     const kept = waiting.filter((call) => call.deadline > now);
-    for (const call of waiting) if (call.deadline <= now) this.#failDefinite(call);
+    for (const call of waiting) if (call.deadline <= now) this.fail(call, this.lateFailure(call, false));
     for (const call of kept) call.attempt = undefined;
-    this.#queue.putBack(kept);
+    this.queue.putBack(kept);
     if (!isSame(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;
     this.#retryTimer.setBy(now + this.#backOff.next());
@@ -260,7 +205,7 @@ export class Proposer implements ActorRef<WriteCall> {
 
   #tryAgain(): void {
     this.#refusedBy = undefined;
-    this.#postTurn();
+    this.postTurn();
   }
 
   #leaderChanged(): void {
@@ -275,7 +220,7 @@ export class Proposer implements ActorRef<WriteCall> {
     const late = this.#inFlightBefore(leader.term);
     if (late.length > 0) this.#deposedTimer.setBy(clock.now() + this.options.deposedGraceMs);
     for (const member of new Set(late.map((batch) => batch.leader.member))) this.#giveUpIfGone(member);
-    this.#postTurn();
+    this.postTurn();
   }
 
   /** Fails the batches of a deposed leader at once if the broker reports that its process is gone. */
@@ -297,58 +242,28 @@ export class Proposer implements ActorRef<WriteCall> {
     if (newest === undefined) return;
     for (const batch of this.#inFlightBefore(newest.term)) {
       if (member !== undefined && batch.leader.member !== member) continue;
-      this.#inFlight.delete(batch);
+      this.inFlight.delete(batch);
       this.#failUnknown(batch, undefined);
     }
   }
 
-  #answerExpired(): void {
-    const now = this.dependencies.clock.now();
-    for (const call of this.#queue.takeExpired(now)) this.#failDefinite(call);
-    let next = Infinity;
-    for (const call of this.#queue) next = Math.min(next, call.deadline);
-    for (const batch of this.#inFlight) {
-      for (const call of batch.calls) {
-        if (call.settled) continue;
-        if (call.deadline > now) next = Math.min(next, call.deadline);
-        else this.#fail(call, unknownOutcome(this.dependencies.timeoutCause.of(call.startedAt)));
-      }
-    }
-    if (next < Infinity) this.#deadlines.setBy(next, DEADLINE_SPACING_MS);
-  }
-
-  #failDefinite(call: WriteCall): void {
-    this.#fail(call, definite(this.dependencies.timeoutCause.of(call.startedAt)));
-  }
-
   #failUnknown(batch: Batch, code: "timeout-connection-lost" | undefined): void {
     for (const call of batch.calls) {
-      this.#fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.of(call.startedAt)));
+      this.fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.of(call.startedAt)));
     }
-  }
-
-  #fail(call: WriteCall, failure: RequestFailure): void {
-    if (!call.settled) this.counters.failed += 1;
-    call.fail(failure);
   }
 
   #inFlightAt(leader: LeaderAt): number {
     let count = 0;
-    for (const batch of this.#inFlight) if (isSame(batch.leader, leader)) count += 1;
+    for (const batch of this.inFlight) if (isSame(batch.leader, leader)) count += 1;
     return count;
   }
 
   #inFlightBefore(term: number): Batch[] {
-    return [...this.#inFlight].filter((batch) => batch.leader.term < term);
+    return [...this.inFlight].filter((batch) => batch.leader.term < term);
   }
 }
 
 function isSame(leader: LeaderAt, other: LeaderAt | undefined): boolean {
   return leader.member === other?.member && leader.term === other.term;
-}
-
-function latestDeadline(calls: readonly WriteCall[]): number {
-  let latest = -Infinity;
-  for (const call of calls) latest = Math.max(latest, call.deadline);
-  return latest;
 }

@@ -2,7 +2,7 @@ import type { Clock, Instant } from "@quorate/base";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import type { MemberDirectory } from "./member-directory";
-import type { Targets } from "./reader";
+import type { Targets, MemberFailure } from "./reader";
 
 /**
  * - "spread": all members in turn.
@@ -74,5 +74,26 @@ export class ReadTargets implements Targets {
   #isAvoided(member: MemberId): boolean {
     const until = this.#avoidedUntil.get(member);
     return until !== undefined && until > this.dependencies.clock.now();
+  }
+}
+
+/** Chooses the leader, for requests that no other member can answer. */
+export class LeaderTarget implements Targets {
+  constructor(private readonly tracker: LeaderTracker) {}
+
+  choose(): MemberId | undefined {
+    return this.tracker.leader?.member;
+  }
+
+  failed(member: MemberId, failure: MemberFailure): void {
+    const { leader } = this.tracker;
+    if (failure.kind === "refused") {
+      const { term, leader: named } = failure.refusal;
+      if (term > 0) this.tracker.learn({ sender: member, term, leader: named });
+    } else if (failure.kind === "absent" && leader?.member === member) this.tracker.doubt(leader);
+  }
+
+  answered(): void {
+    // Nothing to do: there is only one candidate.
   }
 }

@@ -1,6 +1,5 @@
-import { keepMemory, type ActorRef, type Clock, type Scheduler, type Timer } from "@quorate/base";
-import { traceHeaders } from "@quorate/service";
-import type { RequestResult, Transport } from "@quorate/transport";
+import { keepMemory, type Timer } from "@quorate/base";
+import type { RequestResult } from "@quorate/transport";
 import {
   decodeNodeAnswer,
   encodeLeaseRequest,
@@ -10,18 +9,15 @@ import {
   type NodeOperation,
   type Refusal,
   type Result,
-  type Subjects,
 } from "@quorate/wire";
-import { definite } from "../call/request-failure";
-import { DeadlineTimer } from "./deadline-timer";
+import { definite, type RequestFailure } from "../call/request-failure";
 import { AnswerParts } from "../call/answer-parts";
-import { BackOff, type BackOffOptions } from "./back-off";
-import { BatchFit } from "./batch-fit";
-import { CallQueue, type CallQueueOptions } from "./call-queue";
+import type { LeaseQueryCall, RoutedCall, ReadCall } from "../call/routed-call";
+import { BackOff, type BackOffOptions } from "./timers";
+import type { CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
-import type { NewestRevision } from "./newest-revision";
 import { readableAnswer, settleFromResult } from "./node-result";
-import { beginAttempt, type LeaseQueryCall, type RoutedCall, type ReadCall } from "../call/routed-call";
+import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 
 /** A kind of request to nodes: its subject and its messages. */
 export interface NodeRequestType<C extends RoutedCall> {
@@ -86,15 +82,8 @@ export interface ReaderOptions<C extends RoutedCall = ReadCall> {
   readonly backOff: BackOffOptions;
 }
 
-export interface ReaderDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
+export interface ReaderDependencies extends BatchDependencies {
   readonly targets: Targets;
-  /** Returns the member that response headers name. */
-  readonly answerAs: () => AnswerAs;
-  readonly newest: NewestRevision;
 }
 
 interface Batch<C extends RoutedCall> {
@@ -108,111 +97,67 @@ interface Batch<C extends RoutedCall> {
   waiting: Timer | undefined;
 }
 
-/** A call may fail this much after its deadline, so that close deadlines share a timer. */
-const DEADLINE_SPACING_MS = 10;
-
 /**
  * Sends reads to members in batches. Reads are safe to repeat, so it tries other members until one answers or the calls time
  * out.
  */
-export class Reader<C extends RoutedCall = ReadCall> implements ActorRef<C> {
-  readonly #queue: CallQueue<C>;
-  readonly #inFlight = new Set<Batch<C>>();
-  readonly #deadlines: DeadlineTimer;
+export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batch<C>> {
   readonly #fit: BatchFit;
-  /** Totals since the start, for metrics. */
-  readonly counters = { batches: 0, calls: 0 };
-  #turnPosted = false;
-  #stopping = false;
 
   constructor(
     private readonly options: ReaderOptions<C>,
-    private readonly dependencies: ReaderDependencies,
+    protected override readonly dependencies: ReaderDependencies,
   ) {
-    this.#queue = new CallQueue(options.queue);
+    super(options.queue, dependencies);
+
     this.#fit = new BatchFit(options.queue.batchCallsMax);
-    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#answerExpired());
   }
 
-  /** True if no call waits for anything. */
-  get idle(): boolean {
-    return this.#queue.size === 0 && this.#inFlight.size === 0;
+  override close(): void {
+    for (const { waiting } of this.inFlight) waiting?.cancel();
+    super.close();
   }
 
-  /** Adds a read. It fails at once if the queue is full or the reader stops. */
-  tell(call: C): void {
-    if (this.#stopping) return call.fail(definite("stopped"));
-    if (!this.#queue.push(call)) return call.fail(definite("too-many-requests"));
-    this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
-    this.#postTurn();
+  protected lateFailure(): RequestFailure {
+    return definite("timeout");
   }
 
-  /** Refuses new calls and continues with the others. */
-  stopIntake(): void {
-    this.#stopping = true;
-  }
-
-  /** Fails all calls. */
-  close(): void {
-    this.stopIntake();
-    this.#deadlines.cancel();
-    for (const call of this.#queue.takeAll()) call.fail(definite("stopped"));
-    for (const batch of [...this.#inFlight]) {
-      this.#finish(batch);
-      for (const call of batch.calls) call.fail(definite("stopped"));
-    }
-  }
-
-  #postTurn(): void {
-    if (this.#turnPosted) return;
-    this.#turnPosted = true;
-    this.dependencies.scheduler.post(() => {
-      this.#turnPosted = false;
-      this.#sendBatches();
-    });
-  }
-
-  #sendBatches(): void {
-    while (this.#inFlight.size < this.options.batchesInFlightMax) {
-      const calls = this.#queue.takeBatch(this.#fit.callsMax);
+  protected sendBatches(): void {
+    while (this.inFlight.size < this.options.batchesInFlightMax) {
+      const calls = this.queue.takeBatch(this.#fit.callsMax);
       if (calls.length === 0) return;
-      this.counters.batches += 1;
-      this.counters.calls += calls.length;
+
       const { question, attemptMs, backOff } = this.options;
       const batch: Batch<C> = {
         calls,
         payload: question.encode(calls, this.dependencies.answerAs()),
-        deadline: calls.reduce((latest, call) => Math.max(latest, call.deadline), -Infinity),
+        deadline: latestDeadline(calls),
         tried: new Set(),
         backOff: new BackOff(backOff),
         attemptMs,
         waiting: undefined,
       };
-      this.#inFlight.add(batch);
+      this.begin(batch);
       this.#attempt(batch);
     }
   }
 
   #attempt(batch: Batch<C>): void {
-    const { transport, subjects, clock, targets } = this.dependencies;
+    const { subjects, clock, targets } = this.dependencies;
     const { operation } = this.options.question;
     const leftMs = batch.deadline - clock.now();
     if (leftMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definite("timeout"));
     if (batch.calls.every((call) => call.settled)) return this.#finish(batch);
-    const member = targets.choose(batch.tried, this.#inFlight.size === 1);
+    const member = targets.choose(batch.tried, this.inFlight.size === 1);
     if (member === undefined) return this.#attemptLater(batch);
-    const timeoutMs = Math.max(1, Math.min(batch.attemptMs, leftMs));
-    const attempt = beginAttempt(batch.calls, clock.now());
-    const headers = traceHeaders(attempt.trace);
-    const options = headers === undefined ? { timeoutMs } : { timeoutMs, headers };
-    transport.request(subjects.node(member, operation), batch.payload, options, (result) => {
-      if (result.kind === "answer") attempt.answerHeaders = result.headers;
-      this.#answered(batch, member, result);
-    });
+    const subject = subjects.node(member, operation);
+    this.request(batch, subject, batch.payload, Math.min(batch.attemptMs, leftMs), (result) =>
+      this.#answered(batch, member, result),
+    );
   }
 
   #answered(batch: Batch<C>, member: MemberId, result: RequestResult): void {
-    if (!this.#inFlight.has(batch)) return; // the reader was closed
+    if (!this.inFlight.has(batch)) return; // the reader was closed
     const { question, attemptMsMax } = this.options;
     const { targets } = this.dependencies;
     const answer =
@@ -234,7 +179,7 @@ export class Reader<C extends RoutedCall = ReadCall> implements ActorRef<C> {
     }
     if (answer?.refusal.reason === "malformed") {
       const failure = definite("internal", "a member could not read the request");
-      for (const call of batch.calls) call.fail({ ...failure, isUnknownToMember: true });
+      for (const call of batch.calls) call.fail(failure);
       return this.#finish(batch);
     }
     if (result.kind === "no-answer" && result.why === "timeout") {
@@ -264,27 +209,45 @@ export class Reader<C extends RoutedCall = ReadCall> implements ActorRef<C> {
 
   #finish(batch: Batch<C>): void {
     batch.waiting?.cancel();
-    this.#inFlight.delete(batch);
-    this.#postTurn();
-  }
-
-  #answerExpired(): void {
-    const now = this.dependencies.clock.now();
-    for (const call of this.#queue.takeExpired(now)) call.fail(definite("timeout"));
-    let next = Infinity;
-    for (const call of this.#queue) next = Math.min(next, call.deadline);
-    for (const { calls } of this.#inFlight) {
-      for (const call of calls) {
-        if (call.settled) continue;
-        if (call.deadline > now) next = Math.min(next, call.deadline);
-        else call.fail(definite("timeout"));
-      }
-    }
-    if (next < Infinity) this.#deadlines.setBy(next, DEADLINE_SPACING_MS);
+    this.inFlight.delete(batch);
+    this.postTurn();
   }
 }
 
 function failureOf(result: RequestResult, answer: NodeAnswer | undefined): MemberFailure {
   if (answer?.kind === "refused") return { kind: "refused", refusal: answer.refusal };
   return { kind: result.kind === "no-responders" ? "absent" : "silent" };
+}
+
+/** The size of a response at which a member stops reading, roughly. */
+const ANSWER_BYTES = 2 * 1024 * 1024;
+
+/**
+ * Chooses how many calls share a request, from the sizes of the last responses. If a batch were too large, the member would
+ * answer only some of its calls and the others would have to be sent again.
+ */
+export class BatchFit {
+  #callsMax: number;
+
+  /** @param limit The most calls in a batch with small responses. */
+  constructor(private readonly limit: number) {
+    this.#callsMax = limit;
+  }
+
+  get callsMax(): number {
+    return this.#callsMax;
+  }
+
+  /**
+   * Records a response.
+   *
+   * @param calls The number of calls in the batch.
+   * @param whole The number of calls that were answered completely.
+   * @param bytes The size of the response.
+   */
+  note(calls: number, whole: number, bytes: number): void {
+    if (whole < calls) this.#callsMax = Math.max(1, whole);
+    else if (bytes > ANSWER_BYTES) this.#callsMax = Math.max(1, Math.floor((calls * ANSWER_BYTES) / bytes));
+    else if (bytes < ANSWER_BYTES / 2) this.#callsMax = Math.min(this.limit, this.#callsMax * 2);
+  }
 }

@@ -2,17 +2,16 @@ import type { Clock, Scheduler } from "@quorate/base";
 import type { Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
+import type { LeaseQueryCall } from "../call/routed-call";
 import { LeaderRequests } from "./leader-requests";
-import { LeaderTarget } from "./leader-target";
+import { LeaderTarget, ReadTargets, type ReadPreference } from "./read-targets";
 import { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import { MemberDirectory } from "./member-directory";
 import { NewestRevision } from "./newest-revision";
 import { NodeQueries } from "./node-queries";
 import { Proposer } from "./proposer";
-import { ReadTargets, type ReadPreference } from "./read-targets";
 import { LEASE_QUERY, LINEARIZABLE_READ, Reader, SERIALIZABLE_READ } from "./reader";
-import type { LeaseQueryCall } from "../call/routed-call";
 import { TimeoutCause } from "./timeout-cause";
 
 export interface RoutingOptions {
@@ -61,7 +60,7 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: { readonly linearizable: Reader; readonly serializable: Reader };
-  /** So have the users and roles: a member of a build without them refuses the whole batch. */
+  /** So have the users and roles, so that a full queue of reads doesn't keep callers from being checked. */
   readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
 

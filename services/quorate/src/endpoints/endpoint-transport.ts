@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import type { EndpointConnection, RequestLogin, WatchListener, WatchStream } from "@quorate/client";
-import type { RequestOptions, RequestResult } from "@quorate/transport";
+import { type RequestOptions, type RequestResult, serviceErrorHeaders } from "@quorate/transport";
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer } from "@quorate/wire";
 import { type CallOptions, type GrpcConnection, type GrpcStatus, GrpcCode } from "@quorate/grpc";
 import { BATCHED, METHODS } from "./endpoint-operations";
@@ -15,8 +15,13 @@ const UNSURE: ReadonlySet<number> = new Set([
   GrpcCode.INTERNAL,
   GrpcCode.UNAVAILABLE,
 ]);
-const NO_LEADER = "etcdserver: no leader";
-const NOT_LEADER = "etcdserver: not leader";
+/** etcd tells these errors apart only by their texts. */
+const REASONS: ReadonlyMap<string, Answer["reason"]> = new Map([
+  ["etcdserver: no leader", "no-leader"],
+  ["etcdserver: not leader", "not-leader"],
+]);
+
+type Answer = BatchAnswer & { readonly reason?: "no-leader" | "not-leader" | undefined };
 
 /** Answers the requests of a client, which are made for a broker, by gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
@@ -52,12 +57,11 @@ export class EndpointTransport implements EndpointConnection {
       );
     }
     const answer = await this.#call(path, payload, options);
-    const mustFindLeader =
-      operation === "maintenance.moveleader" && !answer.ok && answer.message === NOT_LEADER;
+    const mustFindLeader = operation === "maintenance.moveleader" && answer.reason === "not-leader";
     return resultOf(mustFindLeader ? await this.#callLeader(path, payload, options) : answer);
   }
 
-  async #call(path: string, request: Uint8Array, options: CallOptions): Promise<BatchAnswer> {
+  async #call(path: string, request: Uint8Array, options: CallOptions): Promise<Answer> {
     let connection: GrpcConnection;
     try {
       connection = await this.pool.connection();
@@ -70,13 +74,13 @@ export class EndpointTransport implements EndpointConnection {
   }
 
   /** etcd's members take some requests only if they lead. */
-  async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<BatchAnswer> {
+  async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<Answer> {
     for (const address of this.pool.addresses) {
       const connection = await this.pool.open(address).catch(() => undefined);
       if (connection === undefined) continue;
       using opened = connection;
       const answer = await callAt(opened, path, request, options);
-      if (answer.ok || answer.message !== NOT_LEADER) return answer;
+      if (answer.reason !== "not-leader") return answer;
     }
     const text = "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
     return failed(GrpcCode.FAILED_PRECONDITION, text, false);
@@ -88,16 +92,17 @@ function callAt(
   path: string,
   request: Uint8Array,
   options: CallOptions,
-): Promise<BatchAnswer> {
+): Promise<Answer> {
   return new Promise((resolve) => {
     connection.call(path, request, options, (status, bytes) => resolve(answerOf(status, bytes)));
   });
 }
 
-function answerOf({ code, message }: GrpcStatus, bytes: Uint8Array | undefined): BatchAnswer {
+function answerOf({ code, message }: GrpcStatus, bytes: Uint8Array | undefined): Answer {
   // A stream that ends without an answer is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
-  return failed(code, message, UNSURE.has(code) && message !== NO_LEADER);
+  const reason = REASONS.get(message);
+  return { ...failed(code, message, UNSURE.has(code) && reason !== "no-leader"), reason };
 }
 
 function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer {
@@ -107,10 +112,5 @@ function failed(code: number, message: string, unknownOutcome: boolean): BatchAn
 /** Converts an answer to the form that gateways give it on a broker. */
 function resultOf(answer: BatchAnswer): RequestResult {
   if (answer.ok) return { kind: "answer", payload: answer.bytes, headers: undefined };
-  const headers = {
-    "Nats-Service-Error-Code": `${answer.code}`,
-    "Nats-Service-Error": answer.message,
-    ...(answer.unknownOutcome && { "Quorate-Outcome": "unknown" }),
-  };
-  return { kind: "answer", payload: EMPTY_BYTES, headers };
+  return { kind: "answer", payload: EMPTY_BYTES, headers: serviceErrorHeaders(answer) };
 }

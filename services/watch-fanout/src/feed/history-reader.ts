@@ -61,8 +61,8 @@ export class HistoryReader {
     const request = encodeHistoryRequest({ ...query, bytesMax });
     this.#isReading = true;
     const headers = traceHeaders(this.dependencies.trace());
-    const options = headers === undefined ? { timeoutMs } : { timeoutMs, headers };
-    transport.request(subjects.node(member, "history"), request, options, (result) => {
+
+    transport.request(subjects.node(member, "history"), request, { timeoutMs, headers }, (result) => {
       this.#isReading = false;
       if (this.#closed) return;
       const response =

@@ -1,5 +1,5 @@
 import { afterPrefix, textOf } from "@quorate/base";
-import { isEmptyRange, type KeyRange } from "@quorate/mvcc";
+import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
 import type { InboundMessage } from "@quorate/transport";
 import type { WatcherSpec } from "@quorate/watch";
 import {
@@ -9,7 +9,31 @@ import {
   parseJson,
   type JsonValue,
 } from "@quorate/wire";
-import { type EventPlace, NOW, placeOf } from "./event-place";
+
+/**
+ * Where a watch goes on: at `revision`, after the first `events` events of it that the watch has sent. Messages show it as one text,
+ * `125` or `125.3`, so that subscribers have only one value to keep.
+ */
+export interface EventPlace {
+  /** 0: from now on. */
+  readonly revision: Revision;
+  readonly events: number;
+}
+
+export const NOW: EventPlace = { revision: 0 as Revision, events: 0 };
+
+export function textOfPlace({ revision, events }: EventPlace): string {
+  return events === 0 ? `${revision}` : `${revision}.${events}`;
+}
+
+/** Returns `undefined` if the text is no place. */
+export function placeOf(text: string): EventPlace | undefined {
+  const match = /^(\d{1,16})(?:\.(\d{1,16}))?$/.exec(text);
+  if (match === null) return undefined;
+  const [, revision, events = "0"] = match;
+  const place = { revision: Number(revision) as Revision, events: Number(events) };
+  return Number.isSafeInteger(place.revision) && Number.isSafeInteger(place.events) ? place : undefined;
+}
 
 /** A watch that a plain NATS client asks for in JSON. */
 export interface JsonWatchRequest {

@@ -1,8 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
 import { messageToJson, type JsonValue, type WatchOrigin } from "@quorate/wire";
-import { type EventPlace, NOW, textOfPlace } from "./event-place";
-import type { JsonWatchRequest } from "./json-request";
+import { type EventPlace, NOW, textOfPlace, type JsonWatchRequest } from "./json-request";
 
 export interface JsonWatchOptions {
   /** A message ends after the event with which its text reaches this length. */

@@ -1,13 +1,12 @@
 import type { Clock } from "@quorate/base";
-import { etcdserverpb, wireId, type NodeStatus } from "@quorate/wire";
+import { etcdserverpb, wireId, type NodeStatus, type NodeMember } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import type { NodeQueries } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
-import type { ApiMethod } from "../../call/api-method";
-import { memberMessages, type MemberView } from "./member-messages";
-import { fail, isReadable, lacksLeader } from "../request-checks";
+import { type ApiMethod, fail } from "../../call/api-method";
+import { isReadable, lacksLeader } from "../api-calls";
 
 export interface ClusterApiOptions extends MemberView {
   /**
@@ -89,4 +88,32 @@ interface MemberSearch {
 /** Has no revision, as in etcd's responses that aren't about keys. */
 function headerOf({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
+}
+
+export interface MemberView {
+  /** The member that the gateway represents. */
+  readonly homeMember: MemberId | undefined;
+  /** Client URLs of the home member if it has none itself. */
+  readonly advertiseClientUrls: readonly string[];
+}
+
+/** Returns the members ordered by id, as etcd does. */
+export function memberMessages(
+  members: readonly NodeMember[],
+  view: MemberView,
+): etcdserverpb.Member.$Properties[] {
+  return [...members].sort((a, b) => (a.id < b.id ? -1 : 1)).map((member) => memberMessage(member, view));
+}
+
+function memberMessage(
+  { id, name, peerUrls, clientUrls, learner }: NodeMember,
+  { homeMember, advertiseClientUrls }: MemberView,
+): etcdserverpb.Member.$Properties {
+  return {
+    ID: wireId(id),
+    name,
+    peerURLs: [...peerUrls],
+    clientURLs: id === homeMember && clientUrls.length === 0 ? [...advertiseClientUrls] : [...clientUrls],
+    isLearner: learner,
+  };
 }

@@ -7,15 +7,14 @@ import {
   unsignedId,
   wireId,
   type WireInt64,
+  tryDecode,
 } from "@quorate/wire";
 import type { LeaderRequests, RequestLimits } from "../../routing/leader-requests";
 import type { MemberId } from "../../routing/leader-view";
-import type { CallOutcome } from "../../call/routed-call";
-import type { ApiCalls, Reply } from "../api-calls";
-import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
-import { memberMessages, type MemberView } from "./member-messages";
-import { checkedPeerUrls } from "./peer-urls";
+import type { ApiCalls } from "../api-calls";
+import type { Reply, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { unknownOutcome } from "../../call/request-failure";
+import { memberMessages, type MemberView } from "./cluster-api";
 
 export interface MembershipApiOptions extends MemberView {
   /** The most learners that a cluster may have. */
@@ -52,7 +51,7 @@ export class MembershipApi {
 
   /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
   readonly memberAdd: ApiMethod = (bytes, context, reply) =>
-    this.#checked(context, reply, () => {
+    this.dependencies.calls.checked(context, reply, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
@@ -72,7 +71,7 @@ export class MembershipApi {
     });
 
   readonly memberRemove: ApiMethod = (bytes, context, reply) =>
-    this.#checked(context, reply, () => {
+    this.dependencies.calls.checked(context, reply, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
       return this.#change({ kind: "remove", id: idOf(ID) }, context, reply, (answer) =>
         etcdserverpb.MemberRemoveResponse.encode(answer).finish(),
@@ -81,7 +80,7 @@ export class MembershipApi {
 
   /** The URLs aren't validated, as in etcd. */
   readonly memberUpdate: ApiMethod = (bytes, context, reply) =>
-    this.#checked(context, reply, () => {
+    this.dependencies.calls.checked(context, reply, () => {
       const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
       return this.#change(
         { kind: "update", id: idOf(ID), peerUrls: [...peerURLs] },
@@ -92,7 +91,7 @@ export class MembershipApi {
     });
 
   readonly memberPromote: ApiMethod = (bytes, context, reply) =>
-    this.#checked(context, reply, () => {
+    this.dependencies.calls.checked(context, reply, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
       return this.#change({ kind: "promote", id: idOf(ID) }, context, reply, (answer) =>
         etcdserverpb.MemberPromoteResponse.encode(answer).finish(),
@@ -111,8 +110,13 @@ export class MembershipApi {
   readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, reply) =>
     this.#moveLeader(bytes, this.#terms(context), context, reply);
 
-  #moveLeader(bytes: Uint8Array, terms: RequestLimits, context: CallContext, reply: Reply): undefined {
-    return this.#checked(context, reply, () => {
+  #moveLeader(
+    bytes: Uint8Array,
+    terms: RequestLimits,
+    context: CallContext,
+    reply: Reply,
+  ): Abandonable | undefined {
+    return this.dependencies.calls.checked(context, reply, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
       this.dependencies.orders.send(
         { order: { kind: "move-leader", to: idOf(targetID) }, skipHealthCheck: false },
@@ -122,21 +126,15 @@ export class MembershipApi {
           reply({ kind: "ok", bytes: etcdserverpb.MoveLeaderResponse.encode({}).finish() });
         },
       );
-      return NOTHING_TO_ABANDON;
     });
-  }
-
-  #checked(context: CallContext, reply: Reply, start: Parameters<ApiCalls["checked"]>[2]): undefined {
-    this.dependencies.calls.checked<Abandonable>(context, reply, start);
-    return undefined;
   }
 
   #change(
     change: MembershipChange,
     context: CallContext,
-    reply: (outcome: CallOutcome) => void,
+    reply: Reply,
     encode: (answer: ChangeAnswer) => Uint8Array,
-  ): Abandonable {
+  ): void {
     const request = { changeId: this.dependencies.drawId(), change };
     const skipHealthCheck =
       this.options.strictReconfigCheck === "off" && (change.kind === "add" || change.kind === "remove");
@@ -151,19 +149,16 @@ export class MembershipApi {
         reply({ kind: "ok", bytes: encode(answer) });
       },
     );
-    return NOTHING_TO_ABANDON;
   }
 
   #answer(bytes: Uint8Array, by: MemberId): ChangeAnswer | undefined {
-    try {
-      const { clusterId, raftTerm, members } = decodeMembershipResult(bytes);
-      const memberId = this.options.homeMember ?? by;
-      // No revision, as in etcd's responses that aren't about keys.
-      const header = { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm };
-      return { header, members: memberMessages(members, this.options) };
-    } catch {
-      return undefined;
-    }
+    const result = tryDecode(decodeMembershipResult, bytes);
+    if (result === undefined) return undefined;
+    const { clusterId, raftTerm, members } = result;
+    const memberId = this.options.homeMember ?? by;
+    // No revision, as in etcd's answers that aren't about keys.
+    const header = { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm };
+    return { header, members: memberMessages(members, this.options) };
   }
 
   #terms({ timeoutMs }: CallContext): RequestLimits {
@@ -171,9 +166,28 @@ export class MembershipApi {
   }
 }
 
-/** A request that was sent can't be taken back. */
-const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
-
 function idOf(id: WireInt64): MemberId {
   return unsignedId(id) as MemberId;
+}
+
+/**
+ * Validates the peer URLs of a new member. As in etcd they are `http://HOST:PORT` or `https://HOST:PORT` without a path, or a
+ * Unix socket. The address of a broker is allowed too, since members without peer URLs report it. Nothing connects to these
+ * URLs.
+ *
+ * @returns The URLs sorted as in etcd, or `undefined` if one is invalid.
+ */
+export function checkedPeerUrls(urls: readonly string[]): string[] | undefined {
+  const trimmed = urls.map((url) => url.trim());
+  return trimmed.length > 0 && trimmed.every(isPeerUrl) ? trimmed.sort() : undefined;
+}
+
+function isPeerUrl(url: string): boolean {
+  // `URL` is no help here: it removes default ports and adds a path.
+  if (/^unixs?:\/\//.test(url)) return true;
+  const host =
+    /^(?:https?|nats|tls):\/\/(?:[^\s/?#@]*@)?(\[[0-9a-fA-F:.%]+\]|[^\s/?#:@[\]]*):([^\s/?#:]*)(?:[?#].*)?$/.exec(
+      url,
+    );
+  return host !== null && /^\d*$/.test(host[2]!);
 }

@@ -1,4 +1,4 @@
-import { checkedPeerUrls } from "./peer-urls";
+import { checkedPeerUrls } from "./membership-api";
 
 describe("checkedPeerUrls", () => {
   it.each([

@@ -3,8 +3,6 @@ import type { Overview, Usage } from "@quorate/inspection";
 import { decodeUsageRequest, quorate, type NodeMember, type NodeStatus } from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
 import type { Login } from "../../middleware/auth/login";
-import { newestOf, overviewOf } from "./overview";
-import { UsageGrowth } from "./usage-growth";
 import type { ApiMethod } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { MemberId } from "../../routing/leader-view";
@@ -12,7 +10,9 @@ import type { MemberDirectory } from "../../routing/member-directory";
 import type { NodeQueries } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
-import { isReadable } from "../request-checks";
+import { isReadable } from "../api-calls";
+import { newestOf, overviewOf } from "./overview";
+import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
   readonly queries: NodeQueries;

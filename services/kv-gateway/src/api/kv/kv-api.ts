@@ -18,8 +18,8 @@ import {
   type BatchCall,
 } from "@quorate/wire";
 import type { ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
-import type { ApiCalls, Reply } from "../api-calls";
-import type { ApiMethod, CallContext } from "../../call/api-method";
+import type { ApiCalls } from "../api-calls";
+import type { Reply, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode } from "../../call/request-failure";

@@ -2,8 +2,9 @@ import { utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, saturatingNumber } from "@quorate/wire";
 import { CURRENT, SlicedStore } from "../../../testing/sliced-store";
 import { testGateway } from "../../../testing/test-gateway";
-import { startRangeStream, type ChunkSink } from "./range-stream-api";
 import type { RequestFailure } from "../../call/request-failure";
+import type { StreamSink } from "../../call/stream-method";
+import { rangeStreamMethod } from "./range-stream-api";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 type Request = etcdserverpb.RangeRequest.$Properties;
@@ -26,20 +27,23 @@ function build(keys: number, keysAtOnce = 30) {
       failure: undefined,
       room,
     };
-    const sink: ChunkSink = {
-      write: (chunk) => {
+    const sink: StreamSink = {
+      send: (chunk) => {
         chunks.push(etcdserverpb.RangeStreamResponse.decode(chunk).rangeResponse!);
         return chunks.length < seen.room;
       },
-      end: () => (seen.ended = true),
-      fail: (failure) => (seen.failure = failure),
+      sendShared: () => true,
+      pause: () => undefined,
+      resume: () => undefined,
+      end: (failure) => Object.assign(seen, { ended: failure === undefined, failure }),
     };
     const bytes = etcdserverpb.RangeRequest.encode({
       key: utf8("k"),
       rangeEnd: utf8("l"),
       ...request,
     }).finish();
-    const stream = startRangeStream(bytes, CONTEXT, { kv: gateway.kv, sink });
+    const stream = rangeStreamMethod(gateway.kv)(CONTEXT, sink);
+    stream.receive(bytes);
     time.advance(5000);
     return { chunks, seen, stream };
   };
@@ -106,7 +110,7 @@ describe("RangeStream", () => {
     const { chunks, seen, stream } = open({}, 1);
     expect([sizes(chunks), store.asked.length, seen.ended]).toEqual([[30], 1, false]);
     seen.room = Infinity;
-    stream!.resume();
+    stream.drained();
     time.advance(5000);
     expect([sizes(chunks), seen.ended]).toEqual([[30, 30, 15], true]);
   });
@@ -114,8 +118,8 @@ describe("RangeStream", () => {
   it("sends no requests after the client has left", () => {
     const { open, store, time } = build(75);
     const { stream } = open({}, 1);
-    stream!.abandon();
-    stream!.resume();
+    stream.cancel();
+    stream.drained();
     time.advance(5000);
     expect(store.asked).toHaveLength(1);
   });

@@ -1,99 +1,77 @@
 import { validateRange, type RangeRequest } from "@quorate/mvcc";
 import type { Span } from "@quorate/service";
-import { DecodeError, decodeRangeRequest, encodeRangeChunk } from "@quorate/wire";
-import type { Abandonable, CallContext } from "../../call/api-method";
-import type { KvApi } from "./kv-api";
-import { RangeSlices } from "./range-slices";
+import { DecodeError, decodeRangeRequest, encodeRangeChunk, type RangeEnd } from "@quorate/wire";
+import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
+import type { StreamMethod, StreamCall, StreamSink } from "../../call/stream-method";
+import type { KvApi } from "./kv-api";
+import { RangeSlices, type RangeSlicesListener } from "./range-slices";
 
-/** Receives the chunks of a stream. `end` or `fail` is the last call. */
-export interface ChunkSink {
-  /** @returns false if the next chunk should wait for `RangeStream.resume`. */
-  write(chunk: Uint8Array): boolean;
-  end(): void;
-  fail(failure: RequestFailure): void;
+/**
+ * etcd 3.7's `RangeStream`: answers one request in chunks, as fast as the caller reads. The chunks merge to the answer of Range. Node,
+ * broker and gateway never hold more than one chunk.
+ */
+export function rangeStreamMethod(kv: KvApi): StreamMethod {
+  return (context, sink) => new RangeStream(kv, context, sink);
 }
 
-/** Streams a range in chunks. Node, broker and gateway never hold more than one chunk. */
-export class RangeStream implements Abandonable {
-  readonly #slices: RangeSlices;
-  readonly #span: Span | undefined;
+class RangeStream implements StreamCall, RangeSlicesListener {
+  #slices: RangeSlices | undefined;
+  #span: Span | undefined;
   #waiting = false;
 
   constructor(
-    call: { readonly request: RangeRequest; readonly bytes: Uint8Array },
-    context: CallContext,
-    { kv, sink }: { readonly kv: KvApi; readonly sink: ChunkSink },
-  ) {
-    const { span, parts } = kv.startRange("kv.range-stream", context);
-    this.#span = span;
-    this.#slices = new RangeSlices(call, parts, {
-      kv,
-      listener: {
-        part: (kvs, end) => {
-          const hasRoom = sink.write(encodeRangeChunk(kvs, end));
-          if (end !== undefined) {
-            span?.end();
-            return sink.end();
-          }
-          if (hasRoom) this.next();
-          else this.#waiting = true;
-        },
-        fail: (failure) => {
-          span?.fail(failure.code);
-          span?.end();
-          sink.fail(failure);
-        },
-      },
-    });
-  }
+    private readonly kv: KvApi,
+    private readonly context: CallContext,
+    private readonly sink: StreamSink,
+  ) {}
 
-  /** Requests the next chunk. */
-  next(): void {
+  /** Only the first request counts. */
+  receive(bytes: Uint8Array): void {
+    if (this.#slices !== undefined) return;
+    let request: RangeRequest;
+    try {
+      request = decodeRangeRequest(bytes);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      return this.sink.end(definite("malformed", error.message));
+    }
+    const failure = refusalOf(request);
+    if (failure !== undefined) return this.sink.end(failure);
+    const { span, parts } = this.kv.startRange("kv.range-stream", this.context);
+    this.#span = span;
+    this.#slices = new RangeSlices({ request, bytes }, parts, { kv: this.kv, listener: this });
     this.#slices.next();
   }
 
-  /** Called when the sink has room again. */
-  resume(): void {
+  endOfRequests(): void {}
+
+  drained(): void {
     if (!this.#waiting) return;
     this.#waiting = false;
-    this.next();
+    this.#slices?.next();
   }
 
-  abandon(): void {
+  cancel(): void {
     this.#waiting = false;
-    this.#slices.abandon();
+    this.#slices?.abandon();
     this.#span?.end();
   }
-}
 
-/**
- * Starts etcd 3.7's RangeStream. Its chunks merge to the response of Range.
- *
- * @returns `undefined` if the request failed at once.
- */
-export function startRangeStream(
-  bytes: Uint8Array,
-  context: CallContext,
-  dependencies: { readonly kv: KvApi; readonly sink: ChunkSink },
-): RangeStream | undefined {
-  const { sink } = dependencies;
-  let request: RangeRequest;
-  try {
-    request = decodeRangeRequest(bytes);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    sink.fail(definite("malformed", error.message));
-    return undefined;
+  part(kvs: Uint8Array, end: RangeEnd | undefined): void {
+    const hasRoom = this.sink.send(encodeRangeChunk(kvs, end));
+    if (end !== undefined) {
+      this.#span?.end();
+      this.sink.end();
+    } else if (hasRoom) this.#slices?.next();
+    else this.#waiting = true;
   }
-  const failure = refusalOf(request);
-  if (failure !== undefined) {
-    sink.fail(failure);
-    return undefined;
+
+  fail(failure: RequestFailure): void {
+    this.#span?.fail(failure.code);
+    this.#span?.end();
+    this.sink.end(failure);
   }
-  const stream = new RangeStream({ request, bytes }, context, dependencies);
-  stream.next();
-  return stream;
 }
 
 function refusalOf(request: RangeRequest): RequestFailure | undefined {

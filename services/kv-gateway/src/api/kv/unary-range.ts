@@ -3,11 +3,17 @@ import type { RangeRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
-import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget";
-import { partOf, type Reply } from "../api-calls";
-import { ANSWER_BYTES_MAX, type Abandonable, type CallContext } from "../../call/api-method";
-import { RangeSlices, type SliceReader } from "./range-slices";
+import { type AnswerBudget, type AnswerClaim, replyHolding } from "../answer-budget";
+import { partOf } from "../api-calls";
+import {
+  type Reply,
+  ANSWER_BYTES_MAX,
+  type Abandonable,
+  type CallContext,
+  fail,
+} from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
+import { RangeSlices, type SliceReader } from "./range-slices";
 
 export interface UnaryRangeCall {
   readonly request: RangeRequest;
@@ -74,15 +80,15 @@ export class UnaryRange implements Abandonable {
   /** A whole response has the same limits as one that is joined. */
   #replyLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>): void {
     const { answers, reply } = this.dependencies;
-    const fail = (code: AnswerRefusal): void => reply({ kind: "failed", failure: definite(code) });
-    if (bytes.length > bytesMaxOf(this.#call.context, answers)) return fail("answer-too-large");
+
+    if (bytes.length > bytesMaxOf(this.#call.context, answers)) return fail(reply, "answer-too-large");
     const kept = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
     const claim = answers.open();
     this.#running = { abandon: () => claim.release() };
     claim.grow(kept.length, (refusal) => {
       if (refusal === undefined) return replyHolding(kept, claim, reply);
       claim.release();
-      fail(refusal);
+      fail(reply, refusal);
     });
   }
 }
@@ -90,14 +96,6 @@ export class UnaryRange implements Abandonable {
 /** The most bytes that the caller and the memory for large responses allow. */
 function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers: AnswerBudget): number {
   return Math.min(answerBytesMax, answers.bytesMax);
-}
-
-/** Replies with bytes that `claim` has memory for, and frees it once they are sent. */
-function replyHolding(bytes: Uint8Array, claim: AnswerClaim, reply: Reply): void {
-  let kept = false;
-  const release = (): void => claim.release();
-  reply({ kind: "ok", bytes, hold: { keep: () => void (kept = true), release } });
-  if (!kept) release();
 }
 
 class LargeRange implements Abandonable {

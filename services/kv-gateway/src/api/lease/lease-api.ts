@@ -11,16 +11,9 @@ import {
   etcdserverpb,
   type LeaseAccess,
 } from "@quorate/wire";
-import type {
-  LeaseQueryCall,
-  LeaseQueryKind,
-  RoutedCall,
-  ReadCall,
-  WriteCall,
-  WriteKind,
-} from "../../call/routed-call";
-import type { ApiCalls, Reply } from "../api-calls";
-import type { ApiMethod, CallContext } from "../../call/api-method";
+import type { LeaseQueryCall, LeaseQueryKind, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
+import type { ApiCalls } from "../api-calls";
+import type { Reply, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
 export interface LeaseApiOptions {
   /** The nodes' minimum election timeout in milliseconds. The shortest TTL is one and a half times that. */
@@ -76,7 +69,7 @@ export class LeaseApi {
   readonly timeToLive: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
       const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
-      const query = (): RoutedCall => this.#query("time-to-live", bytes, context, reply);
+      const query = (): Abandonable => this.#query("time-to-live", bytes, context, reply);
       // Every user may ask without the keys. No key is attached to NO_LEASE, so only the user is checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, reply, query);
     });
@@ -85,32 +78,30 @@ export class LeaseApi {
   readonly leases: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
       decodeMessage("LeaseLeasesRequest", etcdserverpb.LeaseLeasesRequest, bytes);
-      const call = this.dependencies.calls.begin("leases", bytes, context, reply);
-      this.dependencies.serializableReader.tell(call);
-      return call;
+      return this.dependencies.calls.send(
+        this.dependencies.serializableReader,
+        "leases",
+        bytes,
+        context,
+        reply,
+      );
     });
 
   /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
-  #withAccess(wanted: LeaseAccess, context: CallContext, reply: Reply, next: () => RoutedCall): RoutedCall {
+  #withAccess(wanted: LeaseAccess, context: CallContext, reply: Reply, next: () => Abandonable): Abandonable {
     if (context.caller === undefined) return next();
     const { calls, linearizableReader } = this.dependencies;
-    const call = calls.begin("lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
+    return calls.send(linearizableReader, "lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
       if (outcome.kind === "failed") reply(outcome);
       else next();
     });
-    linearizableReader.tell(call);
-    return call;
   }
 
-  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, reply: Reply): RoutedCall {
-    const call = this.dependencies.calls.begin(kind, bytes, context, reply);
-    this.dependencies.proposer.tell(call);
-    return call;
+  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, reply: Reply): Abandonable {
+    return this.dependencies.calls.send(this.dependencies.proposer, kind, bytes, context, reply);
   }
 
-  #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, reply: Reply): RoutedCall {
-    const call = this.dependencies.calls.begin(kind, bytes, context, reply);
-    this.dependencies.leaseReader.tell(call);
-    return call;
+  #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, reply: Reply): Abandonable {
+    return this.dependencies.calls.send(this.dependencies.leaseReader, kind, bytes, context, reply);
   }
 }

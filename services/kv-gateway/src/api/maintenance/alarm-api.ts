@@ -17,13 +17,8 @@ export class AlarmApi {
   readonly alarm: ApiMethod = (bytes, context, reply) =>
     this.dependencies.calls.checked(context, reply, () => {
       const { calls, proposer, linearizableReader } = this.dependencies;
-      if (decodeAlarmQuery(bytes).action === "get") {
-        const call = calls.begin("alarms", bytes, context, reply);
-        linearizableReader.tell(call);
-        return call;
-      }
-      const call = calls.begin("alarm", bytes, context, reply);
-      proposer.tell(call);
-      return call;
+      return decodeAlarmQuery(bytes).action === "get"
+        ? calls.send(linearizableReader, "alarms", bytes, context, reply)
+        : calls.send(proposer, "alarm", bytes, context, reply);
     });
 }

@@ -14,10 +14,8 @@ import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import type { NodeQueries } from "../../routing/node-queries";
-import type { Reply } from "../api-calls";
-import type { ApiMethod, CallContext } from "../../call/api-method";
-import { fail, isReadable, lacksLeader } from "../request-checks";
-import { definite } from "../../call/request-failure";
+import { type Reply, type ApiMethod, type CallContext, fail } from "../../call/api-method";
+import { isReadable, lacksLeader } from "../api-calls";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
 
 export interface MaintenanceApiOptions {
@@ -73,8 +71,7 @@ export class MaintenanceApi {
     const { action, version } = etcdserverpb.DowngradeRequest.decode(request);
     if (action !== etcdserverpb.DowngradeRequest.DowngradeAction.CANCEL) {
       const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
-      fail(reply, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
-      return undefined;
+      return fail(reply, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
     }
     return this.#tellStatus(encodeNoDowngrade, context, reply);
   };
@@ -227,11 +224,11 @@ function settle(answer: NodeAnswer, reply: Reply): void {
   if (answer.kind === "refused") {
     const { reason } = answer.refusal;
     if (reason === "overloaded") fail(reply, "too-many-requests");
-    else reply({ kind: "failed", failure: definite("internal", `the member refused: ${reason}`) });
+    else fail(reply, "internal", `the member refused: ${reason}`);
     return;
   }
   const [result] = answer.results;
   if (result === undefined) return fail(reply, "member-unreachable");
   if (result.ok) reply({ kind: "ok", bytes: result.bytes });
-  else reply({ kind: "failed", failure: definite(result.failure.code, result.failure.detail) });
+  else fail(reply, result.failure.code, result.failure.detail);
 }

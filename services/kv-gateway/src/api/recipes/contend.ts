@@ -10,8 +10,7 @@ import {
 import type { LeaseId } from "@quorate/lease";
 import type { FailureCode } from "../../call/request-failure";
 import type { Deletions } from "./deletions";
-import { RecipeError } from "./recipe-error";
-import type { Caller, RecipeStore } from "./recipe-store";
+import { RecipeError, type Caller, type RecipeStore } from "./recipe-store";
 
 export interface ContendRequest {
   /** The name of the lock or the election. */

@@ -1,9 +1,8 @@
 import { decodeMessage, etcdserverpb, signedId } from "@quorate/wire";
 import type { WatchApi } from "../watch/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
-import { createRequest } from "./create-request";
-import { RecipeError } from "./recipe-error";
-import { untilOver } from "./recipe-store";
+import { createRequest } from "./wire-messages";
+import { RecipeError, untilOver } from "./recipe-store";
 
 interface Waiter {
   readonly resolve: () => void;

@@ -4,13 +4,12 @@ import type { LeaseId } from "@quorate/lease";
 import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import type { StreamMethod } from "../../call/stream-method";
+import type { WatchApi } from "../watch/watch-api";
 import { contend, withdraw, type ContendDependencies } from "./contend";
 import { LeaderObservation } from "./leader-observation";
 import type { RecipeCalls } from "./recipe-calls";
-import { RecipeError } from "./recipe-error";
-import { leaseOf } from "./recipe-store";
+import { RecipeError, leaseOf } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
-import type { WatchApi } from "../watch/watch-api";
 
 export interface ElectionApiDependencies extends ContendDependencies {
   readonly calls: RecipeCalls;

@@ -13,7 +13,7 @@ import type { CallContext, WatchableRanges } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { WatchApi } from "../watch/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
-import { createRequest } from "./create-request";
+import { createRequest } from "./wire-messages";
 
 /** An event with the header that the observer gets. */
 export interface ObservedEvent extends LeaderEvent {

@@ -1,10 +1,9 @@
 import type { Clock } from "@quorate/base";
 import { DecodeError, decodeMessage } from "@quorate/wire";
-import type { ApiCalls, Reply } from "../api-calls";
-import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import type { ApiCalls } from "../api-calls";
+import type { Reply, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
-import { RecipeError } from "./recipe-error";
-import type { Caller, RecipeStore } from "./recipe-store";
+import { RecipeError, type Caller, type RecipeStore } from "./recipe-store";
 
 export interface RecipeCallsOptions {
   /** Calls that may run at once. Most of them wait for another contender. One more fails with "too many requests". */

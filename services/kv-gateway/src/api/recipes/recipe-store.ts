@@ -17,8 +17,34 @@ import { decodeMessage, etcdserverpb, signedId } from "@quorate/wire";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import type { KvApi } from "../kv/kv-api";
 import type { LeaseApi } from "../lease/lease-api";
-import type { RequestFailure } from "../../call/request-failure";
-import { isTemporary, RecipeError } from "./recipe-error";
+import { type RequestFailure, definite, type FailureCode } from "../../call/request-failure";
+
+/** A call of a lock or election failed. */
+export class RecipeError extends Error {
+  override readonly name = "RecipeError";
+
+  constructor(readonly failure: RequestFailure) {
+    super(`Cannot answer: ${failure.code}`);
+  }
+
+  static of(code: FailureCode): RecipeError {
+    return new RecipeError(definite(code));
+  }
+}
+
+/** Failures that a later attempt may not have. */
+const TEMPORARY: ReadonlySet<FailureCode> = new Set<FailureCode>([
+  "timeout",
+  "timeout-leader-failed",
+  "timeout-connection-lost",
+  "no-leader",
+  "too-many-requests",
+]);
+
+/** Returns whether a later attempt may succeed. */
+export function isTemporary(error: unknown): boolean {
+  return error instanceof RecipeError && TEMPORARY.has(error.failure.code);
+}
 
 /** The caller of a lock or election method. */
 export interface Caller {

@@ -1,5 +1,6 @@
 import type { KeyValue, ResponseHeader } from "@quorate/client";
-import { wireId, type etcdserverpb, type mvccpb } from "@quorate/wire";
+import { wireId, type etcdserverpb, type mvccpb, type WatchRequest } from "@quorate/wire";
+import type { KeyRange, Revision } from "@quorate/mvcc";
 
 export function wireHeader(header: ResponseHeader): etcdserverpb.ResponseHeader.$Properties {
   const { clusterId, memberId, revision, term } = header;
@@ -9,4 +10,24 @@ export function wireHeader(header: ResponseHeader): etcdserverpb.ResponseHeader.
 export function wireKeyValue(keyValue: KeyValue): mvccpb.KeyValue.$Properties {
   const { key, value, createRevision, modRevision, version, lease } = keyValue;
   return { key, value, createRevision, modRevision, version, lease: wireId(lease) };
+}
+
+/** Makes the request for a watcher of plain events. */
+export function createRequest(
+  watchId: bigint,
+  range: KeyRange,
+  startRevision: number,
+  { noPut = false }: { readonly noPut?: boolean } = {},
+): WatchRequest {
+  return {
+    kind: "create",
+    range,
+    startRevision: startRevision as Revision,
+    watchId,
+    prevKv: false,
+    progressNotify: false,
+    fragment: false,
+    noPut,
+    noDelete: false,
+  };
 }

@@ -1,4 +1,4 @@
-import { fragmentsOf } from "./fragments";
+import { fragmentsOf } from "./large-revision";
 
 const sizes = (lengths: readonly number[], bytesMax: number): number[][] =>
   fragmentsOf(

@@ -3,7 +3,7 @@ import type { NodeStatus } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { LeaderAt, LeaderReport } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
-import { LeaderProbe } from "./leader-probe";
+import { LeaderProbe } from "./watch-api";
 
 const leaderAt = (member: bigint, term: number): LeaderAt => ({ member, term }) as unknown as LeaderAt;
 

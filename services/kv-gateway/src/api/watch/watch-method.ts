@@ -1,15 +1,7 @@
 import { DecodeError, decodeWatchRequest, type WatchRequest } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
-import type { StreamCall, StreamMethod } from "../../call/stream-method";
+import { type StreamMethod, ENDED } from "../../call/stream-method";
 import type { WatchApi } from "./watch-api";
-
-/** The call of a stream that ended while it was opened. */
-const ENDED: StreamCall = {
-  receive: () => undefined,
-  endOfRequests: () => undefined,
-  drained: () => undefined,
-  cancel: () => undefined,
-};
 
 /** `Watch.Watch`: a stream with any number of watchers. */
 export function watchMethod(api: WatchApi): StreamMethod {

@@ -10,14 +10,13 @@ import {
   type WatchOrigin,
   type WatchRequest,
 } from "@quorate/wire";
+import { SharedMessages } from "@quorate/grpc";
 import { goErrorText, statusOf } from "../../call/status";
 import type { WatchableRanges } from "../../call/api-method";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { AnswerBudget } from "../answer-budget";
-import { SharedMessages } from "@quorate/grpc";
-import { fragmentsOf } from "./fragments";
-import { LargeRevision } from "./large-revision";
+import { fragmentsOf, LargeRevision } from "./large-revision";
 import { WaitingLine, type Wait } from "./waiting-line";
 
 /** Receives the responses of a stream. */

@@ -1,10 +1,9 @@
-import { ListenError } from "@quorate/service";
 import { connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { once } from "node:events";
+import { ListenError } from "@quorate/service";
 import { testPort } from "../../../testing/test-port";
-import type { ClientPort, ClientPortOptions } from "./client-port";
-import { sniffProtocol } from "./protocol-sniffer";
+import { type ClientPort, type ClientPortOptions, sniffProtocol } from "./client-port";
 
 describe("sniffProtocol", () => {
   it.each([

@@ -2,9 +2,8 @@ import { createServer, type AddressInfo, type Server, type Socket } from "node:n
 import { startTimer } from "@quorate/base";
 import { listenOn, type Logger } from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
+import { PREFACE, refuseConnection } from "@quorate/grpc";
 import type { ConnectionLimits } from "../../middleware/limits/connection-limits";
-import { sniffProtocol, type SniffedProtocol } from "./protocol-sniffer";
-import { refuseAtLimit } from "./refuse-at-limit";
 
 export interface ClientPortOptions {
   /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
@@ -149,4 +148,39 @@ export class ClientPort implements AsyncDisposable {
 function refuse(socket: Socket, response = ""): void {
   socket.on("error", () => socket.destroy());
   socket.end(response, () => socket.destroy());
+}
+
+export type SniffedProtocol = "http1" | "http2" | "tls";
+
+const TLS_HANDSHAKE = 0x16;
+
+/**
+ * Detects the protocol from the first bytes of a client. Anything that is neither TLS nor HTTP/2 counts as HTTP/1, whose parser
+ * answers 400 to invalid bytes.
+ *
+ * @param start Everything received so far.
+ * @returns `undefined` while more bytes are needed. HTTP/2 needs its whole preface of 24 bytes.
+ */
+export function sniffProtocol(start: Uint8Array): SniffedProtocol | undefined {
+  if (start[0] === TLS_HANDSHAKE) return "tls";
+  const common = Math.min(start.length, PREFACE.length);
+  if (PREFACE.compare(start, 0, common, 0, common) !== 0) return "http1";
+  return common < PREFACE.length ? undefined : "http2";
+}
+
+const REASON = "too many connections";
+const HTTP1_ANSWER = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Length: ${REASON.length + 1}\r\n\r\n${REASON}\n`;
+/** The time that a refused client has to read why. */
+const ANSWER_MS = 1000;
+
+/** Tells a client that the gateway has too many connections, and closes its own. A handshake of TLS would cost too much for that. */
+export function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
+  socket.on("error", () => socket.destroy());
+  if (protocol === "tls") return void socket.destroy();
+  const closing = startTimer(ANSWER_MS, () => socket.destroy());
+  socket.once("close", () => closing.cancel());
+  // Unread bytes of the client would make the system drop the answer.
+  socket.on("end", () => socket.destroy()).resume();
+  if (protocol === "http2") refuseConnection(socket, REASON);
+  else socket.end(HTTP1_ANSWER);
 }

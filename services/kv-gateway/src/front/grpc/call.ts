@@ -8,14 +8,16 @@ import {
   trailersOf,
   GrpcCode,
   type GrpcStatus,
+  invalidTimeoutText,
+  timeoutMsOf,
+  firstValue,
 } from "@quorate/grpc";
+import { tokenOf } from "@quorate/tokens";
 import { definite, type RequestFailure } from "../../call/request-failure";
-import type { CallMeter } from "../../middleware/metrics/call-meter";
+import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
-import { grpcStatusOf } from "../../call/status";
-
-/** Called for each call that failed. */
-export type FailureListener = (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
+import { grpcStatusOf, type FailureListener } from "../../call/status";
+import type { CallContext } from "../../call/api-method";
 
 export interface GrpcCallOptions {
   /** `etcdserverpb.KV/Range` */
@@ -168,4 +170,20 @@ export class GrpcCall implements IncompleteRequest {
     this.#deadline?.cancel();
     this.dependencies.meter.end(this.#startedAt, code);
   }
+}
+
+/** The largest message that a gRPC client can be configured to accept. A client with a lower limit refuses the answer itself. */
+export const SEND_BYTES_MAX = 2 ** 31 - 1;
+
+/** Reads the deadline, the token and the other options of a call. @returns An error text if a header is malformed. */
+export function contextOf(headers: IncomingHttpHeaders): CallContext | string {
+  const timeout = firstValue(headers["grpc-timeout"]);
+  const timeoutMs = timeoutMsOf(timeout);
+  if (timeoutMs === undefined) return invalidTimeoutText(timeout);
+  const requireLeader = headers["hasleader"] === "true";
+  const traceparent = firstValue(headers["traceparent"]);
+
+  // Some clients send it twice, and Node joins the two. etcd takes the first one.
+  const token = tokenOf(firstValue(headers["token"])?.split(",")[0] ?? headers.authorization);
+  return { timeoutMs, requireLeader, answerBytesMax: SEND_BYTES_MAX, traceparent, token };
 }

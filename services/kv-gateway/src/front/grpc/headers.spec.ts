@@ -1,4 +1,4 @@
-import { contextOf } from "./headers";
+import { contextOf } from "./call";
 
 describe("headers of gRPC", () => {
   it.each([

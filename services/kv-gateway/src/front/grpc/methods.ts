@@ -1,11 +1,10 @@
 import { returnMemory, type ChunkPool } from "@quorate/base";
+import { type Http2Stream, MessageWriter, framed, prefixOf } from "@quorate/grpc";
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
 import type { AnswerParts } from "../../call/answer-parts";
-import type { GrpcCall } from "./call";
-import { type Http2Stream, MessageWriter, framed, prefixOf } from "@quorate/grpc";
-import { SEND_BYTES_MAX } from "./headers";
+import { type GrpcCall, SEND_BYTES_MAX } from "./call";
 
 /** Runs one call of a method. */
 export type GrpcMethod = (call: GrpcCall, stream: Http2Stream, context: CallContext) => void;

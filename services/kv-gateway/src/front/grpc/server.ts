@@ -17,13 +17,11 @@ import {
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
 import { definite, type RequestFailure } from "../../call/request-failure";
-import type { CallMeter } from "../../middleware/metrics/call-meter";
-import type { CallMeters } from "../../middleware/metrics/call-meters";
+import type { CallMeter, CallMeters } from "../../middleware/metrics/call-meters";
 import { HEADERS_MS, type IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
-import { grpcStatusOf } from "../../call/status";
-import { GrpcCall, type FailureListener } from "./call";
-import { contextOf } from "./headers";
+import { grpcStatusOf, type FailureListener } from "../../call/status";
+import { GrpcCall, contextOf } from "./call";
 import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 
 export interface GrpcServerOptions {
@@ -177,8 +175,13 @@ export class GrpcServer implements AsyncDisposable {
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
       { ...dependencies, stream, headers, meter },
     );
-    const named = certifiedName === undefined ? context : { ...context, certifiedName };
-    served.run(call, stream, { ...named, client, timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS });
+
+    served.run(call, stream, {
+      ...context,
+      certifiedName,
+      client,
+      timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS,
+    });
   }
 
   /** The texts are grpc-go's. */

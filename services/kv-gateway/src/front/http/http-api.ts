@@ -6,22 +6,24 @@ import {
   pageHandler,
   probePages,
   type StopNotice,
+  answer,
+  METRICS_CONTENT_TYPE,
+  answerJson,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
+import { utf8 } from "@quorate/base";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
-import type { FailureListener } from "../grpc/call";
+import type { FailureListener } from "../../call/status";
 import { HealthChecks } from "../../monitoring/health-checks";
 import type { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
-import { apiHandler } from "./api-handler";
-import { metricsPage } from "./metrics-page";
-import type { BodyLimits } from "./request-body";
-import { rpcRoutes } from "./rpc-routes";
-import { versionPage } from "./version-page";
+import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
+import { apiHandler, rpcRoutes } from "./rpc-routes";
+import type { BodyLimits } from "./request";
 
 export interface HttpApiOptions {
   readonly homeMember: MemberId | undefined;
@@ -129,3 +131,20 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     stop: () => rpcs.stop(),
   };
 }
+
+/** `/metrics`, for Prometheus. @param more Returns further metrics. */
+export function metricsPage(metrics: Pick<GatewayMetrics, "collect">, more: () => string): HttpHandler {
+  return (_request, response) =>
+    metrics.collect((text) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(text + more())));
+}
+
+const VERSIONS = utf8(
+  JSON.stringify({
+    etcdserver: ETCD_COMPATIBLE_VERSION,
+    etcdcluster: ETCD_CLUSTER_VERSION,
+    storage: ETCD_STORAGE_VERSION,
+  }),
+);
+
+/** `/version`: the etcd versions that clients may assume. Each part must be a plain integer, because Patroni parses them. */
+export const versionPage: HttpHandler = (_request, response) => answerJson(response, 200, VERSIONS);

@@ -6,12 +6,11 @@ import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import { statusOf } from "../../call/status";
-import type { CallMeter } from "../../middleware/metrics/call-meter";
+import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { beginStream, httpStatusOf } from "./answer";
-import { contextOf } from "./call-context";
+import { contextOf, type RouteDependencies } from "./request";
 import { JsonSplitter, JsonStreamError } from "./json-splitter";
-import type { RouteDependencies } from "./route";
 
 /** How long a client may still send after the stream ended, in milliseconds. */
 const LINGER_MS = 5000;

@@ -1,18 +1,14 @@
 import { answerJson, type HttpHandler, type HttpResponse } from "@quorate/service";
 import { rpcSchemaOf } from "@quorate/wire";
-import type { ApiMethod, CallContext } from "../../call/api-method";
-import { limited } from "../../call/limited-method";
+import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
-import { statusOf } from "../../call/status";
-import type { FailureListener } from "../grpc/call";
-import { metered } from "../../middleware/metrics/call-meter";
+import { statusOf, type FailureListener } from "../../call/status";
+import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
-import { contextOf } from "./call-context";
-import { readBody, type BodyResult } from "./request-body";
-import type { RouteDependencies } from "./route";
+import { contextOf, readBody, type RouteDependencies } from "./request";
 
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
@@ -25,18 +21,25 @@ export function unaryRoute(
   { failed, meters, limits, messageBytesMax, incomplete }: RouteDependencies,
 ): HttpHandler {
   const call = metered(jsonMethod(limited(method, messageBytesMax), rpcSchemaOf(name)), meters.ofRpc(name));
-  const refusing: ApiMethod = (_request, _context, reply) => void reply(tooLarge(limits.bytesMax));
-  const refused = metered(refusing, meters.ofRpc(name));
+  const tooLarge = `http: request body larger than max (${limits.bytesMax} bytes)`;
+  const refused = metered(
+    (_request, _context, reply) => fail(reply, "message-too-large", tooLarge),
+    meters.ofRpc(name),
+  );
   return (request, response) => {
     const context = contextOf(request);
     readBody(request, limits, incomplete, (body) => {
-      const outcomeListener = (outcome: CallOutcome): void => show(response, name, outcome, failed);
+      const reply = (outcome: CallOutcome): void => show(response, name, outcome, failed);
       if (body === "gone") return;
       if (body === "too-late") return answerTooLate(response);
-      if (body === "too-many") return outcomeListener(tooMany());
-      if (typeof context === "string") return outcomeListener(malformed(context));
-      if (body === "too-large") return void refused(new Uint8Array(0), context, outcomeListener);
-      run(call, body, context, response, outcomeListener);
+      if (body === "too-many") return fail(reply, "too-many-requests");
+      if (typeof context === "string") return fail(reply, "malformed", context);
+      if (body === "too-large") return void refused(new Uint8Array(0), context, reply);
+      const pending = call(body, { ...context, takesParts: true, answerBytesMax: Infinity }, reply);
+      if (pending === undefined) return;
+      response.on("close", () => {
+        if (!response.writableEnded) pending.abandon();
+      });
     });
   };
 }
@@ -45,20 +48,6 @@ export function unaryRoute(
 export function unimplementedFailure(name: string): RequestFailure {
   const [service, method] = name.split("/");
   return definite("unimplemented", `unknown method ${method} for service ${service}`);
-}
-
-function run(
-  call: ApiMethod,
-  body: Exclude<BodyResult, string>,
-  context: CallContext,
-  response: HttpResponse,
-  reply: (outcome: CallOutcome) => void,
-): void {
-  const pending = call(body, { ...context, takesParts: true, answerBytesMax: Infinity }, reply);
-  if (pending === undefined) return;
-  response.on("close", () => {
-    if (!response.writableEnded) pending.abandon();
-  });
 }
 
 function show(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
@@ -82,19 +71,6 @@ function sendText(response: HttpResponse, json: JsonText): void {
     else response.once("drain", next);
   };
   next();
-}
-
-function tooLarge(bytesMax: number): CallOutcome {
-  const text = `http: request body larger than max (${bytesMax} bytes)`;
-  return { kind: "failed", failure: definite("message-too-large", text) };
-}
-
-function tooMany(): CallOutcome {
-  return { kind: "failed", failure: definite("too-many-requests") };
-}
-
-function malformed(text: string): CallOutcome {
-  return { kind: "failed", failure: definite("malformed", text) };
 }
 
 /** Closes the connection: the rest of the body may still come, so it can't take another request. */

@@ -1,13 +1,11 @@
-import { rpcSchemaOf, type ApiService, type RpcSchema } from "@quorate/wire";
+import { rpcSchemaOf, type ApiService, type RpcSchema, fieldsByMessage, type BatchCall } from "@quorate/wire";
 import { batchOperation } from "../../middleware/audit/described-operations";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
-import { guardedMethod } from "../../middleware/auth/guarded-method";
 import type { Login } from "../../middleware/auth/login";
-import type { Permission } from "../../middleware/auth/permissions";
-import type { ApiMethod } from "../../call/api-method";
-import { limited } from "../../call/limited-method";
-import { limitedOperations, natsSubjectOf, type Apis } from "../../operations/operations";
-import type { KvApi } from "../../api/kv/kv-api";
+import { type ApiMethod, limited } from "../../call/api-method";
+import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
+import type { Gateway } from "../../gateway";
+import { checkedMethod } from "../../operations/methods";
 import { batchMethod } from "./batch-method";
 
 /** One method of the NATS API: `quorate.<cluster>.<service>.<method>`. */
@@ -19,6 +17,9 @@ export interface NatsMethod {
   readonly json: Pick<RpcSchema, "request" | "response"> | undefined;
 }
 
+/** NATS only, so no proto file declares it as an operation. */
+const BATCH = "quorate.KV/Batch";
+
 /**
  * Returns everything that is served over NATS.
  *
@@ -27,32 +28,40 @@ export interface NatsMethod {
  * @param audit As for `apiMethods`.
  */
 export function natsMethods(
-  apis: Apis,
+  gateway: Gateway,
   login: Login | undefined,
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
-  const audited = (name: string, method: ApiMethod): ApiMethod => audit?.method(name, method) ?? method;
-  const guarded = (name: string, permission: Permission, method: ApiMethod): ApiMethod =>
-    audited(name, login === undefined ? method : guardedMethod(permission, method, login));
-  const methods = Object.entries(limitedOperations(apis.rates)).flatMap(([name, operation]): NatsMethod[] => {
+  const { kv, rates } = gateway;
+  const methods = Object.entries(OPERATIONS).flatMap(([name, operation]): NatsMethod[] => {
     const subject = natsSubjectOf(name, operation);
     const call = operation.natsCall ?? operation.call;
     if (subject === undefined || call === undefined) return [];
     const [service, method] = subject.split(".") as [ApiService, string];
-    return [
-      {
-        service,
-        method,
-        call: limited(guarded(name, operation.permission, call(apis)), messageBytesMax),
-        json: rpcSchemaOf(name),
-      },
-    ];
+    const checked = checkedMethod(
+      name,
+      operation.permission,
+      rates.method(name, call(gateway)),
+      login,
+      audit,
+    );
+    return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name) }];
   });
-  // NATS only, so no proto file declares it as an operation.
-  const kv: Pick<KvApi, "methodOf"> = {
-    methodOf: (kind) => audited(batchOperation(kind), apis.kv.methodOf(kind)),
+  const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
+    const audited = audit?.method(batchOperation(kind), kv.methodOf(kind)) ?? kv.methodOf(kind);
+    return rates.method(BATCH, limited(audited, messageBytesMax));
   };
-  const batch = guarded("quorate.KV/Batch", "keys", batchMethod(kv, messageBytesMax, apis.rates));
+  const batch = checkedMethod(BATCH, "keys", batchMethod(inBatch), login, audit);
   return [...methods, { service: "kv", method: "batch", call: batch, json: undefined }];
+}
+
+/**
+ * Returns what discovery announces of a service: the fields of each request, by the name of its message, and of the messages in it. A
+ * newer client sends a new field only if all gateways know it.
+ */
+export function requestFieldsOf(methods: readonly NatsMethod[]): Readonly<Record<string, string>> {
+  const requests = methods.flatMap(({ json }) => (json === undefined ? [] : [json.request]));
+  const fields = Object.entries(fieldsByMessage(requests));
+  return Object.fromEntries(fields.map(([message, names]) => [message, names.join(" ")]));
 }

@@ -1,9 +1,5 @@
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/wire";
-import type { ApiMethod } from "../../call/api-method";
-import type { RequestRates } from "../../middleware/limits/request-rates";
-import type { KvApi } from "../../api/kv/kv-api";
-import { limited } from "../../call/limited-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { type ApiMethod, fail } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { statusOf } from "../../call/status";
 
@@ -11,22 +7,13 @@ import { statusOf } from "../../call/status";
  * Answers `kv.batch`: many independent calls in one message. Each is validated, sent and answered like a single call. The answer to
  * the message waits for all of them.
  */
-export function batchMethod(
-  api: Pick<KvApi, "methodOf">,
-  messageBytesMax: number,
-  rates?: RequestRates,
-): ApiMethod {
-  const methodOf = (kind: BatchCall["kind"]): ApiMethod => {
-    const method = limited(api.methodOf(kind), messageBytesMax);
-    return rates?.method("quorate.KV/Batch", method) ?? method;
-  };
+export function batchMethod(methodOf: (kind: BatchCall["kind"]) => ApiMethod): ApiMethod {
   return (request, context, reply) => {
     let calls: readonly BatchCall[];
     try {
       calls = decodeBatchRequest(request);
     } catch (error) {
-      reply({ kind: "failed", failure: definite("malformed", (error as Error).message) });
-      return undefined;
+      return fail(reply, "malformed", (error as Error).message);
     }
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;
@@ -56,9 +43,7 @@ function keptAnswerOf(outcome: CallOutcome): BatchAnswer {
 }
 
 function answerOf(outcome: CallOutcome): BatchAnswer {
-  return outcome.kind === "ok" ? { ok: true, bytes: outcome.bytes } : errorOf(outcome.failure);
-}
-
-function errorOf(failure: RequestFailure): BatchAnswer {
+  if (outcome.kind === "ok") return { ok: true, bytes: outcome.bytes };
+  const { failure } = outcome;
   return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome };
 }

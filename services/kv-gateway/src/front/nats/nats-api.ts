@@ -6,24 +6,31 @@ import {
   type ServiceEndpoint,
   type ServiceHandle,
   type Transport,
+  takesParts,
+  serviceErrorHeaders,
 } from "@quorate/transport";
 import { SERVICE_NAME, SERVICE_QUEUE, type ApiService, type Subjects } from "@quorate/wire";
-import { invalidTimeoutText, timeoutMsOf, type GrpcStatus } from "@quorate/grpc";
+import { invalidTimeoutText, timeoutMsOf } from "@quorate/grpc";
 import { QUORATE_VERSION } from "@quorate/service";
 import { tokenOf } from "@quorate/tokens";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { inboxOf } from "../../call/client-origin";
 import { definite, type RequestFailure } from "../../call/request-failure";
-import { unquotedText } from "../../call/unquoted-text";
+import { unquotedText, statusOf, type FailureListener } from "../../call/status";
 import type { CallOutcome } from "../../call/routed-call";
-import { statusOf } from "../../call/status";
 import { retryAfter } from "../http/answer";
 import { jsonMethod } from "../../call/json-method";
-import type { NatsMethod } from "./api-methods";
-import { CONTENT_TYPE_NAMES, contentTypeOf } from "./content-type";
-import { callerOf, type NatsCaller } from "./nats-caller";
-import { requestFieldsOf } from "./request-fields";
+import { type NatsMethod, requestFieldsOf } from "./api-methods";
 import { endlessAnswer, unsendableAnswer } from "./unsendable-answer";
+
+/** The sender of a request, as far as its answer needs it. */
+export interface NatsCaller {
+  readonly reply: string;
+  /** False: a plain NATS client, which takes an answer in one message only. */
+  readonly takesParts: boolean;
+  /** Counts the request as failed, for service discovery. */
+  readonly countError: (why: string) => void;
+}
 
 export interface NatsApiDependencies {
   readonly transport: Transport;
@@ -32,7 +39,7 @@ export interface NatsApiDependencies {
   readonly subjects: Subjects;
   readonly methods: readonly NatsMethod[];
   /** Called for each call that failed. */
-  readonly failed: (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
+  readonly failed: FailureListener;
 }
 
 /** All gateways of a cluster share the calls in this queue group. */
@@ -94,9 +101,10 @@ export class NatsApi {
       if (method.service === service) handlers.set(method.method, this.#handlerOf(method));
     }
     return (message, countError) => {
-      const caller = callerOf(message, countError);
+      const { reply } = message;
       // Without a reply subject the caller could not tell a failed call from a lost one, so it is not carried out.
-      if (caller === undefined) return;
+      if (reply === undefined) return;
+      const caller = { reply, takesParts: takesParts(message), countError };
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
       const handler = handlers.get(method);
       if (handler !== undefined) return handler(message, caller);
@@ -135,15 +143,15 @@ export class NatsApi {
     }
     const token = tokenOf(headerOf(message.headers, "authorization"));
     const { wholeBytesMax } = this.dependencies.transport;
-    const base: CallContext = {
+    const context: CallContext = {
       timeoutMs,
       requireLeader,
       client: { protocol: "nats", address: inboxOf(caller.reply) },
-      ...(json === undefined ? {} : { json: json.options }),
-      ...(token === undefined ? {} : { token }),
-      ...(caller.takesParts || wholeBytesMax === undefined ? {} : { answerBytesMax: wholeBytesMax }),
+      json: json?.options,
+      token,
+      traceparent,
+      answerBytesMax: caller.takesParts ? undefined : wholeBytesMax,
     };
-    const context = traceparent === undefined ? base : { ...base, traceparent };
     // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The payload may be a Buffer, and
     // `slice` would not copy that.
     call(new Uint8Array(message.payload), context, (outcome) =>
@@ -159,8 +167,7 @@ export class NatsApi {
       const isPlain = !caller.takesParts && bytesMax !== undefined;
       return this.#fail(name, caller, isEndless && isPlain ? endlessAnswer(bytesMax) : outcome.failure);
     }
-    const options = { whole: !caller.takesParts, ...(headers === undefined ? {} : { headers }) };
-    const isSent = transport.publish(caller.reply, outcome.bytes, options);
+    const isSent = transport.publish(caller.reply, outcome.bytes, { whole: !caller.takesParts, headers });
     if (isSent || transport.status !== "connected") return;
     this.#fail(name, caller, unsendableAnswer(name, outcome.bytes.length, bytesMax));
   }
@@ -169,12 +176,14 @@ export class NatsApi {
     const status = statusOf(failure);
     this.dependencies.failed(name, status, failure.unknownOutcome);
     caller.countError(`${name}: ${unquotedText(status.message)}`);
-    const error = {
-      "Nats-Service-Error-Code": String(status.code),
-      "Nats-Service-Error": headerText(status.message),
+    const headers = {
+      ...serviceErrorHeaders({
+        code: status.code,
+        message: headerText(status.message),
+        unknownOutcome: failure.unknownOutcome,
+      }),
       ...(status.retryMs !== undefined && { "Retry-After": retryAfter(status.retryMs) }),
     };
-    const headers = failure.unknownOutcome ? { ...error, "Quorate-Outcome": "unknown" } : error;
     this.dependencies.transport.publish(caller.reply, EMPTY_BYTES, { headers });
   }
 }
@@ -182,4 +191,24 @@ export class NatsApi {
 /** Makes one line of a text, which may quote a client's request. */
 function headerText(text: string): string {
   return text.replace(/[\r\n]+/g, " ").toWellFormed();
+}
+
+/** The encoding of a request and of its answer. In "text-json" bytes are text, in "json" they are base64 as in etcd. */
+export type ContentType = "protobuf" | "json" | "text-json";
+
+const CONTENT_TYPES: Readonly<Record<string, ContentType>> = {
+  "application/json": "json",
+  "text/json": "text-json",
+  "application/protobuf": "protobuf",
+  "application/x-protobuf": "protobuf",
+};
+
+/** The supported types, for error texts. */
+export const CONTENT_TYPE_NAMES = Object.keys(CONTENT_TYPES).join(", ");
+
+/** Returns the type in the headers. The default is protobuf; `undefined`: the type is not supported. */
+export function contentTypeOf(headers: Headers | undefined): ContentType | undefined {
+  const value = headerOf(headers, "content-type");
+  if (value === undefined) return "protobuf";
+  return CONTENT_TYPES[value.split(";", 1)[0]!.trim().toLowerCase()];
 }

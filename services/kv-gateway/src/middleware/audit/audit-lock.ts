@@ -3,7 +3,6 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ListenError, listenOn } from "@quorate/service";
-import { AuditLogError } from "./audit-log-error";
 
 /** A longer path can't be one of a unix socket on all systems. */
 const SOCKET_PATH_BYTES_MAX = 100;
@@ -34,4 +33,14 @@ function lockPathOf(path: string): string {
   const beside = `${path}.lock`;
   if (Buffer.byteLength(beside) <= SOCKET_PATH_BYTES_MAX) return beside;
   return join(tmpdir(), `quorate-audit-${createHash("sha256").update(path).digest("hex").slice(0, 16)}.lock`);
+}
+
+/** The audit log can't be used, so the gateway doesn't start: it would serve requests without a record. */
+export class AuditLogError extends Error {
+  override readonly name = "AuditLogError";
+  readonly code = "audit-log";
+
+  constructor(path: string, reason: string, options?: ErrorOptions) {
+    super(`Cannot write the audit log ${path}: ${reason}`, options);
+  }
 }

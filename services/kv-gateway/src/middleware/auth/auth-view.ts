@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer } from "@quorate/base";
-import { AccessControl, authVersionOf, decodeAuth, encodeAuth, NO_AUTH } from "@quorate/auth";
+import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
 import { decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
@@ -173,7 +173,7 @@ export class AuthView {
       startedAt,
       deadline: startedAt + timeoutMs,
       reply: (outcome) => {
-        if (outcome.kind === "failed") return reply(this.#failed(outcome.failure));
+        if (outcome.kind === "failed") return reply(outcome.failure);
         let told: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
         try {
           const { header, state: row } = decodeMessage(
@@ -198,13 +198,6 @@ export class AuthView {
       },
     });
     this.dependencies[reader].tell(call);
-  }
-
-  /** A member of a build without users can't read the question. No user can be added while there is such a member. */
-  #failed(failure: RequestFailure): AuthSnapshot | RequestFailure {
-    if (failure.isUnknownToMember !== true) return failure;
-    if (this.#access === undefined) this.#note(new AccessControl(NO_AUTH), encodeAuth(NO_AUTH));
-    return this.#hasNoUsers ? { access: this.#access!, header: {} } : failure;
   }
 
   #note(access: AccessControl, row: Uint8Array): void {

@@ -13,9 +13,8 @@ import type { CallContext } from "../../call/api-method";
 import { apiMethods } from "../../operations/methods";
 import { OPERATIONS } from "../../operations/operations";
 import type { StreamSink } from "../../call/stream-method";
-import { refuse } from "../../../testing/scripted-node";
 import { testGateway } from "../../../testing/test-gateway";
-import { guardedMethod } from "./guarded-method";
+import { guardedMethod } from "./guards";
 import type { Permission } from "./permissions";
 
 const key = utf8("a");
@@ -157,12 +156,6 @@ describe("a new watch", () => {
       return bench.watch(ANN).got(1100);
     });
     expect(answers).toEqual([["created"], [], []]);
-  });
-
-  it("is served by members of a build without users", () => {
-    const bench = new Bench(undefined);
-    for (const node of bench.parts.nodes) node.read = () => refuse("malformed", 0, undefined);
-    expect(bench.watch(NOBODY).got()).toEqual(["created"]);
   });
 
   it("shares its read with all others that wait, and no more requests are read meanwhile", () => {

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { systemClock, type Clock, type Instant } from "@quorate/base";
 import type { LimitListener } from "./limit-counters";
+import { readFileSync } from "node:fs";
 
 export interface ConnectionLimitsOptions {
   /** The most connections at once. */
@@ -110,5 +111,24 @@ export class ConnectionLimits {
     this.#refused += 1;
     socket.once("close", () => (this.#refused -= 1));
     return "refused";
+  }
+}
+
+/** The part of a process's files that client connections may take. The rest is for the store, the broker and other members. */
+const CONNECTIONS_SHARE = 0.75;
+
+/** Returns how many connections the process can serve, by the files that the system lets it open. */
+export function connectionsWithinOpenFiles(wanted: number): number {
+  return Math.min(wanted, Math.floor(openFilesMax() * CONNECTIONS_SHARE));
+}
+
+/** Node raises the soft limit to the hard one. Without /proc the limit isn't known. */
+function openFilesMax(): number {
+  try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- /proc is no disk
+    const limit = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
+    return limit === undefined ? Infinity : Number(limit);
+  } catch {
+    return Infinity;
   }
 }

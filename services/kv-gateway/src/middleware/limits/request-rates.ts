@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
-import type { StreamCall, StreamMethod } from "../../call/stream-method";
+import { type StreamMethod, ENDED } from "../../call/stream-method";
 import { KeyedRateLimit } from "./keyed-rate-limit";
 import type { LimitListener } from "./limit-counters";
 
@@ -21,13 +21,6 @@ export interface RequestRatesDependencies {
 const UNLIMITED = new Set(["etcdserverpb.Lease/LeaseKeepAlive", "grpc.health.v1.Health/Check"]);
 /** The only stream that is one large request. Others go on for long, and clients give up a watch that is refused. */
 const LIMITED_STREAM = "etcdserverpb.KV/RangeStream";
-
-const REFUSED: StreamCall = {
-  receive: () => undefined,
-  endOfRequests: () => undefined,
-  drained: () => undefined,
-  cancel: () => undefined,
-};
 
 /** Refuses the requests of users and connections that send too many. As many as in one second may come at once. */
 export class RequestRates {
@@ -58,7 +51,7 @@ export class RequestRates {
       const failure = this.#refusalOf(context);
       if (failure === undefined) return method(context, sink);
       sink.end(failure);
-      return REFUSED;
+      return ENDED;
     };
   }
 

@@ -1,7 +1,7 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { mergeActivity, totalOf } from "@quorate/inspection";
 import { waitHeaders } from "@quorate/wire";
-import { beginAttempt, RoutedCall } from "../../call/routed-call";
+import { RoutedCall } from "../../call/routed-call";
 import { ActivityMeter } from "./activity-meter";
 import { PrefixNames } from "./prefix-names";
 
@@ -72,7 +72,11 @@ describe("ActivityMeter", () => {
     const { clock, meter, begin } = build();
     const call = begin("a", "host:1");
     clock.advance(30);
-    beginAttempt([call], clock.now()).answerHeaders = waitHeaders({ disk: 150, apply: 10 });
+    call.attempt = {
+      sentAt: clock.now(),
+      trace: undefined,
+      answerHeaders: waitHeaders({ disk: 150, apply: 10 }),
+    };
     clock.advance(170);
     call.succeed(utf8(""));
     clock.advance(1000);

@@ -1,6 +1,15 @@
-import type { Labels } from "@quorate/service";
+import {
+  type Labels,
+  LATENCY_SECONDS,
+  type Counter,
+  type Histogram,
+  type MetricRegistry,
+} from "@quorate/service";
 import { rpcSchemaOf, type RpcSchema } from "@quorate/wire";
-import { CallMeter, type CallMeterDependencies } from "./call-meter";
+import type { Clock, Instant } from "@quorate/base";
+import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
+import type { ApiMethod } from "../../call/api-method";
+import { statusOf } from "../../call/status";
 import { MessageMeter, type MessageCounters } from "./message-meter";
 
 /** The names of go-grpc-prometheus, which etcd's dashboards and alerts use. */
@@ -61,4 +70,91 @@ function labelsOf(name: string): Labels {
 function typeOf({ requestStream, responseStream }: RpcSchema): string {
   if (!responseStream) return requestStream ? "client_stream" : "unary";
   return requestStream ? "bidi_stream" : "server_stream";
+}
+
+/** The parts of the metric names that differ between gRPC and NATS. */
+export interface CallMetricNames {
+  readonly prefix: string;
+  readonly codeLabel: string;
+  /** Shows every code with 0 before it occurs, so that `rate()` doesn't miss the first failure. Otherwise only OK. */
+  readonly showsAllCodes: boolean;
+}
+
+export interface CallMeterDependencies {
+  readonly registry: MetricRegistry;
+  readonly clock: Clock;
+}
+
+/** Counts the calls of one method: how many started, ended with which code, and how long they took. */
+export class CallMeter {
+  readonly #started: Counter;
+  readonly #seconds: Histogram;
+  readonly #handled: Counter[] = [];
+
+  constructor(
+    private readonly names: CallMetricNames,
+    private readonly labels: Labels,
+    private readonly dependencies: CallMeterDependencies,
+  ) {
+    const { registry } = dependencies;
+    const { prefix } = names;
+    this.#started = registry.counter(`${prefix}_started_total`, "Calls that began.", labels);
+    this.#seconds = registry.histogram(
+      `${prefix}_handling_seconds`,
+      "Time from the start of a call to its answer.",
+      LATENCY_SECONDS,
+      labels,
+    );
+    this.#handledAs(GrpcCode.OK); // shows the metric with 0 before the first call
+    if (names.showsAllCodes) for (const code of GO_CODE_NAMES.keys()) this.#handledAs(code);
+  }
+
+  /** @returns The start time, for {@link end}. */
+  start(): Instant {
+    this.#started.value += 1;
+    return this.dependencies.clock.now();
+  }
+
+  end(startedAt: Instant, code: number): void {
+    this.#seconds.observe((this.dependencies.clock.now() - startedAt) / 1000);
+    this.#handledAs(code).value += 1;
+  }
+
+  /** Registers the counter of a code when it is first needed. */
+  #handledAs(code: number): Counter {
+    const known = this.#handled[code];
+    if (known !== undefined) return known;
+    const { prefix, codeLabel } = this.names;
+    const labels = { ...this.labels, [codeLabel]: GO_CODE_NAMES[code] ?? `Code(${code})` };
+    const counter = this.dependencies.registry.counter(
+      `${prefix}_handled_total`,
+      "Calls that ended, by status code.",
+      labels,
+    );
+    this.#handled[code] = counter;
+    return counter;
+  }
+}
+
+/** Counts the calls of `method`. An abandoned call counts as Canceled. */
+export function metered(method: ApiMethod, meter: CallMeter): ApiMethod {
+  return (request, context, reply) => {
+    const startedAt = meter.start();
+    let open = true;
+    const end = (code: number): void => {
+      if (open) meter.end(startedAt, code);
+      open = false;
+    };
+    const pending = method(request, context, (outcome) => {
+      end(outcome.kind === "ok" ? GrpcCode.OK : statusOf(outcome.failure).code);
+      reply(outcome);
+    });
+    if (pending === undefined) return undefined;
+    return {
+      abandon: () => {
+        end(GrpcCode.CANCELLED);
+        pending.abandon();
+      },
+    };
+  };
 }

@@ -1,6 +1,6 @@
 import { VirtualTime, seededPrng } from "@quorate/base";
-import { MemoryNetwork } from "../memory/memory-network";
-import { TAKES_PARTS, takesParts } from "./takes-parts";
+import { MemoryNetwork } from "./memory/memory-network";
+import { TAKES_PARTS, takesParts } from "./headers";
 
 const ID = "Z7UB2V5ZSRN2CMWHD1NJ0X";
 

@@ -1,0 +1,76 @@
+import type { Clock } from "@quorate/base";
+import { QuorateError } from "../errors";
+import { cancelled } from "./repeat";
+
+/**
+ * A signal that is aborted with the first of several, and for the same reason. Unlike `AbortSignal.any`, it exists in every
+ * Node 20, and never ends early by garbage collection. Disposing of it removes its listeners.
+ */
+export class FirstAbort implements Disposable {
+  readonly #controller = new AbortController();
+  readonly #removed = new AbortController();
+
+  constructor(signals: readonly AbortSignal[]) {
+    for (const signal of signals) {
+      const abort = (): void => this.#controller.abort(signal.reason);
+      if (signal.aborted) {
+        abort();
+        return;
+      }
+      signal.addEventListener("abort", abort, { once: true, signal: this.#removed.signal });
+    }
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  [Symbol.dispose](): void {
+    this.#removed.abort();
+  }
+}
+
+/** Waits for `promise`, but no longer than until the signal is aborted. Whatever the promise stands for goes on. */
+export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return promise;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(cancelled(signal));
+    signal.addEventListener("abort", abort, { once: true });
+    if (signal.aborted) abort();
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
+export interface DeadlineOptions {
+  /** Default: no deadline. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Gives `work`, which consists of several calls, one deadline: its signal is aborted then, or together with the caller's.
+ *
+ * @throws {QuorateError} DEADLINE_EXCEEDED in place of CANCELLED if the deadline was the reason.
+ */
+export async function withDeadline<T>(
+  { timeoutMs, signal }: DeadlineOptions,
+  { clock }: { readonly clock: Clock },
+  work: (signal: AbortSignal | undefined) => Promise<T>,
+): Promise<T> {
+  if (timeoutMs === undefined) return work(signal);
+  const late = new AbortController();
+  using either = new FirstAbort(signal === undefined ? [late.signal] : [signal, late.signal]);
+  const message = "context deadline exceeded";
+  const timer = clock.setTimer(timeoutMs, () => {
+    late.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));
+  });
+  try {
+    return await work(either.signal);
+  } catch (error) {
+    const isLate = either.signal.reason === late.signal.reason && late.signal.aborted;
+    if (!isLate || !(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
+    throw new QuorateError("DEADLINE_EXCEEDED", message, error.outcome, { cause: error });
+  } finally {
+    timer.cancel();
+  }
+}

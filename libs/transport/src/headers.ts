@@ -1,0 +1,73 @@
+import type { Headers, InboundMessage } from "./transport";
+
+/** Returns the value of a header. Its name may have any case, because clients differ. */
+export function headerOf(headers: Headers | undefined, lowerCaseName: string): string | undefined {
+  if (headers === undefined) return undefined;
+  for (const name in headers) if (name.toLowerCase() === lowerCaseName) return headers[name];
+  return undefined;
+}
+
+/** The first line of the headers, and the empty line that ends them. */
+const FRAME_BYTES = "NATS/1.0\r\n\r\n".length;
+/** The colon and space after the name, and the line break after the value. */
+const LINE_BYTES = ": \r\n".length;
+
+/** Returns the size of the headers in a NATS message. The broker counts them as part of the message. */
+export function headerBytesOf(headers: Headers | undefined): number {
+  if (headers === undefined) return 0;
+  return Object.entries(headers).reduce(
+    (bytes, [name, value]) => bytes + Buffer.byteLength(name) + Buffer.byteLength(value) + LINE_BYTES,
+    FRAME_BYTES,
+  );
+}
+
+const HEADER = "Quorate-Takes-Parts";
+
+/** The header of a request whose sender joins answers in parts. */
+export const TAKES_PARTS: Headers = { [HEADER]: "true" };
+
+/**
+ * The reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`, and the number of
+ * the request. Other NATS clients have such an id, or one for each request, in the last two places.
+ */
+const REPLY_OF_TRANSPORT = /\.[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
+
+/**
+ * True if the sender of `request` joins an answer in parts. To any other client, each part would look like a whole
+ * answer. Clients of earlier versions don't send the header, so their reply subject counts too.
+ */
+export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
+  return (
+    (reply !== undefined && REPLY_OF_TRANSPORT.test(reply)) ||
+    headerOf(headers, HEADER.toLowerCase()) === "true"
+  );
+}
+
+/** The failure of a request to a service. */
+export interface ServiceError {
+  /** A status code of gRPC. */
+  readonly code: number;
+  readonly message: string;
+  /** True for a write that may have taken effect despite the error. */
+  readonly unknownOutcome?: boolean;
+}
+
+/** The first two are those of NATS's framework for services. */
+const ERROR_CODE = "Nats-Service-Error-Code";
+const ERROR_TEXT = "Nats-Service-Error";
+const OUTCOME = "Quorate-Outcome";
+
+export function serviceErrorHeaders({ code, message, unknownOutcome }: ServiceError): Headers {
+  return { [ERROR_CODE]: `${code}`, [ERROR_TEXT]: message, ...(unknownOutcome && { [OUTCOME]: "unknown" }) };
+}
+
+/** Returns `undefined` for the headers of a success. */
+export function serviceErrorOf(headers: Headers | undefined): Required<ServiceError> | undefined {
+  const code = headers?.[ERROR_CODE];
+  if (code === undefined) return undefined;
+  return {
+    code: Number(code),
+    message: headers![ERROR_TEXT] ?? "",
+    unknownOutcome: headers![OUTCOME] === "unknown",
+  };
+}

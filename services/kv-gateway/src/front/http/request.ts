@@ -1,0 +1,91 @@
+import { tokenOf } from "@quorate/tokens";
+import type { HttpRequest } from "@quorate/service";
+import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
+import type { FailureListener } from "../../call/status";
+import type { CallMeters } from "../../middleware/metrics/call-meters";
+import type { IncompleteRequests, IncompleteRequest } from "../../middleware/limits/incomplete-requests";
+import type { CallContext } from "../../call/api-method";
+import { addressOf } from "../../call/client-origin";
+
+/** The dependencies of all routes. */
+export interface RouteDependencies {
+  readonly failed: FailureListener;
+  readonly meters: CallMeters;
+  readonly limits: BodyLimits;
+  /** The largest request once it is encoded. */
+  readonly messageBytesMax: number;
+  readonly incomplete: IncompleteRequests;
+}
+
+/** The standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
+const STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;
+
+type CallHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
+
+/**
+ * Reads the deadline, the token and the other options of a call. As in grpc-gateway, gRPC metadata has the prefix `Grpc-Metadata-`, and
+ * the deadline is in `Grpc-Timeout`.
+ *
+ * @returns An error text if a header is malformed.
+ */
+export function contextOf({ headers, clientAddress, socket }: CallHead): CallContext | string {
+  const timeout = firstValue(headers["grpc-timeout"]);
+  const timeoutMs = timeoutMsOf(timeout);
+  if (timeoutMs === undefined) return invalidTimeoutText(timeout);
+  const requireLeader = headers["grpc-metadata-hasleader"] === "true";
+  const traceparent = firstValue(headers["traceparent"] ?? headers["grpc-metadata-traceparent"]);
+  const token = tokenOf(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
+  const address = clientAddress ?? addressOf(socket ?? {});
+  const json = STRICT.test([headers["prefer"] ?? ""].flat().join()) ? { strict: true } : undefined;
+  return { timeoutMs, requireLeader, client: { protocol: "http", address }, traceparent, token, json };
+}
+
+export interface BodyLimits {
+  /** The largest body, in bytes. */
+  readonly bytesMax: number;
+}
+
+/** The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client has disconnected. */
+export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
+
+/**
+ * A body that is too large is read and discarded, up to this many times the limit. So a client that reads only after it has sent everything
+ * gets the error. The connection of a client that sends even more is closed.
+ */
+const DISCARD_FACTOR = 4;
+
+/** Reads a whole body. `done` is called once. @param incomplete Limits the bodies that have arrived in part. */
+export function readBody(
+  request: HttpRequest,
+  { bytesMax }: BodyLimits,
+  incomplete: IncompleteRequests,
+  done: (result: BodyResult) => void,
+): void {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  let open = true;
+  const finish = (result: BodyResult): void => {
+    if (!open) return;
+    open = false;
+    incomplete.release(held);
+    done(result);
+    chunks.length = 0;
+  };
+  const held: IncompleteRequest = { giveUp: finish };
+  incomplete.hold(held, 0); // the time for the body begins with the end of the headers
+  request.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes > bytesMax) chunks.length = 0;
+    else if (open) {
+      chunks.push(chunk);
+      incomplete.hold(held, bytes);
+    }
+    if (bytes > DISCARD_FACTOR * bytesMax) request.destroy();
+  });
+  request.on("end", () => finish(bytes > bytesMax ? "too-large" : whole(chunks)));
+  request.on("close", () => finish("gone"));
+}
+
+function whole(chunks: readonly Buffer[]): Uint8Array {
+  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
+}

@@ -1,0 +1,145 @@
+import type { Transport, RequestResult } from "@quorate/transport";
+import type { Subjects, AnswerAs } from "@quorate/wire";
+import type { Clock, Scheduler, ActorRef } from "@quorate/base";
+import { traceHeaders } from "@quorate/service";
+import type { RoutedCall, Attempt } from "../call/routed-call";
+import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
+import type { NewestRevision } from "./newest-revision";
+import { CallQueue, type CallQueueOptions } from "./call-queue";
+import { DeadlineTimer } from "./timers";
+
+/** What the proposer and the readers work with. */
+export interface BatchDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Returns the member that the headers of answers name. */
+  readonly answerAs: () => AnswerAs;
+  readonly newest: NewestRevision;
+}
+
+/** A call may fail this much after its deadline, so that close deadlines share a timer. */
+const DEADLINE_SPACING_MS = 10;
+
+/** Collects calls for batches, and fails each one at its deadline, whether it waits or is in flight. */
+export abstract class BatchSender<
+  C extends RoutedCall,
+  Batch extends { readonly calls: readonly C[] },
+> implements ActorRef<C> {
+  /** Totals since the start, for metrics. */
+  readonly counters = { batches: 0, calls: 0, failed: 0 };
+  protected readonly queue: CallQueue<C>;
+  protected readonly inFlight = new Set<Batch>();
+  readonly #deadlines: DeadlineTimer;
+  #turnPosted = false;
+  #stopping = false;
+
+  protected constructor(
+    queue: CallQueueOptions,
+    protected readonly dependencies: BatchDependencies,
+  ) {
+    this.queue = new CallQueue(queue);
+    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
+  }
+
+  /** True if no call waits for anything. */
+  get idle(): boolean {
+    return this.queue.size === 0 && this.inFlight.size === 0;
+  }
+
+  /** Adds a call. It fails at once if the queue is full or the sender stops. */
+  tell(call: C): void {
+    if (this.#stopping) return call.fail(definite("stopped"));
+    if (!this.queue.push(call)) return this.fail(call, definite("too-many-requests"));
+    this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
+    this.postTurn();
+  }
+
+  /** Refuses new calls and continues with the others. */
+  stopIntake(): void {
+    this.#stopping = true;
+  }
+
+  /** Fails all calls. */
+  close(): void {
+    this.stopIntake();
+    this.#deadlines.cancel();
+    for (const call of this.queue.takeAll()) call.fail(definite("stopped"));
+    for (const batch of [...this.inFlight]) {
+      this.inFlight.delete(batch);
+      for (const call of batch.calls)
+        call.fail(call.isWrite ? unknownOutcome("stopped") : definite("stopped"));
+    }
+  }
+
+  /** Sends the calls of the queue, as far as there is room. */
+  protected abstract sendBatches(): void;
+
+  /** Returns the failure of a call whose deadline has passed. */
+  protected abstract lateFailure(call: C, isInFlight: boolean): RequestFailure;
+
+  protected postTurn(): void {
+    if (this.#turnPosted) return;
+    this.#turnPosted = true;
+    this.dependencies.scheduler.post(() => {
+      this.#turnPosted = false;
+      this.sendBatches();
+    });
+  }
+
+  protected begin(batch: Batch): void {
+    this.counters.batches += 1;
+    this.counters.calls += batch.calls.length;
+    this.inFlight.add(batch);
+  }
+
+  /** Sends a batch once. The member continues the trace of the first sampled call. */
+  protected request(
+    { calls }: Batch,
+    subject: string,
+    payload: Uint8Array,
+    timeoutMs: number,
+    answered: (result: RequestResult) => void,
+  ): void {
+    const { transport, clock } = this.dependencies;
+    const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
+    const attempt: Attempt = { sentAt: clock.now(), trace, answerHeaders: undefined };
+    for (const call of calls) call.attempt = attempt;
+    transport.request(
+      subject,
+      payload,
+      { timeoutMs: Math.max(1, timeoutMs), headers: traceHeaders(trace) },
+      (result) => {
+        if (result.kind === "answer") attempt.answerHeaders = result.headers;
+        answered(result);
+      },
+    );
+  }
+
+  protected fail(call: C, failure: RequestFailure): void {
+    if (!call.settled) this.counters.failed += 1;
+    call.fail(failure);
+  }
+
+  #failExpired(): void {
+    const now = this.dependencies.clock.now();
+    for (const call of this.queue.takeExpired(now)) this.fail(call, this.lateFailure(call, false));
+    let next = Infinity;
+    for (const call of this.queue) next = Math.min(next, call.deadline);
+    for (const { calls } of this.inFlight) {
+      for (const call of calls) {
+        if (call.settled) continue;
+        if (call.deadline > now) next = Math.min(next, call.deadline);
+        else this.fail(call, this.lateFailure(call, true));
+      }
+    }
+    if (next < Infinity) this.#deadlines.setBy(next, DEADLINE_SPACING_MS);
+  }
+}
+
+export function latestDeadline(calls: readonly RoutedCall[]): number {
+  let latest = -Infinity;
+  for (const call of calls) latest = Math.max(latest, call.deadline);
+  return latest;
+}
