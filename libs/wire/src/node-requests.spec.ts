@@ -35,7 +35,6 @@ describe("proposals", () => {
       gateway: 2n ** 64n - 1n,
       sequence: 2 ** 40,
       answerAs: leader,
-      takesParts: true,
     };
     const decoded = decodeProposeRequest(encodeProposeRequest(request));
     expect({ ...decoded, batch: [...decoded.batch] }).toEqual({ ...request, batch: [1, 2] });
@@ -81,11 +80,20 @@ describe("reads", () => {
         ],
         serializable: true,
         answerAs: leader,
-        takesParts: true,
       }),
     );
-    expect(decoded).toMatchObject({ serializable: true, answerAs: leader, takesParts: true });
+    expect(decoded).toMatchObject({ serializable: true, answerAs: leader });
     expect(decoded.reads.map(({ kind, bytes }) => [kind, ...bytes])).toEqual([["range", 1], ["txn"]]);
+  });
+
+  it("tell members of the last release that the gateway takes parts", () => {
+    const { ProposeRequest, ReadRequest, LeaseRequest } = quorate.internal.v1;
+    const proposal = { batch: new Uint8Array(0), expectedTerm: 1 as Term, gateway: 1n, sequence: 1 };
+    expect([
+      ProposeRequest.decode(encodeProposeRequest(proposal)).takesParts,
+      ReadRequest.decode(encodeReadRequest({ reads: [], serializable: false })).takesParts,
+      LeaseRequest.decode(encodeLeaseRequest({ queries: [] })).takesParts,
+    ]).toEqual([true, true, true]);
   });
 });
 

@@ -24,11 +24,10 @@ export interface ProposeRequest {
   readonly gateway: bigint;
   readonly sequence: number;
   readonly answerAs?: AnswerAs;
-  readonly takesParts?: TakesParts;
 }
 
-/** True if the sender can fetch large answers in parts. Otherwise the node sends them whole, and they may get lost. */
-export type TakesParts = boolean;
+/** Every gateway fetches large answers in parts. Members of the last release still want to be told so. */
+const TAKES_PARTS = true;
 
 /**
  * The member to name in response headers, whichever member answers. So clients of a gateway always see the same
@@ -41,7 +40,6 @@ export interface ReadRequest {
   /** True: answer from the current applied state, without asking a quorum. */
   readonly serializable: boolean;
   readonly answerAs?: AnswerAs;
-  readonly takesParts?: TakesParts;
   /** True if a large answer is better than several slices. */
   readonly takesLarge?: boolean;
   /** Asks for a part of an earlier answer. The request then contains nothing else. */
@@ -52,7 +50,6 @@ export interface ReadRequest {
 export interface LeaseRequest<Query = RawLeaseQuery> {
   readonly queries: readonly Query[];
   readonly answerAs?: AnswerAs;
-  readonly takesParts?: TakesParts;
 }
 
 /** An undecoded lease query of a client. */
@@ -128,7 +125,7 @@ export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
     gateway: wireId(gateway),
     sequence,
     answerAs: wireId(request.answerAs ?? 0n),
-    takesParts: request.takesParts ?? false,
+    takesParts: TAKES_PARTS,
   }).finish();
 }
 
@@ -141,7 +138,6 @@ export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
     gateway: unsignedId(message.gateway),
     sequence: counterOf(message.sequence, "sequence"),
     answerAs: knownMember(message.answerAs),
-    takesParts: message.takesParts,
   };
 }
 
@@ -149,7 +145,6 @@ export function encodeReadRequest({
   reads,
   serializable,
   answerAs,
-  takesParts = false,
   takesLarge = false,
   part,
 }: ReadRequest): Uint8Array {
@@ -157,7 +152,7 @@ export function encodeReadRequest({
     reads: reads.map(wireRead),
     serializable,
     answerAs: wireId(answerAs ?? 0n),
-    takesParts,
+    takesParts: TAKES_PARTS,
     takesLarge,
     part: part === undefined ? null : wireAnswerPartRequest(part),
   }).finish();
@@ -171,9 +166,9 @@ export function encodeAnswerPartRequest(part: AnswerPartRequest): Uint8Array {
 /** The reads are views into `bytes`. @throws {DecodeError} */
 export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
-  const { serializable, answerAs, takesParts, takesLarge } = message;
+  const { serializable, answerAs, takesLarge } = message;
   const reads = message.reads.map(rawRead);
-  const request = { reads, serializable, answerAs: knownMember(answerAs), takesParts, takesLarge };
+  const request = { reads, serializable, answerAs: knownMember(answerAs), takesLarge };
   return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
 }
 
@@ -199,7 +194,7 @@ export function decodeNodeAnswer(bytes: Uint8Array): NodeAnswer {
   throw new DecodeError("ReadResponse", "it has no outcome");
 }
 
-export function encodeLeaseRequest({ queries, answerAs, takesParts = false }: LeaseRequest): Uint8Array {
+export function encodeLeaseRequest({ queries, answerAs }: LeaseRequest): Uint8Array {
   const wireQuery = ({
     kind,
     bytes,
@@ -211,7 +206,7 @@ export function encodeLeaseRequest({ queries, answerAs, takesParts = false }: Le
   return wire.LeaseRequest.encode({
     queries: queries.map(wireQuery),
     answerAs: wireId(answerAs ?? 0n),
-    takesParts,
+    takesParts: TAKES_PARTS,
   }).finish();
 }
 
@@ -226,7 +221,7 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
       return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...check };
     throw new DecodeError("RawLeaseQuery", "its kind is not known");
   });
-  return { queries, answerAs: knownMember(message.answerAs), takesParts: message.takesParts };
+  return { queries, answerAs: knownMember(message.answerAs) };
 }
 
 function wireRead({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {

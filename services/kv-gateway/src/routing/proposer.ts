@@ -120,7 +120,6 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       sequence: this.#sequence,
       batch: encodeCommandBatch(batch.calls),
       answerAs: this.dependencies.answerAs(),
-      takesParts: true,
     });
     const timeoutMs = latestDeadline(batch.calls) - clock.now();
     this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result));

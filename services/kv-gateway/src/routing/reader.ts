@@ -30,7 +30,7 @@ export interface NodeRequestType<C extends RoutedCall> {
 /** Other calls would wait for a large answer. So only a call that is alone gets one. */
 function encodeRead(reads: readonly ReadCall[], answerAs: AnswerAs, serializable: boolean): Uint8Array {
   const takesLarge = reads.length === 1 && reads[0]!.takesLarge;
-  return encodeReadRequest({ reads, serializable, answerAs, takesParts: true, takesLarge });
+  return encodeReadRequest({ reads, serializable, answerAs, takesLarge });
 }
 
 /** Reads the state after a ReadIndex round. */
@@ -50,7 +50,7 @@ export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
 /** Lease queries and renewals, which only the leader can answer. A renewal is safe to repeat: it only extends the lease. */
 export const LEASE_QUERY: NodeRequestType<LeaseQueryCall> = {
   operation: "lease",
-  encode: (queries, answerAs) => encodeLeaseRequest({ queries, answerAs, takesParts: true }),
+  encode: (queries, answerAs) => encodeLeaseRequest({ queries, answerAs }),
   decode: decodeNodeAnswer,
 };
 

@@ -13,10 +13,9 @@ import {
   type ResponseEncoder,
   type ResponseParts,
   type Result,
-  type TakesParts,
 } from "@quorate/wire";
-import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
 import type { AnswerPartsReport } from "../messages/applier-messages";
+import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
 
 export interface AnswerEncoderOptions {
   /** The id of the first answer. Must differ between starts, or a gateway could mix up two answers. */
@@ -34,7 +33,6 @@ type Encoded = Extract<Result, { readonly ok: true }>;
 /** The request that is answered. */
 export interface AnswerFor {
   readonly answerAs: AnswerAs;
-  readonly takesParts: TakesParts;
   readonly raftTerm: Term;
 }
 
@@ -70,12 +68,12 @@ export class AnswerEncoder {
   }
 
   /** Encodes the `keys` fields of a LeaseTimeToLiveResponse, as a result without a header. */
-  leaseKeys(keys: readonly Uint8Array[], takesParts: TakesParts): Encoded {
+  leaseKeys(keys: readonly Uint8Array[]): Encoded {
     let bytes = 0;
     for (const key of keys) bytes += key.length;
     // The header is a new array, because its buffer moves to another thread. The buffer of `EMPTY_BYTES` could move
     // only once.
-    if (takesParts && bytes > LARGE_ANSWER_BYTES) return this.#begin(new Uint8Array(0), leaseKeyParts(keys));
+    if (bytes > LARGE_ANSWER_BYTES) return this.#begin(new Uint8Array(0), leaseKeyParts(keys));
     const parts = [...leaseKeyParts(keys)].filter((part) => part !== undefined);
     return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
   }
@@ -146,7 +144,6 @@ export class ResultEncoder {
   }
 
   #large(outcome: CommandOutcome | FinishedRead): Result | undefined {
-    if (!this.to.takesParts) return undefined;
     const large = largeAnswerOf(outcome, Math.min(this.#left, LARGE_ANSWER_BYTES));
     if (large === undefined) return undefined;
     const { encoder, large: begin } = this.dependencies;

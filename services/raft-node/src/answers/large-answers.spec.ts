@@ -36,13 +36,13 @@ class Bench {
     },
   );
 
-  results(outcomes: readonly CommandOutcome[], takesParts = true): readonly Result[] {
-    const encoder = this.#encoder.begin({ answerAs: undefined, takesParts, raftTerm: 4 as Term });
+  results(outcomes: readonly CommandOutcome[]): readonly Result[] {
+    const encoder = this.#encoder.begin({ answerAs: undefined, raftTerm: 4 as Term });
     return outcomes.map((outcome) => encoder.outcome(outcome));
   }
 
   leaseKeys(keys: readonly Uint8Array[]): Result {
-    return this.#encoder.leaseKeys(keys, true);
+    return this.#encoder.leaseKeys(keys);
   }
 
   ask(answer: bigint, index: number, neededFrom = index): { totalBytes?: number; content?: Uint8Array } {
@@ -86,11 +86,6 @@ describe("an answer of a member", () => {
     expect(bench.results([deletion(around), deletion(around + 1)]).map(isLarge)).toEqual([false, true]);
     const many = bench.results(Array.from({ length: 10 }, () => deletion(MIB - 1024))).map(isLarge);
     expect(many).toEqual([...Array<boolean>(8).fill(false), true, true]);
-  });
-
-  it("comes whole to a gateway of an earlier build", () => {
-    const [result] = new Bench().results([deletion(2 * MIB)], false);
-    expect(result!.ok && result!.bytes.length).toBeGreaterThan(2 * MIB);
   });
 
   it("is fetched in parts if it has many keys of a lease", () => {

@@ -80,9 +80,9 @@ export class ReadAnswers {
   ) {}
 
   answer(message: ReadMessage): void {
-    const { reads, answerAs, takesParts = false, takesLarge = false } = decodeReadRequest(message.request);
+    const { reads, answerAs, takesLarge = false } = decodeReadRequest(message.request);
     const { raftTerm } = message;
-    const encoder = this.dependencies.encoder.begin({ answerAs, takesParts, raftTerm });
+    const encoder = this.dependencies.encoder.begin({ answerAs, raftTerm });
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax: rows } = this.options;
     const budget: RangeBudget = { bytes: takesLarge ? largeSliceBytesMax : sliceBytesMax, rows };
     const job = { message, encoder, index: this.dependencies.state.stateMachine.position.index };

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
-  MemoryDisk,
+  type MemoryDisk,
   MemoryKeyValueStore,
   MemorySnapshotStorage,
   MemoryStatePlace,
@@ -21,14 +21,14 @@ import {
   saturatingNumber,
   type RawCommand,
 } from "@quorate/wire";
-import { NO_DEATHS } from "./apply-crashes";
-import { BATCH_COST_MAX } from "./entry-applier";
 import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
-import { MemoryHoldMarks } from "./hold-mark";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
-import { ApplierActor } from "./applier-actor";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import { NO_DEATHS } from "./apply-crashes";
+import { BATCH_COST_MAX } from "./entry-applier";
+import { MemoryHoldMarks } from "./hold-mark";
+import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;
 
@@ -80,7 +80,7 @@ function apply(
   indexes: readonly number[] = [],
   answerAs?: MemberId,
 ): void {
-  const answered = indexes.map((index) => ({ index: index as LogIndex, answerAs, takesParts: false }));
+  const answered = indexes.map((index) => ({ index: index as LogIndex, answerAs }));
   actor.receive({ kind: "apply", raftTerm: TERM, entries, answered });
 }
 

@@ -298,7 +298,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return reports.tell({ kind: "lease-list", term: message.term, leases: state.stateMachine.leases() });
       case "lease-keys": {
         const found = state.stateMachine.leaseKeys(message.lease);
-        const keys = this.#answerEncoder.leaseKeys(found, message.takesParts);
+        const keys = this.#answerEncoder.leaseKeys(found);
         return reports.tell({ kind: "lease-keys", id: message.id, keys });
       }
       default:

@@ -29,9 +29,7 @@ describe("Proposals", () => {
   it("answers once, with the response of the applier", () => {
     const proposals = new Proposals();
     const answers = accepted(proposals, at(3, 7));
-    expect(proposals.pendingAnswers([at(3, 6), at(3, 7)])).toEqual([
-      { index: 7, answerAs: undefined, takesParts: false },
-    ]);
+    expect(proposals.pendingAnswers([at(3, 6), at(3, 7)])).toEqual([{ index: 7, answerAs: undefined }]);
     const answer = { ...at(3, 7), bytes: RESPONSE };
     proposals.answered([answer, answer]);
     expect(answers).toEqual([RESPONSE]);
@@ -58,9 +56,7 @@ describe("Proposals", () => {
     const older = accepted(proposals, at(3, 7));
     const newer = accepted(proposals, at(5, 7));
     expect(older).toEqual([]);
-    expect(proposals.pendingAnswers([at(3, 7)])).toEqual([
-      { index: 7, answerAs: undefined, takesParts: false },
-    ]);
+    expect(proposals.pendingAnswers([at(3, 7)])).toEqual([{ index: 7, answerAs: undefined }]);
     proposals.answered([{ ...at(3, 7), bytes: RESPONSE }]);
     expect(older).toEqual([RESPONSE]);
     expect(refusedBy(newer)).toMatchObject({ refusal: { reason: "superseded" } });

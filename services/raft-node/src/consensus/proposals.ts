@@ -88,8 +88,8 @@ export class Proposals {
       else {
         winner.span?.committed();
         this.#pending.set(entry.index, [winner]);
-        const { answerAs, takesParts = false } = winner;
-        pendingAnswers.push({ index: entry.index, answerAs, takesParts });
+        const { answerAs } = winner;
+        pendingAnswers.push({ index: entry.index, answerAs });
       }
     }
     return pendingAnswers;

@@ -5,7 +5,6 @@ import {
   type LeaseQuery,
   type RefusalReason,
   type Result,
-  type TakesParts,
 } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 
@@ -28,10 +27,6 @@ export class LeaseQueryBatch {
   /** The member id for the header of the answer. */
   get answerAs(): AnswerAs {
     return this.requester.answerAs;
-  }
-
-  get takesParts(): TakesParts {
-    return this.requester.takesParts ?? false;
   }
 
   /** Sets the result of one query. @returns Whether it was the last one, so that the answer was sent. */

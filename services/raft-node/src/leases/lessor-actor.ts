@@ -230,9 +230,9 @@ export class LessorActor implements Actor<LessorMessage> {
     const query = this.#nextKeyQuery;
     this.#nextKeyQuery += 1;
     this.#keyQueries.set(query, settle);
-    const { takesParts } = waiter.batch;
+
     const minIndex = 0 as LogIndex;
-    this.dependencies.applier.tell({ kind: "lease-keys", id: query, lease: id, minIndex, takesParts });
+    this.dependencies.applier.tell({ kind: "lease-keys", id: query, lease: id, minIndex });
   }
 
   /**

@@ -8,7 +8,7 @@ import type {
   ApplyReport,
   Command,
 } from "@quorate/state-machine";
-import type { AnswerAs, FeedSpan, MaintenanceQuery, Result, TakesParts } from "@quorate/wire";
+import type { AnswerAs, FeedSpan, MaintenanceQuery, Result } from "@quorate/wire";
 import type { ScrubReport } from "./log-writer-messages";
 import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 
@@ -36,7 +36,6 @@ export type ApplierMessage =
       readonly id: number;
       readonly lease: LeaseId;
       readonly minIndex: LogIndex;
-      readonly takesParts: TakesParts;
     }
   /** Returns the memory of a large answer, which is sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
@@ -129,7 +128,6 @@ export type FeedReport =
 export interface PendingAnswer {
   readonly index: LogIndex;
   readonly answerAs: AnswerAs;
-  readonly takesParts: TakesParts;
 }
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;

@@ -1,6 +1,7 @@
 import type { LogIndex, MemberId, Message, Role, Term, RaftStatus } from "@quorate/raft";
-import type { MembershipChangeRequest, AnswerAs, TakesParts } from "@quorate/wire";
+import type { MembershipChangeRequest, AnswerAs } from "@quorate/wire";
 import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
+import type { RequestSteps } from "../meters/request-span";
 import type {
   AnswerPartsReport,
   ApplierReport,
@@ -9,7 +10,6 @@ import type {
   AnswerFailedReport,
 } from "./applier-messages";
 import type { ScrubReport, LogWriterReport } from "./log-writer-messages";
-import type { RequestSteps } from "../meters/request-span";
 
 export type RaftMessage =
   | { readonly kind: "tick" }
@@ -85,7 +85,6 @@ export interface Requester {
   readonly answer: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
   readonly answerAs?: AnswerAs;
-  readonly takesParts?: TakesParts;
 }
 
 /** Part of a refusal, so that the gateway can find the leader. */

@@ -113,7 +113,7 @@ export class NodeServer {
       kind: "propose",
       expectedTerm: request.expectedTerm,
       data: lastingPayload({ payload: request.batch, isLasting: message.isLasting }),
-      requester: { ...requester, answerAs: request.answerAs, takesParts: request.takesParts ?? false },
+      requester: { ...requester, answerAs: request.answerAs },
     });
   }
 
@@ -149,12 +149,12 @@ export class NodeServer {
     const requester = this.#requester(message, "lease");
     const request = tryDecode(decodeLeaseRequest, message.payload);
     if (request === undefined) return requester.answer(malformed());
-    const { queries, answerAs, takesParts = false } = request;
+    const { queries, answerAs } = request;
     if (queries.length === 0) return requester.answer(encodeNodeAnswer({ kind: "results", results: [] }));
     this.dependencies.lessor.tell({
       kind: "query",
       queries,
-      requester: { ...requester, answerAs, takesParts },
+      requester: { ...requester, answerAs },
     });
   }
 
