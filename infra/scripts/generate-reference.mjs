@@ -247,7 +247,7 @@ async function gatewayMetrics() {
   registerAuditMetrics(registry, { counters: { entries: 0, lost: 0 }, isBehind: false });
   registerCertificateMetrics(registry, { expiries: [{ flag: "--cert-file", expiresAt: 1 }] });
   registerNamedMetrics(registry, gateway.activity, { rows: [{ name: "a/", depth: 1, keys: 1, bytes: 1 }] });
-  const metrics = new GatewayMetrics({ homeMember, answerMs: 10_000 }, { gateway, registry });
+  const metrics = new GatewayMetrics({ homeMember, answerMs: 10_000 }, gateway, registry);
   const meters = new CallMeters({ registry, clock: systemClock });
   meters.ofRpc("etcdserverpb.KV/Put");
   meters.messagesOf("etcdserverpb.KV/Put");

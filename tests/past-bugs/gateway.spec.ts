@@ -103,7 +103,9 @@ describe("writes through a gateway", () => {
         newest: new NewestRevision(),
         targets: new ReadTargets(
           { preference: "spread", homeMember: undefined, learners: false, avoidMs: 1000 },
-          { directory, tracker, clock: time },
+          directory,
+          tracker,
+          time,
         ),
       },
     );

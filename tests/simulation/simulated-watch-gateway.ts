@@ -44,7 +44,7 @@ export class SimulatedWatchGateway {
   start(): void {
     const { time, prng, network, subjects } = this.dependencies;
     const transport = network.connect(this.name);
-    const tracker = new LeaderTracker({ askIntervalMs: 200 }, { transport, subjects, clock: time });
+    const tracker = new LeaderTracker(200, transport, subjects, time);
     const api = new WatchApi(
       {
         gateway: (BigInt(prng.next()) << 32n) | BigInt(prng.next()),
@@ -65,7 +65,7 @@ export class SimulatedWatchGateway {
         prng,
         tracer: NO_TRACER,
         tracker,
-        queries: new NodeQueries({ transport, subjects }),
+        queries: new NodeQueries(transport, subjects),
       },
     );
     this.#running = { api, tracker };

@@ -198,8 +198,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#randomId = dependencies.randomId ?? (() => randomBytes(8).readBigUInt64BE());
     this.#inboxPrefix = dependencies.inboxPrefix ?? ANONYMOUS_INBOX;
     this.#onClose = onClose;
-    this.#markers =
-      namespace === undefined ? new Markers({ client: this, clock: this.#clock }) : namespace.root.#markers;
+    this.#markers = namespace === undefined ? new Markers(this, this.#clock) : namespace.root.#markers;
     this.#expiring = namespace === undefined ? this.#newExpiringLeases() : namespace.root.#expiring;
     this.#login = namespace === undefined ? this.#newLogin() : namespace.root.#login;
     this.#sender = namespace === undefined ? this.#newSender() : namespace.root.#sender;
@@ -762,7 +761,7 @@ export class QuorateClient implements AsyncDisposable {
 
   #newExpiringLeases(): ExpiringLeases {
     const grant = (ttlSeconds: number): Promise<LeaseGrant> => this.grantLease(ttlSeconds);
-    return new ExpiringLeases({ grant, clock: this.#clock, timeoutMs: this.#timeoutMs });
+    return new ExpiringLeases(grant, this.#clock, this.#timeoutMs);
   }
 
   #newLogin(): Login | undefined {
@@ -772,7 +771,9 @@ export class QuorateClient implements AsyncDisposable {
     const subject = this.#subjects.api("auth", "authenticate");
     return new Login(
       { credentials, subject, timeoutMs: this.#timeoutMs },
-      { transport: this.#transport, clock: this.#clock, secrecy: this.#dependencies.secrecy },
+      this.#transport,
+      this.#clock,
+      this.#dependencies.secrecy,
     );
   }
 

@@ -34,12 +34,6 @@ export interface NatsLinkOptions {
   readonly pings: BrokerPingsOptions;
 }
 
-export interface NatsLinkDependencies {
-  readonly connection: NatsConnection;
-  readonly internals: ClientInternals;
-  readonly clock: Clock;
-}
-
 /**
  * Implements {@link BrokerLink} with the `nats` package.
  *
@@ -60,7 +54,9 @@ export class NatsLink implements BrokerLink {
 
   constructor(
     private readonly options: NatsLinkOptions,
-    { connection, internals, clock }: NatsLinkDependencies,
+    connection: NatsConnection,
+    internals: ClientInternals,
+    clock: Clock,
   ) {
     this.#clock = clock;
     this.#connection = connection;

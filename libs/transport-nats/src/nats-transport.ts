@@ -55,7 +55,9 @@ export const NatsTransport = {
             withinMs: options.moveWithinMs ?? 1000,
           },
         },
-        { connection, internals, clock },
+        connection,
+        internals,
+        clock,
       );
       const joined = shortWay?.join(link) ?? link;
       const core = new TransportCore(options, { clock, link: joined, scheduler: { post: queueMicrotask } });

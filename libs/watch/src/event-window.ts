@@ -15,7 +15,7 @@ export class EventWindow {
   #revision: Revision;
 
   constructor(
-    private readonly options: { readonly bytesMax: number },
+    private readonly bytesMax: number,
     revision: Revision,
   ) {
     this.#start = (revision + 1) as Revision;
@@ -43,7 +43,7 @@ export class EventWindow {
       this.#bytes += weightOf(event);
     }
     this.#revision = revision;
-    while (this.#bytes > this.options.bytesMax) this.#dropOldestRevision();
+    while (this.#bytes > this.bytesMax) this.#dropOldestRevision();
     if (this.#head > 1024 && this.#head * 2 > this.#events.length) {
       this.#events = this.#events.slice(this.#head);
       this.#head = 0;

@@ -80,7 +80,7 @@ export class WatchHub {
     /** The position at which the feed starts. */
     at: { readonly revision: Revision; readonly compactRevision: Revision },
   ) {
-    this.#window = new EventWindow({ bytesMax: options.windowBytesMax }, at.revision);
+    this.#window = new EventWindow(options.windowBytesMax, at.revision);
     this.#compactRevision = at.compactRevision;
   }
 

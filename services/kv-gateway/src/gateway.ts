@@ -148,14 +148,17 @@ export class Gateway {
     const routing = (this.#routing = new Routing(options, dependencies));
     const { proposer, tracker, linearizable, serializable, long, leaseReader } = routing;
     const answers = new AnswerBudget({ bytesMax });
-    this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, { clock });
+    this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, clock);
     const calls = new ApiCalls(
       { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
       { clock, tracker, tracer, answers, listener: this.activity },
     );
     const view = (this.users = new AuthView(
       { refreshMs: AUTH_REFRESH_MS, requestTimeoutMs },
-      { clock, tracker, ...routing.users },
+      clock,
+      routing.users.linearizable,
+      routing.users.serializable,
+      tracker,
     ));
     const tokens = (this.#tokens = newTokenProvider(options, {
       now: dependencies.wallClock,
@@ -165,18 +168,24 @@ export class Gateway {
       thread: join(__dirname, "threads", "password-thread.js"),
       cost: options.bcryptCost,
     }));
-    this.login = new Login({ view, tokens, tracker });
+    this.login = new Login(view, tokens, tracker);
     const { limitReached = () => undefined } = dependencies;
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
-    this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, { clock, limitReached });
+    this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached);
     const attempts = new LoginAttempts(clock);
-    const members = new ClusterVersionWait({ ...routing.members, clock });
+    const members = new ClusterVersionWait(routing.members.queries, routing.members.tracker, clock);
     this.auth = new AuthApi({
       ...{ ...dependencies, calls, proposer, view, tokens, passwords, members },
       ...{ attempts, limitReached },
     });
     const timeouts = { requestTimeoutMs, answerMs: NODE_ANSWER_MS };
-    this.cluster = new ClusterApi({ ...options, ...timeouts }, { ...routing.members, clock });
+    this.cluster = new ClusterApi(
+      { ...options, ...timeouts },
+      routing.members.queries,
+      routing.members.directory,
+      routing.members.tracker,
+      clock,
+    );
     this.maintenance = new MaintenanceApi(
       {
         ...timeouts,
@@ -184,7 +193,10 @@ export class Gateway {
         longestMs: MAINTENANCE_LONGEST_MS,
         compactionAnswerMs: COMPACTION_ANSWER_MS,
       },
-      { ...routing.members, clock },
+      routing.members.queries,
+      routing.members.directory,
+      routing.members.tracker,
+      clock,
     );
     this.inspection = new InspectionApi({
       ...dependencies,
@@ -214,17 +226,17 @@ export class Gateway {
     const guardedKeepAlive = guardedMethod("lease-keys", this.lease.keepAlive, this.login);
     const keepAlive =
       audit?.method("etcdserverpb.Lease/LeaseKeepAlive", guardedKeepAlive) ?? guardedKeepAlive;
-    this.keepAliveStreams = new KeepAliveStreams({ electionTimeoutMs }, { keepAlive, tracker, clock });
-    this.alarms = new AlarmApi({ calls, proposer, linearizableReader: linearizable });
-    this.membership = new MembershipApi(options, { calls, orders: routing.leaderRequests, clock, drawId });
+    this.keepAliveStreams = new KeepAliveStreams(electionTimeoutMs, { keepAlive, tracker, clock });
+    this.alarms = new AlarmApi(calls, proposer, linearizable);
+    this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
     this.watch = newWatchApi(options, dependencies, routing);
 
     const store = new RecipeStore({ ...recipeServices(this, audit), clock });
-    this.recipeCalls = new RecipeCalls({ callsMax: RECIPE_CALLS_MAX }, { calls, store, clock });
+    this.recipeCalls = new RecipeCalls(RECIPE_CALLS_MAX, calls, store, clock);
     const recipes = {
       calls: this.recipeCalls,
       store,
-      deletions: new Deletions({ watch: this.watch }),
+      deletions: new Deletions(this.watch),
       afterwards: this.recipeCalls.afterwards,
     };
     this.lock = new LockApi(recipes);

@@ -200,7 +200,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const registry = new MetricRegistry();
   const meters = new CallMeters({ registry, clock: systemClock });
   const limitReached = parts.limits.reached;
-  const incomplete = new IncompleteRequests(INCOMPLETE_REQUESTS, { clock: systemClock, limitReached });
+  const incomplete = new IncompleteRequests(INCOMPLETE_REQUESTS, systemClock, limitReached);
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   const { homeMember } = identity(options);
@@ -242,16 +242,16 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   ];
   warnOfOpenAddresses(openAddresses(addresses, options), { users: gateway.users, logger });
   parts.limits.register(registry, () => ports.connectionCount);
-  const natsApi = new NatsApi({
+  const natsApi = new NatsApi(
     transport,
-    metadata: discoveryMetadata(options),
+    discoveryMetadata(options),
     subjects,
-    methods: natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((entry) => ({
+    natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((entry) => ({
       ...entry,
       call: metered(entry.call, meters.ofNats(entry.service, entry.method)),
     })),
     failed,
-  });
+  );
   await natsApi.start().catch(async (error: unknown) => {
     await ports.stop(0);
     throw error;

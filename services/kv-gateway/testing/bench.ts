@@ -24,18 +24,14 @@ export class Bench {
   readonly network = new MemoryNetwork({}, { clock: this.time, scheduler: this.time, prng: seededPrng(7) });
   readonly subjects = new Subjects(parseClusterName("c1"));
   readonly transport = this.network.connect("gateway");
-  readonly tracker = new LeaderTracker(
-    { askIntervalMs: 200 },
-    { transport: this.transport, subjects: this.subjects, clock: this.time },
-  );
-  readonly timeoutCause = new TimeoutCause(
-    { electionTimeoutMs: 1000 },
-    { tracker: this.tracker, transport: this.transport, clock: this.time },
-  );
-  readonly queries = new NodeQueries({ transport: this.transport, subjects: this.subjects });
+  readonly tracker = new LeaderTracker(200, this.transport, this.subjects, this.time);
+  readonly timeoutCause = new TimeoutCause(1000, this.tracker, this.transport, this.time);
+  readonly queries = new NodeQueries(this.transport, this.subjects);
   readonly directory = new MemberDirectory(
     { homeMember: undefined, refreshMs: 5000, answerMs: 500 },
-    { queries: this.queries, tracker: this.tracker, clock: this.time },
+    this.queries,
+    this.tracker,
+    this.time,
   );
 
   /** Returns nodes with the ids 1, 2, … None of them leads yet. */

@@ -50,7 +50,8 @@ export class TestHttpApi implements AsyncDisposable {
     const limitReached = (limit: string): void => void this.limitsReached.push(limit);
     const incomplete = new IncompleteRequests(
       { bytesMax: INCOMPLETE_BYTES_MAX, timeoutMs: bodyMs },
-      { clock: systemClock, limitReached },
+      systemClock,
+      limitReached,
     );
     const all = apiMethods(gateway, undefined);
     const methods = { ...all, streams: { ...all.streams, ...streams } };

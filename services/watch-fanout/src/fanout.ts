@@ -161,13 +161,13 @@ export class Fanout {
         wanted: () => this.#actor.question,
       },
     );
-    this.#json = new JsonRequests({
+    this.#json = new JsonRequests(
       transport,
       subjects,
-      fanout: this.#mailbox,
-      published: () => this.#actor.eventsPublished,
-      arePermissionsNeeded: () => this.#actor.arePermissionsNeeded,
-    });
+      this.#mailbox,
+      () => this.#actor.eventsPublished,
+      () => this.#actor.arePermissionsNeeded,
+    );
     this.#candidate = options.eventSubjects ? this.#createCandidate() : undefined;
   }
 

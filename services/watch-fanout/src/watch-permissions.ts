@@ -50,7 +50,7 @@ export class WatchPermissions {
   #versionAtNode: number | undefined;
   #isDoubted = false;
 
-  constructor(private readonly dependencies: { readonly tokens: TokenProvider }) {}
+  constructor(private readonly tokens: TokenProvider) {}
 
   /** Whether applications need a token. The followed node may lag behind the leader, so both count. */
   get areNeeded(): boolean {
@@ -113,10 +113,10 @@ export class WatchPermissions {
   }
 
   #rightsOf(application: Application): WatchRights {
-    const { tokens } = this.dependencies;
     const { token } = application;
     const rights =
-      this.#rights.get(application) ?? new WatchRights((access) => callerOfToken({ access, tokens }, token));
+      this.#rights.get(application) ??
+      new WatchRights((access) => callerOfToken({ access, tokens: this.tokens }, token));
     this.#rights.set(application, rights);
     return rights;
   }

@@ -78,7 +78,7 @@ export const jsonTargets: readonly FuzzTarget[] = [
     name: "json-stream",
     // The first byte is the size of the chunks.
     decode: (input) => {
-      const splitter = new JsonSplitter({ bytesMax: OBJECT_BYTES_MAX });
+      const splitter = new JsonSplitter(OBJECT_BYTES_MAX);
       const size = Math.max(1 + (input[0] ?? 0), Math.ceil(input.length / CHUNKS_MAX));
       const objects: string[] = [];
       for (let at = 1; at < input.length; at += size) {

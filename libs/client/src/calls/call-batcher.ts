@@ -20,13 +20,6 @@ export interface CallBatcherOptions {
   readonly batchCallsMax: number;
 }
 
-export interface CallBatcherDependencies {
-  readonly transport: Pick<Transport, "request">;
-  readonly scheduler: Scheduler;
-  /** `undefined`: the client has no credentials. */
-  readonly login?: RequestLogin | undefined;
-}
-
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
@@ -48,12 +41,15 @@ export class CallBatcher {
 
   constructor(
     private readonly options: CallBatcherOptions,
-    private readonly dependencies: CallBatcherDependencies,
+    private readonly transport: Pick<Transport, "request">,
+    private readonly scheduler: Scheduler,
+    /** `undefined`: the client has no credentials. */
+    private readonly login?: RequestLogin,
   ) {}
 
   add(queued: QueuedCall): void {
     this.#queue.push(queued);
-    if (this.#queue.length === 1) this.dependencies.scheduler.post(this.#flush);
+    if (this.#queue.length === 1) this.scheduler.post(this.#flush);
   }
 
   readonly #flush = (): void => {
@@ -84,13 +80,12 @@ export class CallBatcher {
     const payload = encodeBatchRequest(batch.map(({ request }) => request));
     // Each call has a deadline of its own, so the message needs the latest of them.
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
-    const { transport, login } = this.dependencies;
-    const session = login?.session ?? ANONYMOUS;
+    const session = this.login?.session ?? ANONYMOUS;
     for (const { call } of batch) call.markSent(session);
     const { trace } = batch[0]!;
     const headers = trace ? { ...session.headers, ...trace } : session.headers;
     const message = { subject: this.options.subject, payload, timeoutMs, headers };
-    attempt(transport, message, (result) => settleAll(batch, result));
+    attempt(this.transport, message, (result) => settleAll(batch, result));
   }
 }
 

@@ -45,7 +45,12 @@ export class CallSender {
     this.#dependencies = dependencies;
     const subject = options.subjects.api("kv", "batch");
     const limits = { batchBytesMax: BATCH_BYTES_MAX, batchCallsMax: BATCH_CALLS_MAX };
-    this.#batcher = new CallBatcher({ subject, ...limits }, dependencies);
+    this.#batcher = new CallBatcher(
+      { subject, ...limits },
+      dependencies.transport,
+      dependencies.scheduler,
+      dependencies.login,
+    );
   }
 
   /** Sends a call in the batch of this turn. @param alone Sends it apart, because its response may be large. */

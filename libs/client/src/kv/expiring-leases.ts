@@ -14,12 +14,6 @@ export interface TimeToLiveOptions {
 
 type WriteOptions = Required<TimeToLiveOptions> & { readonly lease?: bigint } & CallOptions;
 
-export interface ExpiringLeasesDependencies {
-  readonly grant: (ttlSeconds: number) => Promise<LeaseGrant>;
-  readonly clock: Clock;
-  readonly timeoutMs: number;
-}
-
 interface SharedLease {
   readonly id: Promise<bigint>;
   /** The last time at which a key may join, so that it lives for its whole TTL. */
@@ -41,7 +35,11 @@ export class ExpiringLeases {
   /** The lease that new keys join, by its TTL. */
   readonly #current = new Map<number, SharedLease>();
 
-  constructor(private readonly dependencies: ExpiringLeasesDependencies) {}
+  constructor(
+    private readonly grant: (ttlSeconds: number) => Promise<LeaseGrant>,
+    private readonly clock: Clock,
+    private readonly timeoutMs: number,
+  ) {}
 
   /**
    * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both.
@@ -57,9 +55,8 @@ export class ExpiringLeases {
       throw invalidArgument(
         `ttlSeconds must be above 0, not ${ttlSeconds}. Leave it out for a key that stays`,
       );
-    const { clock } = this.dependencies;
-    const { timeoutMs = this.dependencies.timeoutMs, signal } = options;
-    return withDeadline({ timeoutMs, signal }, { clock }, async (ended) => {
+    const { timeoutMs = this.timeoutMs, signal } = options;
+    return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (ended) => {
       const attempt = async (): Promise<T> => {
         const id = await untilAborted(this.#leaseFor(Math.ceil(ttlSeconds)), ended);
         return write({ ...options, ...(ended !== undefined && { signal: ended }), timeoutMs, lease: id });
@@ -76,14 +73,13 @@ export class ExpiringLeases {
   }
 
   #leaseFor(ttlSeconds: number): Promise<bigint> {
-    const { clock, grant } = this.dependencies;
     const current = this.#current.get(ttlSeconds);
-    if (current !== undefined && clock.now() <= current.joinUntil && current.keys < LEASE_KEYS_MAX) {
+    if (current !== undefined && this.clock.now() <= current.joinUntil && current.keys < LEASE_KEYS_MAX) {
       current.keys += 1;
       return current.id;
     }
     const joinSeconds = Math.min(JOIN_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
-    const id = grant(ttlSeconds + joinSeconds).then(
+    const id = this.grant(ttlSeconds + joinSeconds).then(
       (granted) => granted.id,
       (error: unknown) => {
         if (this.#current.get(ttlSeconds)?.id === id) this.#current.delete(ttlSeconds);
@@ -92,7 +88,7 @@ export class ExpiringLeases {
         throw new QuorateError(error.code, error.message, "definite", { cause: error });
       },
     );
-    this.#current.set(ttlSeconds, { id, joinUntil: clock.now() + joinSeconds * 1000, keys: 1 });
+    this.#current.set(ttlSeconds, { id, joinUntil: this.clock.now() + joinSeconds * 1000, keys: 1 });
     return id;
   }
 }

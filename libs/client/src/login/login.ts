@@ -42,12 +42,6 @@ export interface LoginOptions {
   readonly timeoutMs: number;
 }
 
-export interface LoginDependencies {
-  readonly transport: Pick<ClientTransport, "request">;
-  readonly clock: Clock;
-  readonly secrecy?: SecrecyCheck | undefined;
-}
-
 /** Logs in when the first request needs it, and again when a token is refused. Requests that wait at the same time share a login. */
 export class Login implements RequestLogin {
   #session = ANONYMOUS;
@@ -56,16 +50,18 @@ export class Login implements RequestLogin {
 
   constructor(
     private readonly options: LoginOptions,
-    private readonly dependencies: LoginDependencies,
+    private readonly transport: Pick<ClientTransport, "request">,
+    private readonly clock: Clock,
+    private readonly secrecy?: SecrecyCheck,
   ) {}
 
   get session(): LoginSession {
     // The connection may have moved to a broker where others listen.
-    return this.dependencies.secrecy?.() === undefined ? this.#session : ANONYMOUS;
+    return this.secrecy?.() === undefined ? this.#session : ANONYMOUS;
   }
 
   get isReady(): boolean {
-    return this.#isReady && this.dependencies.secrecy?.() === undefined;
+    return this.#isReady && this.secrecy?.() === undefined;
   }
 
   renew(outdated: LoginSession): Promise<void> {
@@ -77,7 +73,7 @@ export class Login implements RequestLogin {
 
   async #logIn(): Promise<void> {
     const credentials = await this.#credentials();
-    const exposed = this.dependencies.secrecy?.();
+    const exposed = this.secrecy?.();
     if (exposed !== undefined) throw exposed;
     this.#session = sessionOf("token" in credentials ? credentials.token : await this.#tokenOf(credentials));
     this.#isReady = true;
@@ -104,7 +100,6 @@ export class Login implements RequestLogin {
   }: Extract<Credentials, { user: string }>): Promise<string | undefined> {
     const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
     const { subject, timeoutMs } = this.options;
-    const { transport, clock } = this.dependencies;
     const payload = AuthenticateRequest.encode({ name, password }).finish();
     // Not among the calls that the client counts: all of those may be waiting for this one.
     const call = new PendingCall<string>(
@@ -115,10 +110,10 @@ export class Login implements RequestLogin {
         decode: (answer) => decodeMessage("AuthenticateResponse", AuthenticateResponse, answer).token,
       },
       {
-        clock,
+        clock: this.clock,
         transmit: (pending) => {
           const message = { subject, payload, timeoutMs: pending.remainingMs, headers: ANONYMOUS.headers };
-          attempt(transport, message, (result) => pending.settle(result));
+          attempt(this.transport, message, (result) => pending.settle(result));
         },
         finished: () => undefined,
       },

@@ -15,11 +15,6 @@ export interface Marker {
   revision: number;
 }
 
-export interface MarkersDependencies {
-  readonly client: { grantLease(ttlSeconds: number, options?: CallOptions): Promise<LeaseGrant> };
-  readonly clock: Clock;
-}
-
 /** The beginning of all markers' keys. */
 const MARKERS = "quorate/transactions/";
 /** Markers are deleted after this time. No timer renews their lease, so an idle client costs nothing. */
@@ -44,11 +39,14 @@ export class Markers {
   #lease: MarkerLease | undefined;
   #granting: Promise<void> | undefined;
 
-  constructor(private readonly dependencies: MarkersDependencies) {}
+  constructor(
+    private readonly client: { grantLease(ttlSeconds: number, options?: CallOptions): Promise<LeaseGrant> },
+    private readonly clock: Clock,
+  ) {}
 
   /** @throws {QuorateError} The cluster grants no lease, or the signal was aborted. */
   async take(signal?: AbortSignal): Promise<Marker> {
-    while (this.#lease === undefined || this.#lease.endsAt - this.dependencies.clock.now() < NEEDED_MS) {
+    while (this.#lease === undefined || this.#lease.endsAt - this.clock.now() < NEEDED_MS) {
       this.#granting ??= this.#grant().finally(() => (this.#granting = undefined));
       await untilAborted(this.#granting, signal);
     }
@@ -71,13 +69,12 @@ export class Markers {
   }
 
   async #grant(): Promise<void> {
-    const { client, clock } = this.dependencies;
     const grant = async (): Promise<void> => {
-      const sentAt = clock.now();
+      const sentAt = this.clock.now();
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
-      const { id, ttlSeconds } = await client.grantLease(TTL_SECONDS, { timeoutMs: GRANT_ATTEMPT_MS });
+      const { id, ttlSeconds } = await this.client.grantLease(TTL_SECONDS, { timeoutMs: GRANT_ATTEMPT_MS });
       this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0 };
     };
-    await repeat(grant, { clock, forMs: GRANT_MS });
+    await repeat(grant, { clock: this.clock, forMs: GRANT_MS });
   }
 }

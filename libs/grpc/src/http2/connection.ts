@@ -106,7 +106,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#socket = socket;
     this.#receivedAt = clock.now();
     this.#limit = new RateLimit(resets);
-    this.#output = new Output(socket, { chunks, drained: () => this.#pumpBlocked() });
+    this.#output = new Output(socket, chunks, () => this.#pumpBlocked());
     // Until the client knows the server's settings, it may send 65,535 bytes.
     this.#windows = { send: WINDOW_BYTES, receive: Math.max(streamWindowBytes, WINDOW_BYTES) };
     this.#reader = new FrameReader(this.#handler());

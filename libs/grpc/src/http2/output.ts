@@ -11,12 +11,6 @@ const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
 /** Larger payloads get a write of their own, which is cheaper than copying them. */
 const COPIED_BYTES_MAX = 4 * 1024;
 
-export interface OutputDependencies {
-  readonly chunks: ChunkPool;
-  /** Called when DATA frames can be sent again. */
-  readonly drained: () => void;
-}
-
 /** Writes frames to the socket. Frames of one turn of the event loop share a system call. */
 export class Output {
   #chunk: Buffer | undefined;
@@ -25,9 +19,11 @@ export class Output {
 
   constructor(
     private readonly socket: Duplex,
-    private readonly dependencies: OutputDependencies,
+    private readonly chunks: ChunkPool,
+    /** Called when DATA frames can be sent again. */
+    drained: () => void,
   ) {
-    socket.on("drain", dependencies.drained);
+    socket.on("drain", drained);
   }
 
   /** True if DATA frames must wait for the client. */
@@ -76,23 +72,22 @@ export class Output {
 
   #room(bytes: number): Buffer {
     if (this.#used + bytes > CHUNK_BYTES) this.#writeChunk();
-    return (this.#chunk ??= this.dependencies.chunks.take());
+    return (this.#chunk ??= this.chunks.take());
   }
 
   #writeChunk(): void {
     const chunk = this.#chunk;
     if (chunk === undefined) return;
-    const { chunks } = this.dependencies;
     const used = chunk.subarray(0, this.#used);
     this.#chunk = undefined;
     this.#used = 0;
     // A small remainder is copied, so that a slow connection doesn't keep a whole chunk for it.
     if (used.length * 2 < CHUNK_BYTES) {
       this.#write(Buffer.from(used), undefined);
-      return chunks.giveBack(chunk);
+      return this.chunks.giveBack(chunk);
     }
     this.#write(used, (error) => {
-      if (error == null) chunks.giveBack(chunk);
+      if (error == null) this.chunks.giveBack(chunk);
     });
   }
 

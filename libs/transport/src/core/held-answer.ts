@@ -42,11 +42,9 @@ export class HeldAnswer {
       readonly inbox: string;
       readonly partBytes: number;
     },
-    private readonly dependencies: {
-      readonly link: BrokerLink;
-      readonly clock: Clock;
-      readonly forget: () => void;
-    },
+    private readonly link: BrokerLink,
+    private readonly clock: Clock,
+    private readonly forget: () => void,
   ) {
     this.#forgetLater();
   }
@@ -58,7 +56,7 @@ export class HeldAnswer {
     this.#forgetLater();
     const start = Number(textOf(from));
     if (!(start < payload.length)) return;
-    this.dependencies.link.send(reply, payload.subarray(start, start + partBytes), undefined, undefined);
+    this.link.send(reply, payload.subarray(start, start + partBytes), undefined, undefined);
   };
 
   close(): void {
@@ -67,7 +65,7 @@ export class HeldAnswer {
 
   #forgetLater(): void {
     this.#forgetting?.cancel();
-    this.#forgetting = this.dependencies.clock.setTimer(FORGET_AFTER_MS, this.dependencies.forget);
+    this.#forgetting = this.clock.setTimer(FORGET_AFTER_MS, this.forget);
   }
 }
 

@@ -18,7 +18,8 @@ export class SubscriptionIntake {
 
   constructor(
     private readonly options: SubscriptionIntakeOptions,
-    private readonly dependencies: { readonly link: BrokerLink; readonly reassembler: Reassembler },
+    private readonly link: BrokerLink,
+    private readonly reassembler: Reassembler,
   ) {}
 
   close(): void {
@@ -45,10 +46,11 @@ export class SubscriptionIntake {
 
   #receivePart(fragment: Fragment, message: InboundMessage): void {
     const { scope, handler } = this.options;
-    const { link, reassembler } = this.dependencies;
-    const whole = reassembler.add(scope, fragment, message);
+    const whole = this.reassembler.add(scope, fragment, message);
     if (whole !== undefined) return handler(whole);
     if (!fragment.offered || message.reply === undefined) return;
-    link.send(message.reply, EMPTY_BYTES, `${link.inbox}.${scope}`, { [ACCEPT_HEADER]: fragment.id });
+    this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, {
+      [ACCEPT_HEADER]: fragment.id,
+    });
   }
 }

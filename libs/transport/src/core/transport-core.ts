@@ -142,7 +142,9 @@ export class TransportCore implements Transport {
     const scope = this.#takeScope("s");
     const held = new HeldAnswer(
       { payload, inbox: inboxOf(subject), partBytes: this.#fragmenter.options.fragmentBytes },
-      { link: this.#link, clock: this.#clock, forget: () => this.#closeIntake(scope) },
+      this.#link,
+      this.#clock,
+      () => this.#closeIntake(scope),
     );
     this.#intakes.set(scope, held);
     const headers = { ...options?.headers, ...announceHeld(payload.length) };
@@ -250,7 +252,8 @@ export class TransportCore implements Transport {
     const scope = this.#takeScope(kind);
     const intake = new SubscriptionIntake(
       { scope, handler, acceptsReply: this.#acceptsReply },
-      { link: this.#link, reassembler: this.#reassembler },
+      this.#link,
+      this.#reassembler,
     );
     // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
     const receive = kind === "i" ? intake.receive : intake.receiveFurtherPart;

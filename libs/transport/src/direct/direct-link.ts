@@ -70,16 +70,18 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     private readonly dependencies: DirectLinkDependencies,
   ) {
     super(link);
-    this.#offers = new Offers({
-      ...dependencies,
-      accepted: (inbox, channel) => {
+    this.#offers = new Offers(
+      dependencies.channels,
+      dependencies.clock,
+      dependencies.drawSecret,
+      (inbox, channel) => {
         const session = this.#open(inbox, channel);
         session.ownsInbox = true; // it got the offer there
         const way = this.#takeAwaited(inbox);
         if (way !== undefined) take(session, way);
         return session;
       },
-    });
+    );
     const { localAddress, isEncrypted = false } = link;
     if (localAddress !== undefined) dependencies.channels.reachableAt(localAddress, isEncrypted);
   }

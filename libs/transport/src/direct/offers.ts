@@ -20,19 +20,17 @@ interface Open {
   readonly end: () => void;
 }
 
-export interface OffersDependencies {
-  readonly channels: PeerChannels;
-  readonly clock: Clock;
-  readonly drawSecret: () => string;
-  /** The client with this inbox has opened a channel. */
-  readonly accepted: (inbox: string, channel: PeerChannel) => DirectSession;
-}
-
 /** The offers that this client has made, until they are taken. */
 export class Offers {
   readonly #open = new Map<string, Open>();
 
-  constructor(private readonly dependencies: OffersDependencies) {}
+  constructor(
+    private readonly channels: PeerChannels,
+    private readonly clock: Clock,
+    private readonly drawSecret: () => string,
+    /** The client with this inbox has opened a channel. */
+    private readonly accepted: (inbox: string, channel: PeerChannel) => DirectSession,
+  ) {}
 
   /**
    * @param subject The subject on which the greeting came.
@@ -45,17 +43,16 @@ export class Offers {
     receive: LinkReceiver,
     greetedBefore: number,
   ): Omit<Offer, "inbox"> | undefined {
-    const { channels, clock, drawSecret, accepted } = this.dependencies;
-    const { addresses } = channels;
+    const { addresses } = this.channels;
     if (addresses.length === 0 || this.#open.size >= OFFERS_MAX) return undefined;
     const { inbox } = greeting;
-    const [id, secret] = [drawSecret(), drawSecret()];
+    const [id, secret] = [this.drawSecret(), this.drawSecret()];
     const key = channelKey(greeting.secret, secret);
-    const expected = channels.expect({ id, key }, (channel) => {
+    const expected = this.channels.expect({ id, key }, (channel) => {
       this.#end(id);
-      accepted(inbox, channel).grant(subject, receive);
+      this.accepted(inbox, channel).grant(subject, receive);
     });
-    const timer = clock.setTimer(OFFER_MS, () => this.#end(id));
+    const timer = this.clock.setTimer(OFFER_MS, () => this.#end(id));
     const end = (): void => {
       timer.cancel();
       expected.cancel();

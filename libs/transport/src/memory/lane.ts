@@ -14,10 +14,13 @@ export class Lane {
   #lastArrival = 0;
   #waiting = false;
 
-  constructor(private readonly dependencies: { readonly clock: Clock; readonly scheduler: Scheduler }) {}
+  constructor(
+    private readonly clock: Clock,
+    private readonly scheduler: Scheduler,
+  ) {}
 
   send(delayMs: number, deliver: () => void): void {
-    this.#lastArrival = Math.max(this.#lastArrival, this.dependencies.clock.now() + delayMs);
+    this.#lastArrival = Math.max(this.#lastArrival, this.clock.now() + delayMs);
     this.#inTransit.push({ arrivesAt: this.#lastArrival, deliver });
     this.#wait();
   }
@@ -26,10 +29,9 @@ export class Lane {
     const first = this.#inTransit.peek();
     if (first === undefined || this.#waiting) return;
     this.#waiting = true;
-    const { clock, scheduler } = this.dependencies;
-    const delayMs = first.arrivesAt - clock.now();
-    if (delayMs <= 0) scheduler.post(this.#arrive);
-    else clock.setTimer(delayMs, this.#arrive);
+    const delayMs = first.arrivesAt - this.clock.now();
+    if (delayMs <= 0) this.scheduler.post(this.#arrive);
+    else this.clock.setTimer(delayMs, this.#arrive);
   }
 
   readonly #arrive = (): void => {

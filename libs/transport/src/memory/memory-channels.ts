@@ -89,7 +89,7 @@ class MemoryChannel implements PeerChannel {
     private readonly dependencies: MemoryChannelsDependencies,
     private readonly forget: (end: MemoryChannel) => void,
   ) {
-    this.#lane = new Lane(dependencies);
+    this.#lane = new Lane(dependencies.clock, dependencies.scheduler);
   }
 
   attach(receive: LinkReceiver, ended: () => void): void {

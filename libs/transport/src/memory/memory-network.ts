@@ -243,7 +243,8 @@ export class MemoryNetwork {
     let lanes = this.#lanes.get(from);
     if (lanes === undefined) this.#lanes.set(from, (lanes = new Map<MemoryLink, Lane>()));
     let lane = lanes.get(to);
-    if (lane === undefined) lanes.set(to, (lane = new Lane(this.dependencies)));
+    if (lane === undefined)
+      lanes.set(to, (lane = new Lane(this.dependencies.clock, this.dependencies.scheduler)));
     return lane;
   }
 }

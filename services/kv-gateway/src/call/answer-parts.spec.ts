@@ -33,7 +33,9 @@ function build() {
   });
   const parts = new AnswerParts(
     { member: memberId(1), id: 9n, lost: definite("timeout-connection-lost") },
-    { transport: network.connect("gateway"), subjects, clock: time },
+    network.connect("gateway"),
+    subjects,
+    time,
   );
   const next = (): NextPart | undefined => {
     let part: NextPart | undefined;

@@ -18,12 +18,6 @@ export interface AnswerPartsOptions {
   readonly lost: RequestFailure;
 }
 
-export interface AnswerPartsDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-}
-
 export type NextPart =
   /** `content` is a copy. `totalBytes` is the size of all parts together. */
   | {
@@ -65,9 +59,11 @@ export class AnswerParts {
 
   constructor(
     private readonly options: AnswerPartsOptions,
-    private readonly dependencies: AnswerPartsDependencies,
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+    private readonly clock: Clock,
   ) {
-    this.#waitingSince = dependencies.clock.now();
+    this.#waitingSince = clock.now();
     this.#reminder = this.#remindLater();
     this.#askAhead();
   }
@@ -75,7 +71,7 @@ export class AnswerParts {
   /** Requests the next part. @param reply Called once, possibly at once, but not after `close`. */
   next(reply: (part: NextPart) => void): void {
     this.#reply = reply;
-    this.#waitingSince = this.dependencies.clock.now();
+    this.#waitingSince = this.clock.now();
     this.#handOut();
   }
 
@@ -96,20 +92,24 @@ export class AnswerParts {
   }
 
   #ask(index: number): void {
-    const { transport, subjects } = this.dependencies;
     const { member, id } = this.options;
     const request = encodeAnswerPartRequest({ answer: id, index, neededFrom: this.#nextReturned });
-    transport.request(subjects.node(member, "read"), request, { timeoutMs: PART_ANSWER_MS }, (result) => {
-      if (!this.#closed) this.#answered(index, result);
-    });
+    this.transport.request(
+      this.subjects.node(member, "read"),
+      request,
+      { timeoutMs: PART_ANSWER_MS },
+      (result) => {
+        if (!this.#closed) this.#answered(index, result);
+      },
+    );
   }
 
   #answered(index: number, result: RequestResult): void {
-    const { clock } = this.dependencies;
     if (result.kind !== "answer") {
       const patienceMs = result.kind === "no-responders" ? GONE_MS : GIVE_UP_MS;
-      if (this.#reply !== undefined && clock.now() - this.#waitingSince > patienceMs) return this.#lost();
-      clock.setTimer(RETRY_MS, () => {
+      if (this.#reply !== undefined && this.clock.now() - this.#waitingSince > patienceMs)
+        return this.#lost();
+      this.clock.setTimer(RETRY_MS, () => {
         if (!this.#closed) this.#ask(index);
       });
       return;
@@ -118,7 +118,7 @@ export class AnswerParts {
     if (part === undefined || part.totalBytes === 0) return this.#lost();
     const { totalBytes, content } = part;
     this.#size ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
-    this.#waitingSince = clock.now();
+    this.#waitingSince = this.clock.now();
     this.#arrived.set(index, new Uint8Array(content)); // copied, since the payload is borrowed
     this.#handOut();
   }
@@ -145,7 +145,7 @@ export class AnswerParts {
   }
 
   #remindLater(): Timer {
-    return this.dependencies.clock.setTimer(REMIND_MS, () => {
+    return this.clock.setTimer(REMIND_MS, () => {
       this.#notify(this.#nextReturned, this.#nextReturned);
       this.#reminder = this.#remindLater();
     });
@@ -153,10 +153,9 @@ export class AnswerParts {
 
   /** Sends a request that needs no response. */
   #notify(index: number, neededFrom: number): void {
-    const { transport, subjects } = this.dependencies;
     const { member, id } = this.options;
-    transport.publish(
-      subjects.node(member, "read"),
+    this.transport.publish(
+      this.subjects.node(member, "read"),
       encodeAnswerPartRequest({ answer: id, index, neededFrom }),
     );
   }

@@ -68,17 +68,17 @@ export class GatewayAudit {
         filesMax: options.auditLogFiles,
         gateway: options.name,
       },
-      { ...dependencies, publish: (line) => this.#publish?.(line) },
+      dependencies.clock,
+      dependencies.wallClock,
+      dependencies.logger,
+      (line) => this.#publish?.(line),
     );
     const filter = new AuditFilter({
       requests: options.auditLogRequests,
       exceptUsers: options.auditLogExceptUsers ?? [],
       prefixes: options.auditLogPrefixes ?? [],
     });
-    this.requests = new RequestAudit(
-      { refusesWhenBehind: options.auditLogWhenBehind === "refuse" },
-      { log: this.#log, filter },
-    );
+    this.requests = new RequestAudit(options.auditLogWhenBehind === "refuse", { log: this.#log, filter });
   }
 
   /** @throws {AuditLogError} The file can't be written, or another process writes it. */
@@ -107,19 +107,17 @@ export class GatewayAudit {
         gateway: name,
         homeMember: homeMember === undefined ? undefined : hexId(homeMember),
       },
-      {
-        transport,
-        subjects,
-        searches: new AuditSearches(thread, this.#path),
-        members: () => gateway.directory.all.map(hexId),
-      },
+      transport,
+      subjects,
+      new AuditSearches(thread, this.#path),
+      () => gateway.directory.all.map(hexId),
     );
-    this.#expiries = new LeaseExpiries({
-      log: this.#log,
-      queries: gateway.queries,
-      member: () => homeMember ?? gateway.tracker.leader?.member,
-      clock: this.dependencies.clock,
-    });
+    this.#expiries = new LeaseExpiries(
+      this.#log,
+      gateway.queries,
+      () => homeMember ?? gateway.tracker.leader?.member,
+      this.dependencies.clock,
+    );
     registerAuditMetrics(registry, this.#log);
   }
 

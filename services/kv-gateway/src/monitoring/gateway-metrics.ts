@@ -20,14 +20,6 @@ export interface GatewayMetricsOptions {
   readonly answerMs: number;
 }
 
-export interface GatewayMetricsDependencies {
-  readonly gateway: Pick<
-    Gateway,
-    "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch" | "activity"
-  >;
-  readonly registry: MetricRegistry;
-}
-
 /** The metrics of a gateway and its home member, with etcd's names where etcd has them. They are read only when they are collected. */
 export class GatewayMetrics {
   /** The described member's status at the last {@link collect}. */
@@ -38,48 +30,50 @@ export class GatewayMetrics {
 
   constructor(
     private readonly options: GatewayMetricsOptions,
-    private readonly dependencies: GatewayMetricsDependencies,
+    private readonly gateway: Pick<
+      Gateway,
+      "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch" | "activity"
+    >,
+    private readonly registry: MetricRegistry,
   ) {
     this.#member = options.homeMember;
-    registerProcessMetrics(dependencies.registry);
+    registerProcessMetrics(registry);
     this.#registerVersions();
     this.#registerLeadership();
     this.#registerBatches();
     this.#registerWatches();
-    registerMemberMetrics(dependencies.registry, () => this.#status);
+    registerMemberMetrics(registry, () => this.#status);
   }
 
   /** Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not answer in time. */
   collect(done: (text: string) => void): void {
     const { homeMember, answerMs } = this.options;
-    const { gateway, registry } = this.dependencies;
-    const leader = gateway.tracker.leader?.member;
+    const leader = this.gateway.tracker.leader?.member;
     this.#member ??= leader;
     const member = this.#member;
     const show = (status: NodeStatus | undefined, isLed: boolean): void => {
       this.#status = status;
       this.#isLed = isLed;
-      done(registry.text() + (status?.metrics ?? ""));
+      done(this.registry.text() + (status?.metrics ?? ""));
       if (status === undefined) this.#member = homeMember;
     };
     if (member === undefined) return show(undefined, false);
-    gateway.queries.metrics(member, answerMs, (status) => {
+    this.gateway.queries.metrics(member, answerMs, (status) => {
       if (leader === undefined || leader === member)
         return show(status, leader === member && status !== undefined);
-      gateway.queries.status(leader, answerMs, (found) => show(status, found !== undefined));
+      this.gateway.queries.status(leader, answerMs, (found) => show(status, found !== undefined));
     });
   }
 
   #registerVersions(): void {
-    const { registry } = this.dependencies;
     const versions = { server_version: ETCD_COMPATIBLE_VERSION, quorate_version: QUORATE_VERSION };
-    registry.observe(
+    this.registry.observe(
       "gauge",
       "etcd_server_version",
       "The etcd version that clients are told, and the version of Quorate.",
       () => [{ labels: versions, value: 1 }],
     );
-    registry.observe(
+    this.registry.observe(
       "gauge",
       "etcd_cluster_version",
       "The etcd cluster version that clients are told.",
@@ -90,13 +84,15 @@ export class GatewayMetrics {
   }
 
   #registerLeadership(): void {
-    const { registry, gateway } = this.dependencies;
-    const { tracker, directory } = gateway;
+    const { tracker, directory } = this.gateway;
     const flag = (value: boolean): number => (value ? 1 : 0);
-    registry.observe("gauge", "etcd_server_has_leader", "1 if there is a leader that answers, else 0.", () =>
-      flag(this.#isLed),
+    this.registry.observe(
+      "gauge",
+      "etcd_server_has_leader",
+      "1 if there is a leader that answers, else 0.",
+      () => flag(this.#isLed),
     );
-    const changes = registry.counter(
+    const changes = this.registry.counter(
       "etcd_server_leader_changes_seen_total",
       "New leaders that the gateway has seen.",
     );
@@ -112,7 +108,7 @@ export class GatewayMetrics {
       help: string,
       read: (member: MemberId) => number | readonly Sample[],
     ): void =>
-      registry.observe("gauge", name, help, () =>
+      this.registry.observe("gauge", name, help, () =>
         this.#member === undefined ? undefined : read(this.#member),
       );
     ofMember("etcd_server_is_leader", "1 if the home member leads.", (member) =>
@@ -127,32 +123,35 @@ export class GatewayMetrics {
   }
 
   #registerWatches(): void {
-    const { registry, gateway } = this.dependencies;
-    registry.observe("gauge", "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", () => {
-      return gateway.watch.streamCount;
+    this.registry.observe("gauge", "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", () => {
+      return this.gateway.watch.streamCount;
     });
-    registry.observe("gauge", "etcd_debugging_mvcc_watcher_total", "Watchers on all watch streams.", () => {
-      return gateway.watch.watcherCount;
-    });
-    registry.observe(
+    this.registry.observe(
+      "gauge",
+      "etcd_debugging_mvcc_watcher_total",
+      "Watchers on all watch streams.",
+      () => {
+        return this.gateway.watch.watcherCount;
+      },
+    );
+    this.registry.observe(
       "gauge",
       "etcd_debugging_mvcc_slow_watcher_total",
       "Watchers whose clients don't read their events in time.",
-      () => gateway.watch.lag.watchers,
+      () => this.gateway.watch.lag.watchers,
     );
-    registry.observe(
+    this.registry.observe(
       "gauge",
       "quorate_watch_lag_revisions",
       "Revisions by which the slowest watch client is behind.",
-      () => gateway.watch.lag.revisions,
+      () => this.gateway.watch.lag.revisions,
     );
   }
 
   #registerBatches(): void {
-    const { registry, gateway } = this.dependencies;
-    const { proposer, readers } = gateway;
-    for (const [step, histogram] of Object.entries(gateway.activity.waits))
-      registry.show(
+    const { proposer, readers } = this.gateway;
+    for (const [step, histogram] of Object.entries(this.gateway.activity.waits))
+      this.registry.show(
         "quorate_gateway_wait_seconds",
         "Time that a request waited in the gateway's queue, and for a member's answer.",
         histogram,
@@ -161,20 +160,28 @@ export class GatewayMetrics {
     const senders = Object.entries({ write: proposer, ...readers });
     const samples = (key: "batches" | "calls"): readonly Sample[] =>
       senders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));
-    registry.observe("counter", "quorate_gateway_batches_total", "Batches that were sent to members.", () =>
-      samples("batches"),
+    this.registry.observe(
+      "counter",
+      "quorate_gateway_batches_total",
+      "Batches that were sent to members.",
+      () => samples("batches"),
     );
-    registry.observe(
+    this.registry.observe(
       "counter",
       "quorate_gateway_batched_calls_total",
       "Calls in the batches that were sent to members.",
       () => samples("calls"),
     );
-    registry.observe("gauge", "etcd_server_proposals_pending", "Writes that wait for an answer.", () => {
+    this.registry.observe("gauge", "etcd_server_proposals_pending", "Writes that wait for an answer.", () => {
       return proposer.pending;
     });
-    registry.observe("counter", "etcd_server_proposals_failed_total", "Writes that got no answer.", () => {
-      return proposer.counters.failed;
-    });
+    this.registry.observe(
+      "counter",
+      "etcd_server_proposals_failed_total",
+      "Writes that got no answer.",
+      () => {
+        return proposer.counters.failed;
+      },
+    );
   }
 }

@@ -11,13 +11,6 @@ export interface GatewayReporterOptions {
   readonly homeMember: MemberId | undefined;
 }
 
-export interface GatewayReporterDependencies {
-  readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">;
-  readonly certificates: Certificates;
-  readonly security: () => GatewaySecurity;
-  readonly clock: Clock;
-}
-
 const EVERY_MS = 1000;
 /** A note that hasn't changed is sent again after this time, so that the member keeps it. */
 const REPEAT_MS = 10_000;
@@ -31,7 +24,10 @@ export class GatewayReporter {
 
   constructor(
     private readonly options: GatewayReporterOptions,
-    private readonly dependencies: GatewayReporterDependencies,
+    private readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">,
+    private readonly certificates: Certificates,
+    private readonly security: () => GatewaySecurity,
+    private readonly clock: Clock,
   ) {
     this.#report();
   }
@@ -42,22 +38,21 @@ export class GatewayReporter {
 
   #report(): void {
     const { name, id, homeMember } = this.options;
-    const { gateway, certificates, security, clock } = this.dependencies;
-    const at = clock.now();
-    this.#timer = clock.setTimer(EVERY_MS, () => this.#report());
+    const at = this.clock.now();
+    this.#timer = this.clock.setTimer(EVERY_MS, () => this.#report());
     const json = JSON.stringify({
       name,
-      watchers: gateway.watch.watcherCount,
-      watchLag: gateway.watch.lag.revisions,
-      certificates: certificates.expiries,
-      security: security(),
-      activity: gateway.activity.report(),
+      watchers: this.gateway.watch.watcherCount,
+      watchLag: this.gateway.watch.lag.revisions,
+      certificates: this.certificates.expiries,
+      security: this.security(),
+      activity: this.gateway.activity.report(),
     } satisfies NoteContents["gateway"]);
     if (json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
-    const members = [...(homeMember === undefined ? [] : [homeMember]), ...gateway.directory.all];
+    const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
     const member = members[this.#failures % members.length];
     if (member === undefined) return;
-    gateway.queries.leaveNote(member, { sender: id, kind: "gateway", json }, EVERY_MS, (isKept) => {
+    this.gateway.queries.leaveNote(member, { sender: id, kind: "gateway", json }, EVERY_MS, (isKept) => {
       if (isKept) this.#kept = { json, at };
       else this.#failures += 1;
     });

@@ -52,9 +52,12 @@ export async function startInspection(
       : [homeMember, options.name, options.advertiseClientUrl].join();
   const reporter = new GatewayReporter(
     { name: options.name, id, homeMember },
-    { gateway, certificates, security, clock },
+    gateway,
+    certificates,
+    security,
+    clock,
   );
-  const sampler = new UsageSampler(options, { api: gateway.inspection, clock });
+  const sampler = new UsageSampler(options.prefixDepth, gateway.inspection, clock);
   const namedMetrics = new MetricRegistry();
   registerNamedMetrics(namedMetrics, gateway.activity, sampler);
   registerCertificateMetrics(registry, certificates);

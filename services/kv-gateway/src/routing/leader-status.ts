@@ -3,16 +3,6 @@ import type { NodeStatus } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 import type { NodeQueries } from "./node-queries";
 
-export interface LeaderStatusOptions {
-  /** The time for a member to return its status before the next one is asked, in milliseconds. */
-  readonly answerMs: number;
-}
-
-export interface LeaderStatusDependencies {
-  readonly queries: NodeQueries;
-  readonly clock: Clock;
-}
-
 type StatusReply = (status: NodeStatus | undefined) => void;
 
 /**
@@ -21,8 +11,10 @@ type StatusReply = (status: NodeStatus | undefined) => void;
  */
 export class LeaderStatus {
   constructor(
-    private readonly options: LeaderStatusOptions,
-    private readonly dependencies: LeaderStatusDependencies,
+    /** The time for a member to return its status before the next one is asked, in milliseconds. */
+    private readonly answerMs: number,
+    private readonly queries: NodeQueries,
+    private readonly clock: Clock,
   ) {}
 
   /**
@@ -30,11 +22,10 @@ export class LeaderStatus {
    * @param reply Called once, with `undefined` if no candidate answered before `deadline`.
    */
   find(candidates: readonly MemberId[], deadline: number, reply: StatusReply): void {
-    const { queries, clock } = this.dependencies;
     const [member, ...others] = candidates;
-    const leftMs = deadline - clock.now();
+    const leftMs = deadline - this.clock.now();
     if (member === undefined || leftMs <= 0) return reply(undefined);
-    queries.status(member, Math.min(leftMs, this.options.answerMs), (status) => {
+    this.queries.status(member, Math.min(leftMs, this.answerMs), (status) => {
       if (status === undefined) this.find(others, deadline, reply);
       else if (leads(status)) reply(status);
       else this.#askAll(others, status, deadline, reply);
@@ -43,14 +34,13 @@ export class LeaderStatus {
 
   /** Replies with the status of the first member that leads, or else with the one of the highest term. */
   #askAll(members: readonly MemberId[], known: NodeStatus, deadline: number, reply: StatusReply): void {
-    const { queries, clock } = this.dependencies;
     // Half of the time, so that the caller still gets the known status if a member hangs.
-    const timeoutMs = Math.min(Math.floor((deadline - clock.now()) / 2), this.options.answerMs);
+    const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), this.answerMs);
     if (members.length === 0 || timeoutMs <= 0) return reply(known);
     let newest = known;
     let awaited = members.length;
     for (const member of members) {
-      queries.status(member, timeoutMs, (status) => {
+      this.queries.status(member, timeoutMs, (status) => {
         if (awaited === 0) return;
         awaited -= 1;
         if (status !== undefined && isNewer(status, newest)) newest = status;

@@ -13,7 +13,7 @@ describe("LeaderTracker", () => {
     first.term = 5 as typeof first.term;
     first.leader = memberId(2);
     const { transport, subjects, time } = bench;
-    const tracker = new LeaderTracker({ askIntervalMs: 200 }, { transport, subjects, clock: time });
+    const tracker = new LeaderTracker(200, transport, subjects, time);
     bench.settle();
     expect(tracker.leader).toMatchObject({ member: 2n, term: 5 });
   });

@@ -3,17 +3,6 @@ import type { Subscription, Transport } from "@quorate/transport";
 import { decodeLeaderNotice, type Subjects, tryDecode } from "@quorate/wire";
 import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
 
-export interface LeaderTrackerOptions {
-  /** The interval of requests to the nodes while no leader is known, in milliseconds. */
-  readonly askIntervalMs: number;
-}
-
-export interface LeaderTrackerDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-}
-
 export interface KnownLeader extends LeaderAt {
   /** The time at which this gateway first learned of it. */
   readonly since: Instant;
@@ -34,10 +23,12 @@ export class LeaderTracker {
   #closed = false;
 
   constructor(
-    private readonly options: LeaderTrackerOptions,
-    private readonly dependencies: LeaderTrackerDependencies,
+    /** The interval of requests to the nodes while no leader is known, in milliseconds. */
+    private readonly askIntervalMs: number,
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+    private readonly clock: Clock,
   ) {
-    const { transport, subjects } = dependencies;
     this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#hear(payload));
     // Notices may have been missed while the connection was down.
     this.#statusSubscription = transport.onStatus((status) => {
@@ -99,21 +90,19 @@ export class LeaderTracker {
   }
 
   #dated(leader: LeaderAt | undefined): KnownLeader | undefined {
-    const { clock } = this.dependencies;
     const newest = this.#newest;
     if (leader === undefined) return undefined;
     // A leader that was doubted and then confirmed was not elected again.
     const isBack = newest?.member === leader.member && newest.term === leader.term;
-    return isBack ? newest : { ...leader, since: clock.now() };
+    return isBack ? newest : { ...leader, since: this.clock.now() };
   }
 
   #ask(): void {
     if (this.#closed) return;
-    const { transport, subjects } = this.dependencies;
-    transport.publish(subjects.leader, EMPTY_BYTES);
+    this.transport.publish(this.subjects.leader, EMPTY_BYTES);
     if (this.#leader !== undefined) return;
     this.#asking?.cancel();
-    this.#asking = this.dependencies.clock.setTimer(this.options.askIntervalMs, () => {
+    this.#asking = this.clock.setTimer(this.askIntervalMs, () => {
       if (this.#leader === undefined) this.#ask();
     });
   }

@@ -12,12 +12,6 @@ export interface MemberDirectoryOptions {
   readonly answerMs: number;
 }
 
-export interface MemberDirectoryDependencies {
-  readonly queries: NodeQueries;
-  readonly tracker: LeaderTracker;
-  readonly clock: Clock;
-}
-
 /**
  * The members of the cluster, as reported by the nodes. Until the first response, all members that sent a notice about the
  * leader count as voters. The list may be out of date, so callers must try another member if one doesn't answer.
@@ -31,7 +25,9 @@ export class MemberDirectory {
 
   constructor(
     private readonly options: MemberDirectoryOptions,
-    private readonly dependencies: MemberDirectoryDependencies,
+    private readonly queries: NodeQueries,
+    private readonly tracker: LeaderTracker,
+    private readonly clock: Clock,
   ) {
     this.#refresh();
   }
@@ -39,7 +35,7 @@ export class MemberDirectory {
   /** Members that can answer linearizable reads. The current leader is always included, even if the list is out of date. */
   get voters(): readonly MemberId[] {
     const voters = this.#voters.length > 0 ? this.#voters : this.#announced();
-    const leader = this.dependencies.tracker.leader?.member;
+    const leader = this.tracker.leader?.member;
     return leader === undefined || voters.includes(leader) ? voters : [...voters, leader];
   }
 
@@ -50,7 +46,7 @@ export class MemberDirectory {
 
   /** All members, the leader first if it is known. */
   get leaderFirst(): readonly MemberId[] {
-    const leader = this.dependencies.tracker.leader?.member;
+    const leader = this.tracker.leader?.member;
     return leader === undefined ? this.all : [leader, ...this.all.filter((member) => member !== leader)];
   }
 
@@ -65,7 +61,6 @@ export class MemberDirectory {
   }
 
   #refresh(): void {
-    const { clock, queries } = this.dependencies;
     const { refreshMs, answerMs, homeMember } = this.options;
     const known = this.#voters.length > 0;
     // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that aren't in the list,
@@ -73,9 +68,9 @@ export class MemberDirectory {
     const candidates = [...new Set([...this.all, ...this.#announced()])];
     const target = candidates[this.#turn % Math.max(1, candidates.length)] ?? homeMember;
     this.#turn += 1;
-    this.#timer = clock.setTimer(known ? refreshMs : Math.min(refreshMs, 200), () => this.#refresh());
+    this.#timer = this.clock.setTimer(known ? refreshMs : Math.min(refreshMs, 200), () => this.#refresh());
     if (target === undefined) return;
-    queries.status(target, answerMs, (status) => {
+    this.queries.status(target, answerMs, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;
       this.#voters = status.members.filter(({ learner }) => !learner).map(({ id }) => id);
       this.#learners = status.members.filter(({ learner }) => learner).map(({ id }) => id);
@@ -83,7 +78,7 @@ export class MemberDirectory {
   }
 
   #announced(): readonly MemberId[] {
-    const announced = [...this.dependencies.tracker.members];
+    const announced = [...this.tracker.members];
     const { homeMember } = this.options;
     return homeMember === undefined || announced.includes(homeMember)
       ? announced

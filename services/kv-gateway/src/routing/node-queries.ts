@@ -16,14 +16,12 @@ import {
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
-export interface NodeQueriesDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-}
-
 /** Sends single requests to one node. */
 export class NodeQueries {
-  constructor(private readonly dependencies: NodeQueriesDependencies) {}
+  constructor(
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+  ) {}
 
   /** Reads the node's status. `undefined`: it didn't answer within `timeoutMs`. */
   status(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
@@ -78,9 +76,8 @@ export class NodeQueries {
     timeoutMs: number,
     reply: (answer: NodeAnswer | "absent" | undefined) => void,
   ): void {
-    const { transport, subjects } = this.dependencies;
     const payload = encodeMaintenanceRequest(query, timeoutMs);
-    transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
+    this.transport.request(this.subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
       if (result.kind === "answer") reply(tryDecode(decodeNodeAnswer, result.payload));
       else reply(result.kind === "no-responders" ? "absent" : undefined);
     });
@@ -104,9 +101,13 @@ export class NodeQueries {
     timeoutMs: number,
     reply: (payload: Uint8Array | undefined) => void,
   ): void {
-    const { transport, subjects } = this.dependencies;
-    transport.request(subjects.node(member, operation), payload, { timeoutMs }, (result: RequestResult) => {
-      reply(result.kind === "answer" ? result.payload : undefined);
-    });
+    this.transport.request(
+      this.subjects.node(member, operation),
+      payload,
+      { timeoutMs },
+      (result: RequestResult) => {
+        reply(result.kind === "answer" ? result.payload : undefined);
+      },
+    );
   }
 }

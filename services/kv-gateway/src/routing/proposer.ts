@@ -162,7 +162,9 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
         // The write took effect, but without the whole response the caller can't know.
         return new AnswerParts(
           { id, member, lost: unknownOutcome("timeout-connection-lost") },
-          this.dependencies,
+          this.dependencies.transport,
+          this.dependencies.subjects,
+          this.dependencies.clock,
         );
       });
     });

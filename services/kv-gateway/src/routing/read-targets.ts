@@ -22,12 +22,6 @@ export interface ReadTargetsOptions {
   readonly avoidMs: number;
 }
 
-export interface ReadTargetsDependencies {
-  readonly directory: MemberDirectory;
-  readonly tracker: LeaderTracker;
-  readonly clock: Clock;
-}
-
 /** Chooses the member for a read. Every choice is correct, but some are faster. */
 export class ReadTargets implements Targets {
   readonly #avoidedUntil = new Map<MemberId, Instant>();
@@ -35,13 +29,14 @@ export class ReadTargets implements Targets {
 
   constructor(
     private readonly options: ReadTargetsOptions,
-    private readonly dependencies: ReadTargetsDependencies,
+    private readonly directory: MemberDirectory,
+    private readonly tracker: LeaderTracker,
+    private readonly clock: Clock,
   ) {}
 
   /** @param tried Members that refused this batch or didn't answer. They are chosen again only if all have been tried. */
   choose(tried: ReadonlySet<MemberId>, isOnly: boolean): MemberId | undefined {
-    const { directory } = this.dependencies;
-    const members = this.options.learners ? directory.all : directory.voters;
+    const members = this.options.learners ? this.directory.all : this.directory.voters;
     if (members.length === 0) return undefined;
     const fresh = members.filter((member) => !tried.has(member));
     const candidates = fresh.length > 0 ? fresh : members;
@@ -50,7 +45,7 @@ export class ReadTargets implements Targets {
   }
 
   failed(member: MemberId): void {
-    this.#avoidedUntil.set(member, this.dependencies.clock.now() + this.options.avoidMs);
+    this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }
 
   answered(member: MemberId): void {
@@ -68,12 +63,12 @@ export class ReadTargets implements Targets {
     const { preference, homeMember } = this.options;
     if (preference === "spread") return undefined;
     const toLeader = preference === "leader" || (preference === "auto" && isOnly);
-    return toLeader ? this.dependencies.tracker.leader?.member : homeMember;
+    return toLeader ? this.tracker.leader?.member : homeMember;
   }
 
   #isAvoided(member: MemberId): boolean {
     const until = this.#avoidedUntil.get(member);
-    return until !== undefined && until > this.dependencies.clock.now();
+    return until !== undefined && until > this.clock.now();
   }
 }
 

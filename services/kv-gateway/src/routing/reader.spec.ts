@@ -31,7 +31,9 @@ function start(
       newest: new NewestRevision(),
       targets: new ReadTargets(
         { preference: "spread", homeMember: undefined, learners: false, avoidMs: 1000, ...targets },
-        { directory, tracker, clock: time },
+        directory,
+        tracker,
+        time,
       ),
     },
   );

@@ -171,7 +171,12 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
       this.dependencies.newest.note(answer.results);
       const partsOf = (id: bigint): AnswerParts =>
-        new AnswerParts({ id, member, lost: definite("timeout-connection-lost") }, this.dependencies);
+        new AnswerParts(
+          { id, member, lost: definite("timeout-connection-lost") },
+          this.dependencies.transport,
+          this.dependencies.subjects,
+          this.dependencies.clock,
+        );
       answer.results.forEach((outcome, at) =>
         settleFromResult(batch.calls[at]!, outcome, partsOf, isLasting),
       );

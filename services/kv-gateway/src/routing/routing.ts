@@ -70,13 +70,20 @@ export class Routing {
   ) {
     const { clock } = dependencies;
     const { electionTimeoutMs, homeMember } = options;
-    this.tracker = new LeaderTracker({ askIntervalMs: 500 }, dependencies);
+    this.tracker = new LeaderTracker(500, dependencies.transport, dependencies.subjects, dependencies.clock);
     const withTracker = { ...dependencies, tracker: this.tracker };
-    this.timeoutCause = new TimeoutCause({ electionTimeoutMs }, withTracker);
-    this.queries = new NodeQueries(dependencies);
+    this.timeoutCause = new TimeoutCause(
+      electionTimeoutMs,
+      withTracker.tracker,
+      withTracker.transport,
+      withTracker.clock,
+    );
+    this.queries = new NodeQueries(dependencies.transport, dependencies.subjects);
     this.directory = new MemberDirectory(
       { homeMember, refreshMs: 5000, answerMs: NODE_ANSWER_MS },
-      { queries: this.queries, tracker: this.tracker, clock },
+      this.queries,
+      this.tracker,
+      clock,
     );
     this.proposer = this.#newProposer();
     const { readPreference } = options;
@@ -174,7 +181,9 @@ export class Routing {
         newest,
         targets: new ReadTargets(
           { preference, homeMember, learners: serializable, avoidMs: 1000 },
-          { directory, tracker, clock: this.dependencies.clock },
+          directory,
+          tracker,
+          this.dependencies.clock,
         ),
       },
     );

@@ -39,7 +39,7 @@ export class EndpointTransport implements EndpointConnection {
   }
 
   openWatch(listener: WatchListener, login?: RequestLogin): WatchStream {
-    return new EndpointWatch(listener, { pool: this.pool, login });
+    return new EndpointWatch(listener, this.pool, login);
   }
 
   async #answer(operation: string, payload: Uint8Array, options: CallOptions): Promise<RequestResult> {

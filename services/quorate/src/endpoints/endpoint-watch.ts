@@ -25,12 +25,6 @@ interface Watcher {
   next: Revision;
 }
 
-export interface EndpointWatchDependencies {
-  readonly pool: EndpointPool;
-  /** `undefined`: there is no user. */
-  readonly login: RequestLogin | undefined;
-}
-
 const RETRY_MS = { first: 50, max: 1000 };
 /** A pause of the stream lets the server wait while this many bytes are not consumed. */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
@@ -51,7 +45,9 @@ export class EndpointWatch implements WatchStream {
 
   constructor(
     private readonly listener: WatchListener,
-    private readonly dependencies: EndpointWatchDependencies,
+    private readonly pool: EndpointPool,
+    /** `undefined`: there is no user. */
+    private readonly login: RequestLogin | undefined,
   ) {
     void this.#open();
   }
@@ -90,17 +86,16 @@ export class EndpointWatch implements WatchStream {
 
   /** @param outdated The session that was refused, if a new login must come first. */
   async #open(outdated?: LoginSession): Promise<void> {
-    const { pool, login } = this.dependencies;
     let connection: GrpcConnection;
     try {
-      if (login !== undefined && (outdated !== undefined || !login.isReady))
-        await login.renew(outdated ?? login.session);
-      connection = await pool.connection();
+      if (this.login !== undefined && (outdated !== undefined || !this.login.isReady))
+        await this.login.renew(outdated ?? this.login.session);
+      connection = await this.pool.connection();
     } catch (error) {
       return error instanceof AccessError ? this.#end(error) : this.#openLater();
     }
     if (this.#isClosed) return;
-    this.#session = login?.session;
+    this.#session = this.login?.session;
     const stream = connection.openStream(WATCH, this.#session?.token, {
       message: (message) => {
         if (stream === this.#stream) this.#receive(message);
@@ -124,7 +119,7 @@ export class EndpointWatch implements WatchStream {
     this.#stream = undefined;
     if (this.#isClosed) return;
     if (code !== 0 && code !== GrpcCode.UNAVAILABLE) return this.#fail(message);
-    this.dependencies.pool.leave(connection);
+    this.pool.leave(connection);
     this.#openLater();
   }
 

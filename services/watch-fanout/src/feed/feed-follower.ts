@@ -80,7 +80,7 @@ export class FeedFollower {
   ) {
     const { transport, subjects, clock } = dependencies;
     this.#heardAt = clock.now();
-    this.#directory = new NodeDirectory({ transport, subjects, leaderChanged: () => this.#leaderChanged() });
+    this.#directory = new NodeDirectory(transport, subjects, () => this.#leaderChanged());
     this.#status = transport.onStatus((status) => {
       if (status === "connected") this.#renew();
     });

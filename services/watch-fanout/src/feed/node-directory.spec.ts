@@ -11,11 +11,7 @@ function start() {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("test"));
-  const directory = new NodeDirectory({
-    transport: network.connect("fanout"),
-    subjects,
-    leaderChanged: () => undefined,
-  });
+  const directory = new NodeDirectory(network.connect("fanout"), subjects, () => undefined);
   const nodes = network.connect("nodes");
   const says = (sender: number, term: number, leader?: number): void => {
     const notice = {

@@ -10,14 +10,11 @@ export class NodeDirectory {
   readonly #subscription: Subscription;
 
   constructor(
-    private readonly dependencies: {
-      readonly transport: Transport;
-      readonly subjects: Subjects;
-      /** Called when the known leader changes. */
-      readonly leaderChanged: () => void;
-    },
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+    /** Called when the known leader changes. */
+    private readonly leaderChanged: () => void,
   ) {
-    const { transport, subjects } = dependencies;
     this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#hear(payload));
   }
 
@@ -37,7 +34,7 @@ export class NodeDirectory {
 
   /** Asks every node for a new notice. */
   ask(): void {
-    this.dependencies.transport.publish(this.dependencies.subjects.leader, EMPTY_BYTES);
+    this.transport.publish(this.subjects.leader, EMPTY_BYTES);
   }
 
   close(): void {
@@ -50,6 +47,6 @@ export class NodeDirectory {
     if (notice === undefined || isLateNotice(notice, this.#notices.get(notice.sender))) return;
     const before = this.leader;
     this.#notices.set(notice.sender, notice);
-    if (this.leader !== before) this.dependencies.leaderChanged();
+    if (this.leader !== before) this.leaderChanged();
   }
 }

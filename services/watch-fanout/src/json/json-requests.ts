@@ -14,31 +14,28 @@ export interface JsonOpenMessage {
   readonly application: Application;
 }
 
-export interface JsonRequestsDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly fanout: ActorRef<JsonOpenMessage>;
-  /** The revision up to which events are published on event subjects. 0: unknown. */
-  readonly published: () => Revision;
-  /** Whether authentication is on, so that no events are published. */
-  readonly arePermissionsNeeded: () => boolean;
-}
-
 /** Reads the requests of plain NATS clients, and tells them what is wrong with one. */
 export class JsonRequests {
-  constructor(private readonly dependencies: JsonRequestsDependencies) {}
+  constructor(
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+    private readonly fanout: ActorRef<JsonOpenMessage>,
+    /** The revision up to which events are published on event subjects. 0: unknown. */
+    private readonly published: () => Revision,
+    /** Whether authentication is on, so that no events are published. */
+    private readonly arePermissionsNeeded: () => boolean,
+  ) {}
 
   /** @returns False if the request is in protobuf. */
   open(message: InboundMessage, inbox: string, application: Application): boolean {
     const encoding = jsonEncodingOf(message);
     if (encoding === undefined) return false;
-    const { fanout, transport } = this.dependencies;
     try {
       const request = readJsonRequest(message.payload, encoding);
-      fanout.tell({ kind: "json-open", request, inbox, application });
+      this.fanout.tell({ kind: "json-open", request, inbox, application });
     } catch (error) {
       const refusal = { sequence: 1, canceled: true, cancel_reason: reasonOf(error) };
-      transport.publish(inbox, utf8(JSON.stringify(refusal)), {
+      this.transport.publish(inbox, utf8(JSON.stringify(refusal)), {
         whole: true,
         headers: { "Content-Type": encoding },
       });
@@ -50,19 +47,18 @@ export class JsonRequests {
   readonly tellStatus = (message: InboundMessage): void => {
     const { payload, reply } = message;
     if (reply === undefined) return;
-    const { transport, subjects, published, arePermissionsNeeded } = this.dependencies;
     const encoding = jsonEncodingOf(message) ?? "application/json";
     let status: object;
     try {
       status = eventStatus(payload, encoding, {
-        subjects,
-        published: published(),
-        isAuthEnabled: arePermissionsNeeded(),
+        subjects: this.subjects,
+        published: this.published(),
+        isAuthEnabled: this.arePermissionsNeeded(),
       });
     } catch (error) {
       status = { error: reasonOf(error) };
     }
-    transport.publish(reply, utf8(JSON.stringify(status)), { headers: { "Content-Type": encoding } });
+    this.transport.publish(reply, utf8(JSON.stringify(status)), { headers: { "Content-Type": encoding } });
   };
 }
 

@@ -28,18 +28,15 @@ class Bench {
     { revision: 1 as Revision, compactRevision: -1 as Revision },
   );
   #told: JsonWatchesMessage[] = [];
-  readonly watches = new JsonWatches(
-    { source: 7n as SourceId },
-    {
-      publishJson: (_inbox, payload) => {
-        if (payload.length > this.maxPayload) return false;
-        this.received.push(JSON.parse(textOf(payload)) as Message);
-        return true;
-      },
-      sendHeartbeat: ({ stream }) => void this.heartbeats.push(stream),
-      tell: (message) => void this.#told.push(message),
+  readonly watches = new JsonWatches(7n as SourceId, {
+    publishJson: (_inbox, payload) => {
+      if (payload.length > this.maxPayload) return false;
+      this.received.push(JSON.parse(textOf(payload)) as Message);
+      return true;
     },
-  );
+    sendHeartbeat: ({ stream }) => void this.heartbeats.push(stream),
+    tell: (message) => void this.#told.push(message),
+  });
 
   watch(from = 2): void {
     const request = readJsonRequest(utf8(`{"prefix":true,"start_revision":${from}}`), "text/json");

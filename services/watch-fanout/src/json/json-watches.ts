@@ -70,7 +70,7 @@ export class JsonWatches {
 
   constructor(
     /** `source`: random 64 bits per start. The ids of streams follow it. */
-    private readonly options: { readonly source: SourceId },
+    private readonly source: SourceId,
     private readonly dependencies: JsonWatchesDependencies,
   ) {}
 
@@ -84,7 +84,7 @@ export class JsonWatches {
 
   /** Whether a stream of {@link open} has this id, or may get it. Others may not use it, because they could guess it. */
   reserves(stream: StreamId): boolean {
-    return BigInt.asUintN(64, stream - this.options.source) <= IDS;
+    return BigInt.asUintN(64, stream - this.source) <= IDS;
   }
 
   /** The sender of each watch. */
@@ -99,7 +99,7 @@ export class JsonWatches {
     now: number,
   ): { readonly stream: StreamId; readonly create: WatchCommand } {
     this.#opened += 1n;
-    const stream = BigInt.asUintN(64, this.options.source + this.#opened) as StreamId;
+    const stream = BigInt.asUintN(64, this.source + this.#opened) as StreamId;
     const watch = new JsonWatch(request, { messageBytes: MESSAGE_BYTES, watchBytes: WATCH_BYTES });
     this.#watches.set(stream, {
       application,

@@ -17,16 +17,12 @@ class Bench {
   constructor(at: number) {
     this.hub = hubAt(at);
     this.publisher = new EventPublisher(
-      { windowBytes: WINDOW_BYTES },
-      {
-        subjects: new Subjects(parseClusterName("c1")),
-        logger: SILENT_LOGGER,
-        publish: (subject, _, headers) =>
-          this.published.push(
-            `${subject.slice("quorate.c1.event.".length)}@${headers?.["Quorate-Revision"]}`,
-          ),
-        flush: () => (this.flushes += 1),
-      },
+      WINDOW_BYTES,
+      new Subjects(parseClusterName("c1")),
+      SILENT_LOGGER,
+      (subject, _, headers) =>
+        this.published.push(`${subject.slice("quorate.c1.event.".length)}@${headers?.["Quorate-Revision"]}`),
+      () => (this.flushes += 1),
     );
     this.publisher.hubOpened(at as Revision);
   }

@@ -18,18 +18,6 @@ export type EventPublisherMessage =
   /** `arrived`: the broker has received everything that was published before the flush. */
   | { readonly kind: "flushed"; readonly arrived: boolean };
 
-export interface EventPublisherOptions {
-  /** Bytes of events that may be published before the broker has confirmed them. */
-  readonly windowBytes: number;
-}
-
-export interface EventPublisherDependencies {
-  readonly subjects: Subjects;
-  readonly logger: Logger;
-  readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void;
-  readonly flush: () => void;
-}
-
 /** The stream that a fan-out opens for itself. Subscribers use other ids. */
 export const EVENT_STREAM = 0n as StreamId;
 const WATCHER = 1 as WatcherNumber;
@@ -59,8 +47,12 @@ export class EventPublisher {
   #flushing: PublishedPosition | "void" | undefined;
 
   constructor(
-    private readonly options: EventPublisherOptions,
-    private readonly dependencies: EventPublisherDependencies,
+    /** Bytes of events that may be published before the broker has confirmed them. */
+    private readonly windowBytes: number,
+    private readonly subjects: Subjects,
+    private readonly logger: Logger,
+    private readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void,
+    private readonly flush: () => void,
   ) {}
 
   /** Events up to this revision are published. 0: unknown. */
@@ -118,17 +110,17 @@ export class EventPublisher {
   #begin(hub: WatchHub): void {
     const after = this.#published === 0 ? (this.#firstSeen ?? hub.revision) : this.#published;
     const next = (after + 1) as Revision;
-    this.dependencies.logger.info("publishing event subjects", { from: next });
+    this.logger.info("publishing event subjects", { from: next });
     this.#open = true;
     this.#sent = { sequence: 0, revision: after };
-    hub.open(EVENT_STREAM, this.options.windowBytes, true);
+    hub.open(EVENT_STREAM, this.windowBytes, true);
     const spec = { range: EVERY_KEY, prevKv: false, noPut: false, noDelete: false };
     hub.command(EVENT_STREAM, 1, [{ kind: "create", watcher: WATCHER, spec, next, seen: 0 as Revision }]);
   }
 
   #close(hub: WatchHub): void {
     if (!this.#open) return;
-    this.dependencies.logger.info("no longer publishing event subjects", { published: this.#published });
+    this.logger.info("no longer publishing event subjects", { published: this.#published });
     hub.close(EVENT_STREAM);
     this.hubLost();
   }
@@ -142,7 +134,7 @@ export class EventPublisher {
         for (const event of item.events) this.#publishEvent(event);
         return (item.next - 1) as Revision;
       case "compacted":
-        this.dependencies.logger.warn("event subjects have a gap: the next events have been compacted", {
+        this.logger.warn("event subjects have a gap: the next events have been compacted", {
           from: sent + 1,
           to: item.compactRevision - 1,
         });
@@ -155,15 +147,15 @@ export class EventPublisher {
   }
 
   #publishEvent(event: Uint8Array): void {
-    const message = eventMessageOf(event, this.dependencies.subjects);
+    const message = eventMessageOf(event, this.subjects);
     // The key is too long for a subject. Clients that need it must use a watch.
     if (message === undefined) return;
-    this.dependencies.publish(message.subject, message.payload, message.headers);
+    this.publish(message.subject, message.payload, message.headers);
   }
 
   #flush(): void {
     if (this.#flushing !== undefined || this.#sent.sequence === 0) return;
     this.#flushing = this.#sent;
-    this.dependencies.flush();
+    this.flush();
   }
 }

@@ -87,8 +87,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
     private readonly options: FanoutActorOptions,
     private readonly dependencies: FanoutActorDependencies,
   ) {
-    this.#spans = new FanoutSpans(dependencies);
-    this.#permissions = new WatchPermissions(dependencies);
+    this.#spans = new FanoutSpans(dependencies.tracer);
+    this.#permissions = new WatchPermissions(dependencies.tokens);
     this.#streams = new SubscriberStreams(options, {
       ...dependencies,
       permissions: this.#permissions,
@@ -96,7 +96,13 @@ export class FanoutActor implements Actor<FanoutMessage> {
       origin: () => this.#origin,
       guard: (id, work) => this.#guard(id, work),
     });
-    this.#eventPublisher = new EventPublisher({ windowBytes: options.eventWindowBytes }, dependencies);
+    this.#eventPublisher = new EventPublisher(
+      options.eventWindowBytes,
+      dependencies.subjects,
+      dependencies.logger,
+      dependencies.publish,
+      dependencies.flush,
+    );
   }
 
   /** The history that watchers need, if any. */

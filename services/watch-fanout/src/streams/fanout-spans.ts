@@ -9,7 +9,7 @@ export class FanoutSpans {
   #created: { readonly stream: StreamId; readonly span: Span }[] = [];
   #delivering: Span[] = [];
 
-  constructor(private readonly dependencies: { readonly tracer: Tracer }) {}
+  constructor(private readonly tracer: Tracer) {}
 
   /** The trace of the watcher that has been catching up longest. */
   get catchingUp(): TraceContext | undefined {
@@ -45,6 +45,6 @@ export class FanoutSpans {
 
   #start(name: string, trace: TraceContext | undefined, kind: "server" | "producer"): Span | undefined {
     if (trace === undefined) return undefined;
-    return this.dependencies.tracer.startSpan(name, trace, undefined, { kind });
+    return this.tracer.startSpan(name, trace, undefined, { kind });
   }
 }

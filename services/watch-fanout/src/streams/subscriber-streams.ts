@@ -107,7 +107,7 @@ export class SubscriberStreams {
     private readonly options: SubscriberStreamsOptions,
     private readonly dependencies: SubscriberStreamsDependencies,
   ) {
-    this.#json = new JsonWatches(options, dependencies);
+    this.#json = new JsonWatches(options.source, dependencies);
   }
 
   get size(): number {

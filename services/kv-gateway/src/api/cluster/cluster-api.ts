@@ -20,30 +20,25 @@ export interface ClusterApiOptions extends MemberView {
   readonly answerMs: number;
 }
 
-export interface ClusterApiDependencies {
-  readonly queries: NodeQueries;
-  readonly directory: MemberDirectory;
-  readonly tracker: LeaderTracker;
-  readonly clock: Clock;
-}
-
 /** The list of members, as in etcd's `Cluster.MemberList`. */
 export class ClusterApi {
   constructor(
     private readonly options: ClusterApiOptions,
-    private readonly dependencies: ClusterApiDependencies,
+    private readonly queries: NodeQueries,
+    private readonly directory: MemberDirectory,
+    private readonly tracker: LeaderTracker,
+    private readonly clock: Clock,
   ) {}
 
   /** Returns the members: confirmed by a quorum with `linearizable`, otherwise as one node knows them. */
   readonly memberList: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.MemberListRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    if (lacksLeader(context, this.tracker, reply)) return undefined;
     const { linearizable } = etcdserverpb.MemberListRequest.decode(request);
-    const { clock, directory } = this.dependencies;
     const { homeMember, requestTimeoutMs } = this.options;
-    const deadline = clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
+    const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
     // Many clients don't require a quorum. Then the leader comes first, because it knows every change that it has answered.
-    const others = (linearizable ? directory.voters : directory.leaderFirst).filter(
+    const others = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
       (member) => member !== homeMember,
     );
     const candidates = homeMember === undefined ? others : [homeMember, ...others];
@@ -52,24 +47,23 @@ export class ClusterApi {
   };
 
   #askInTurn(search: MemberSearch, reply: (outcome: CallOutcome) => void): void {
-    const { clock, queries } = this.dependencies;
-    const leftMs = search.deadline - clock.now();
+    const leftMs = search.deadline - this.clock.now();
     const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
     if (leftMs <= 0 || member === undefined) return fail(reply, "timeout");
     const timeoutMs = Math.max(1, Math.min(leftMs, this.options.answerMs));
     // Pause before the next round, so that immediate refusals don't cause a busy loop.
     const next = { ...search, at: search.at + 1 };
     const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, leftMs) : 0;
-    const askNext = (): void => void clock.setTimer(pauseMs, () => this.#askInTurn(next, reply));
+    const askNext = (): void => void this.clock.setTimer(pauseMs, () => this.#askInTurn(next, reply));
     const askStatus = (): void =>
-      queries.status(member, timeoutMs, (status) => {
+      this.queries.status(member, timeoutMs, (status) => {
         // A member that has just started doesn't know the members yet.
         if (status === undefined || status.members.length === 0) askNext();
         else reply({ kind: "ok", bytes: this.#encodeMemberList(status) });
       });
     // The node first applies everything that was acknowledged, then returns its list.
     if (!search.linearizable) askStatus();
-    else queries.confirm(member, timeoutMs, (confirmed) => (confirmed ? askStatus() : askNext()));
+    else this.queries.confirm(member, timeoutMs, (confirmed) => (confirmed ? askStatus() : askNext()));
   }
 
   #encodeMemberList(status: NodeStatus): Uint8Array {

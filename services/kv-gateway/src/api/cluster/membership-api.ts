@@ -28,14 +28,6 @@ export interface MembershipApiOptions extends MemberView {
   readonly requestTimeoutMs: number;
 }
 
-export interface MembershipApiDependencies {
-  readonly calls: ApiCalls;
-  readonly orders: LeaderRequests;
-  readonly clock: Clock;
-  /** 64 random bits at each call, never all of them 0. */
-  readonly drawId: () => bigint;
-}
-
 /** The fields that all responses to changes have. */
 interface ChangeAnswer {
   readonly header: etcdserverpb.ResponseHeader.$Properties;
@@ -46,16 +38,20 @@ interface ChangeAnswer {
 export class MembershipApi {
   constructor(
     private readonly options: MembershipApiOptions,
-    private readonly dependencies: MembershipApiDependencies,
+    private readonly calls: ApiCalls,
+    private readonly orders: LeaderRequests,
+    private readonly clock: Clock,
+    /** 64 random bits at each call, never all of them 0. */
+    private readonly drawId: () => bigint,
   ) {}
 
   /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
   readonly memberAdd: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+    this.calls.checked(context, reply, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
-      const member = { id: this.dependencies.drawId() as MemberId, name: "", peerUrls, clientUrls: [] };
+      const member = { id: this.drawId() as MemberId, name: "", peerUrls, clientUrls: [] };
       const { learnersMax } = this.options;
       return this.#change(
         { kind: "add", member, learner: isLearner, learnersMax },
@@ -71,7 +67,7 @@ export class MembershipApi {
     });
 
   readonly memberRemove: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+    this.calls.checked(context, reply, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
       return this.#change({ kind: "remove", id: idOf(ID) }, context, reply, (answer) =>
         etcdserverpb.MemberRemoveResponse.encode(answer).finish(),
@@ -80,7 +76,7 @@ export class MembershipApi {
 
   /** The URLs aren't validated, as in etcd. */
   readonly memberUpdate: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+    this.calls.checked(context, reply, () => {
       const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
       return this.#change(
         { kind: "update", id: idOf(ID), peerUrls: [...peerURLs] },
@@ -91,7 +87,7 @@ export class MembershipApi {
     });
 
   readonly memberPromote: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+    this.calls.checked(context, reply, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
       return this.#change({ kind: "promote", id: idOf(ID) }, context, reply, (answer) =>
         etcdserverpb.MemberPromoteResponse.encode(answer).finish(),
@@ -116,9 +112,9 @@ export class MembershipApi {
     context: CallContext,
     reply: Reply,
   ): Abandonable | undefined {
-    return this.dependencies.calls.checked(context, reply, () => {
+    return this.calls.checked(context, reply, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
-      this.dependencies.orders.send(
+      this.orders.send(
         { order: { kind: "move-leader", to: idOf(targetID) }, skipHealthCheck: false },
         terms,
         (outcome) => {
@@ -135,10 +131,10 @@ export class MembershipApi {
     reply: Reply,
     encode: (answer: ChangeAnswer) => Uint8Array,
   ): void {
-    const request = { changeId: this.dependencies.drawId(), change };
+    const request = { changeId: this.drawId(), change };
     const skipHealthCheck =
       this.options.strictReconfigCheck === "off" && (change.kind === "add" || change.kind === "remove");
-    this.dependencies.orders.send(
+    this.orders.send(
       { order: { kind: "change", request }, skipHealthCheck },
       this.#terms(context),
       (outcome) => {
@@ -162,7 +158,7 @@ export class MembershipApi {
   }
 
   #terms({ timeoutMs }: CallContext): RequestLimits {
-    return { deadline: this.dependencies.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs) };
+    return { deadline: this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs) };
   }
 }
 

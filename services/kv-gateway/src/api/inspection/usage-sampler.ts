@@ -17,8 +17,9 @@ export class UsageSampler {
   #isClosed = false;
 
   constructor(
-    private readonly options: { readonly prefixDepth: number },
-    private readonly dependencies: { readonly api: Pick<InspectionApi, "measure">; readonly clock: Clock },
+    private readonly prefixDepth: number,
+    private readonly api: Pick<InspectionApi, "measure">,
+    private readonly clock: Clock,
   ) {
     void this.#sample();
   }
@@ -29,7 +30,7 @@ export class UsageSampler {
   }
 
   async #sample(): Promise<void> {
-    const depthMax = this.options.prefixDepth;
+    const depthMax = this.prefixDepth;
     const options = { depthMax, entriesMax: ENTRIES_MAX, order: "size" } as const;
     // Without an answer the metrics have no sizes, which is better than old ones.
     const rows = await usageTree("", options, (prefix) => this.#ask(prefix)).catch(() => []);
@@ -41,15 +42,12 @@ export class UsageSampler {
       .sort((a, b) => b.bytes - a.bytes)
       .slice(0, NAMES_MAX);
     if (this.#isClosed) return;
-    this.#timer = this.dependencies.clock.setTimer(
-      rows.length > 1 ? EVERY_MS : SOON_MS,
-      () => void this.#sample(),
-    );
+    this.#timer = this.clock.setTimer(rows.length > 1 ? EVERY_MS : SOON_MS, () => void this.#sample());
   }
 
   #ask(prefix: string): Promise<Usage> {
     return new Promise((resolve, reject) =>
-      this.dependencies.api.measure({ prefix: keyOfText(prefix), from: EMPTY_BYTES }, EVERY_MS, (result) =>
+      this.api.measure({ prefix: keyOfText(prefix), from: EMPTY_BYTES }, EVERY_MS, (result) =>
         "code" in result ? reject(result) : resolve(result),
       ),
     );

@@ -54,7 +54,8 @@ export class RangeSlices implements Abandonable {
   constructor(
     { request, bytes }: { readonly request: RangeRequest; readonly bytes: Uint8Array },
     private readonly context: CallContext,
-    private readonly dependencies: { readonly kv: SliceReader; readonly listener: RangeSlicesListener },
+    private readonly kv: SliceReader,
+    private readonly listener: RangeSlicesListener,
   ) {
     this.#request = request;
     this.#message = etcdserverpb.RangeRequest.decode(bytes);
@@ -88,7 +89,7 @@ export class RangeSlices implements Abandonable {
       countOnly: countOnly || this.#wanted === "count",
       serializable,
     }).finish();
-    this.#call = this.dependencies.kv.slice(
+    this.#call = this.kv.slice(
       bytes,
       { key: this.#request.key, serializable, long: true, takesLarge: false },
       this.context,
@@ -114,7 +115,6 @@ export class RangeSlices implements Abandonable {
   }
 
   #take(page: RangePage, next: Uint8Array | undefined): void {
-    const { listener } = this.dependencies;
     this.#header ??= new Uint8Array(page.header);
     if (this.#pinned <= 0) this.#pinned = page.revision;
     this.#count += page.count;
@@ -125,17 +125,17 @@ export class RangeSlices implements Abandonable {
     if (page.more) this.#more = true;
     if (next === undefined) {
       this.#over = true;
-      return listener.part(kvs, { header: this.#header, more: this.#more, count: this.#count });
+      return this.listener.part(kvs, { header: this.#header, more: this.#more, count: this.#count });
     }
     this.#from = new Uint8Array(next);
     const { limit } = this.#request;
     this.#wanted = this.#more ? "count" : limit > 0 && this.#sent >= limit ? "one-more" : "keys";
     if (kvs.length === 0) this.next();
-    else listener.part(kvs, undefined);
+    else this.listener.part(kvs, undefined);
   }
 
   #fail(failure: RequestFailure): void {
     this.#over = true;
-    this.dependencies.listener.fail(failure);
+    this.listener.fail(failure);
   }
 }

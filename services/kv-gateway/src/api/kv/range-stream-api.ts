@@ -40,7 +40,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
     if (failure !== undefined) return this.sink.end(failure);
     const { span, parts } = this.kv.startRange("kv.range-stream", this.context);
     this.#span = span;
-    this.#slices = new RangeSlices({ request, bytes }, parts, { kv: this.kv, listener: this });
+    this.#slices = new RangeSlices({ request, bytes }, parts, this.kv, this);
     this.#slices.next();
   }
 

@@ -127,9 +127,9 @@ class LargeRange implements Abandonable {
   }
 
   #open(): RangeSlices {
-    return new RangeSlices(this.call, this.call.context, {
-      kv: this.dependencies.kv,
-      listener: { part: (kvs, end) => this.#add(kvs, end), fail: (failure) => this.#failed(failure) },
+    return new RangeSlices(this.call, this.call.context, this.dependencies.kv, {
+      part: (kvs, end) => this.#add(kvs, end),
+      fail: (failure) => this.#failed(failure),
     });
   }
 

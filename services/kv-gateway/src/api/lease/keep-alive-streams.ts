@@ -5,11 +5,6 @@ import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method"
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 
-export interface KeepAliveStreamsOptions {
-  /** The nodes' minimum election timeout, in milliseconds. */
-  readonly electionTimeoutMs: number;
-}
-
 export interface KeepAliveStreamsDependencies {
   readonly keepAlive: ApiMethod;
   readonly tracker: LeaderTracker;
@@ -26,7 +21,8 @@ export class KeepAliveStreams {
   readonly #streams = new Set<KeepAliveStream>();
 
   constructor(
-    private readonly options: KeepAliveStreamsOptions,
+    /** The nodes' minimum election timeout, in milliseconds. */
+    private readonly electionTimeoutMs: number,
     private readonly dependencies: KeepAliveStreamsDependencies,
   ) {}
 
@@ -34,7 +30,7 @@ export class KeepAliveStreams {
     const stream = new KeepAliveStream(context, {
       ...this.dependencies,
       sink,
-      withoutLeaderMs: ELECTION_TIMEOUTS_WITHOUT_LEADER * this.options.electionTimeoutMs,
+      withoutLeaderMs: ELECTION_TIMEOUTS_WITHOUT_LEADER * this.electionTimeoutMs,
       ended: () => this.#streams.delete(stream),
     });
     this.#streams.add(stream);

@@ -4,21 +4,18 @@ import type { ReadCall, WriteCall } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
 import type { ApiMethod } from "../../call/api-method";
 
-export interface AlarmApiDependencies {
-  readonly calls: ApiCalls;
-  readonly proposer: ActorRef<WriteCall>;
-  readonly linearizableReader: ActorRef<ReadCall>;
-}
-
 /** `Maintenance.Alarm`: reads the cluster's alarms linearizably and changes them through the log. */
 export class AlarmApi {
-  constructor(private readonly dependencies: AlarmApiDependencies) {}
+  constructor(
+    private readonly calls: ApiCalls,
+    private readonly proposer: ActorRef<WriteCall>,
+    private readonly linearizableReader: ActorRef<ReadCall>,
+  ) {}
 
   readonly alarm: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
-      const { calls, proposer, linearizableReader } = this.dependencies;
+    this.calls.checked(context, reply, () => {
       return decodeAlarmQuery(bytes).action === "get"
-        ? calls.send(linearizableReader, "alarms", bytes, context, reply)
-        : calls.send(proposer, "alarm", bytes, context, reply);
+        ? this.calls.send(this.linearizableReader, "alarms", bytes, context, reply)
+        : this.calls.send(this.proposer, "alarm", bytes, context, reply);
     });
 }

@@ -31,13 +31,6 @@ export interface MaintenanceApiOptions {
   readonly answerMs: number;
 }
 
-export interface MaintenanceApiDependencies {
-  readonly queries: NodeQueries;
-  readonly directory: MemberDirectory;
-  readonly tracker: LeaderTracker;
-  readonly clock: Clock;
-}
-
 const ASK_AGAIN_MS = 100;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
@@ -46,9 +39,12 @@ export class MaintenanceApi {
 
   constructor(
     private readonly options: MaintenanceApiOptions,
-    private readonly dependencies: MaintenanceApiDependencies,
+    private readonly queries: NodeQueries,
+    private readonly directory: MemberDirectory,
+    private readonly tracker: LeaderTracker,
+    private readonly clock: Clock,
   ) {
-    this.#leaderStatus = new LeaderStatus(options, dependencies);
+    this.#leaderStatus = new LeaderStatus(options.answerMs, queries, clock);
   }
 
   /**
@@ -57,7 +53,7 @@ export class MaintenanceApi {
    */
   readonly status: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.StatusRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    if (lacksLeader(context, this.tracker, reply)) return undefined;
     return this.#tellStatus(encodeStatus, context, reply);
   };
 
@@ -67,7 +63,7 @@ export class MaintenanceApi {
    */
   readonly downgrade: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.DowngradeRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    if (lacksLeader(context, this.tracker, reply)) return undefined;
     const { action, version } = etcdserverpb.DowngradeRequest.decode(request);
     if (action !== etcdserverpb.DowngradeRequest.DowngradeAction.CANCEL) {
       const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
@@ -91,7 +87,7 @@ export class MaintenanceApi {
   /** Succeeds at once, for scripts that call it. RocksDB frees space while it runs, so there is nothing to do. */
   readonly defragment: ApiMethod = (request, context, reply) => {
     if (!isReadable(etcdserverpb.DefragmentRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    if (lacksLeader(context, this.tracker, reply)) return undefined;
     reply({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
     return undefined;
   };
@@ -103,21 +99,21 @@ export class MaintenanceApi {
    * @param done Called once, with false after `timeoutMs`.
    */
   whenCompacted(revision: Revision, timeoutMs: number, done: (compacted: boolean) => void): void {
-    const { clock } = this.dependencies;
-    this.#awaitCompaction(revision, clock.now() + Math.min(timeoutMs, this.options.longestMs), done);
+    this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, this.options.longestMs), done);
   }
 
   #awaitCompaction(revision: Revision, deadline: number, done: (compacted: boolean) => void): void {
-    const { clock, queries } = this.dependencies;
-    const leftMs = deadline - clock.now();
+    const leftMs = deadline - this.clock.now();
     if (leftMs <= 0) return done(false);
     const again = (): void => {
-      clock.setTimer(Math.min(ASK_AGAIN_MS, leftMs), () => this.#awaitCompaction(revision, deadline, done));
+      this.clock.setTimer(Math.min(ASK_AGAIN_MS, leftMs), () =>
+        this.#awaitCompaction(revision, deadline, done),
+      );
     };
     const [member] = this.#candidates();
     if (member === undefined) return again();
     const timeoutMs = Math.min(leftMs, this.options.compactionAnswerMs);
-    queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (answer) => {
+    this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (answer) => {
       const isDone = answer !== "absent" && answer?.kind === "results" && answer.results[0]?.ok === true;
       if (isDone) done(true);
       else again();
@@ -125,7 +121,7 @@ export class MaintenanceApi {
   }
 
   #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, reply: Reply): undefined {
-    const deadline = this.dependencies.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
+    const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
     this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
       if (status === undefined) fail(reply, "member-unreachable");
       else reply({ kind: "ok", bytes: encode(status) });
@@ -135,9 +131,8 @@ export class MaintenanceApi {
 
   /** Sends a query that may take long to the home member, or else to the leader. */
   ask(query: RawMaintenanceQuery, context: CallContext, reply: Reply): undefined {
-    const { tracker, clock } = this.dependencies;
-    if (lacksLeader(context, tracker, reply)) return undefined;
-    const deadline = clock.now() + Math.min(context.timeoutMs, this.options.longestMs);
+    if (lacksLeader(context, this.tracker, reply)) return undefined;
+    const deadline = this.clock.now() + Math.min(context.timeoutMs, this.options.longestMs);
     this.#askInTurn(this.#candidates(), query, deadline, reply);
     return undefined;
   }
@@ -150,10 +145,10 @@ export class MaintenanceApi {
     reply: Reply,
   ): void {
     const [member, ...others] = candidates;
-    const leftMs = deadline - this.dependencies.clock.now();
+    const leftMs = deadline - this.clock.now();
     if (leftMs <= 0) return fail(reply, "timeout");
     if (member === undefined) return fail(reply, "member-unreachable");
-    this.dependencies.queries.maintenance(member, query, leftMs, (answer) => {
+    this.queries.maintenance(member, query, leftMs, (answer) => {
       if (answer === "absent") this.#askInTurn(others, query, deadline, reply);
       else if (answer === undefined) fail(reply, "timeout");
       else settle(answer, reply);
@@ -163,7 +158,7 @@ export class MaintenanceApi {
   /** Returns only the home member, or all members with the leader first. */
   #candidates(): readonly MemberId[] {
     const { homeMember } = this.options;
-    return homeMember === undefined ? this.dependencies.directory.leaderFirst : [homeMember];
+    return homeMember === undefined ? this.directory.leaderFirst : [homeMember];
   }
 }
 

@@ -18,7 +18,7 @@ export class Deletions {
   #stream: WatchStream | undefined;
   #lastId = 0n;
 
-  constructor(private readonly dependencies: { readonly watch: WatchApi }) {}
+  constructor(private readonly watch: WatchApi) {}
 
   /**
    * Resolves once one of the keys was deleted at revision `from` or later, or if that history was compacted. The caller has to
@@ -36,7 +36,7 @@ export class Deletions {
     this.#lastId += 1n;
     const watchId = this.#lastId;
     this.#waiters.set(watchId, waiter);
-    this.#stream ??= this.dependencies.watch.open(
+    this.#stream ??= this.watch.open(
       {
         write: (response) => this.#receive(response),
         writeShared: (responses) => responses.sendWhole((response) => this.#receive(response)),

@@ -65,7 +65,8 @@ export class ElectionApi {
       const header = await withdraw(contenderOf(leader), store, caller);
       return ResignResponse.encode({ header: wireHeader(header) }).finish();
     });
-    this.observe = (context, sink) => new LeaderObservation(context, { ...dependencies, sink });
+    this.observe = (context, sink) =>
+      new LeaderObservation(context, dependencies.store, dependencies.watch, dependencies.clock, sink);
   }
 }
 

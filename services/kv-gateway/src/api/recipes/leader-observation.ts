@@ -10,13 +10,6 @@ import { failureOf, TIMER_MS_MAX } from "./recipe-calls";
 import type { RecipeStore } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
 
-export interface LeaderObservationDependencies {
-  readonly store: RecipeStore;
-  readonly watch: WatchApi;
-  readonly clock: Clock;
-  readonly sink: StreamSink;
-}
-
 /** The `Observe` method of etcd's Election service: sends the leader's key, each of its values and each new leader. */
 export class LeaderObservation implements StreamCall {
   readonly #over = new AbortController();
@@ -26,9 +19,11 @@ export class LeaderObservation implements StreamCall {
 
   constructor(
     private readonly context: CallContext,
-    private readonly dependencies: LeaderObservationDependencies,
+    private readonly store: RecipeStore,
+    private readonly watch: WatchApi,
+    clock: Clock,
+    private readonly sink: StreamSink,
   ) {
-    const { clock } = dependencies;
     if (context.timeoutMs > TIMER_MS_MAX) return;
     this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definite("deadline-exceeded")));
   }
@@ -62,8 +57,7 @@ export class LeaderObservation implements StreamCall {
   }
 
   #begin(name: Uint8Array): void {
-    const { watch } = this.dependencies;
-    this.#watch = new LeaderWatch(watch, this.context, (failure) => this.#end(failure));
+    this.#watch = new LeaderWatch(this.watch, this.context, (failure) => this.#end(failure));
     if (this.#isOver) return;
     this.#observe(name, this.#watch).catch((error: unknown) => {
       if (!this.#isOver) this.#end(failureOf(error));
@@ -71,13 +65,13 @@ export class LeaderObservation implements StreamCall {
   }
 
   async #observe(name: Uint8Array, watch: LeaderWatch): Promise<void> {
-    const { store, sink } = this.dependencies;
     const contenders = contenderKeys(name);
     let caller = { context: this.context, signal: this.#over.signal };
     const source: LeaderEventSource<ObservedEvent> = {
       first: async () => {
-        const read = (): ReturnType<RecipeStore["range"]> => store.range(contenders, FIRST_CONTENDER, caller);
-        const { header, revision, keyValues } = await store.patiently(read, caller.signal);
+        const read = (): ReturnType<RecipeStore["range"]> =>
+          this.store.range(contenders, FIRST_CONTENDER, caller);
+        const { header, revision, keyValues } = await this.store.patiently(read, caller.signal);
         caller = { ...caller, context: afterLogin(this.context) };
         const [keyValue] = keyValues;
         return { revision, leader: keyValue === undefined ? undefined : { type: "put", keyValue, header } };
@@ -87,7 +81,7 @@ export class LeaderObservation implements StreamCall {
     for await (const { header, keyValue } of leaderEvents(contenders, source)) {
       if (this.#isOver) return;
       const response = { header: wireHeader(header), kv: wireKeyValue(keyValue) };
-      if (sink.send(v3electionpb.LeaderResponse.encode(response).finish())) continue;
+      if (this.sink.send(v3electionpb.LeaderResponse.encode(response).finish())) continue;
       await new Promise<void>((resolve) => (this.#drained = resolve));
     }
   }
@@ -99,7 +93,7 @@ export class LeaderObservation implements StreamCall {
   #end(failure: RequestFailure): void {
     if (this.#isOver) return;
     this.cancel();
-    this.dependencies.sink.end(failure);
+    this.sink.end(failure);
   }
 }
 

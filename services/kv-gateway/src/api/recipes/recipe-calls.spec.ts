@@ -22,7 +22,7 @@ describe("RecipeCalls", () => {
       },
     );
     const store = new RecipeStore({ kv: gateway.kv, lease: gateway.lease, clock: time });
-    const recipeCalls = new RecipeCalls({ callsMax: 2 }, { calls, store, clock: time });
+    const recipeCalls = new RecipeCalls(2, calls, store, time);
     const waiting = recipeCalls.method(
       "LockRequest",
       v3lockpb.LockRequest,

@@ -5,17 +5,6 @@ import type { Reply, Abandonable, ApiMethod, CallContext } from "../../call/api-
 import { definite, type RequestFailure } from "../../call/request-failure";
 import { RecipeError, type Caller, type RecipeStore } from "./recipe-store";
 
-export interface RecipeCallsOptions {
-  /** Calls that may run at once. Most of them wait for another contender. One more fails with "too many requests". */
-  readonly callsMax: number;
-}
-
-export interface RecipeCallsDependencies {
-  readonly calls: ApiCalls;
-  readonly store: RecipeStore;
-  readonly clock: Clock;
-}
-
 /** The longest delay of a timer, 24 days. A longer deadline counts as none. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -34,8 +23,11 @@ export class RecipeCalls {
   readonly #closed = new AbortController();
 
   constructor(
-    private readonly options: RecipeCallsOptions,
-    private readonly dependencies: RecipeCallsDependencies,
+    /** Calls that may run at once. Most of them wait for another contender. One more fails with "too many requests". */
+    private readonly callsMax: number,
+    private readonly calls: ApiCalls,
+    private readonly store: RecipeStore,
+    private readonly clock: Clock,
   ) {}
 
   /** True if no call runs and no key has to be deleted. */
@@ -50,10 +42,10 @@ export class RecipeCalls {
     run: (request: Request, caller: Caller) => Promise<Uint8Array>,
   ): ApiMethod {
     return (bytes, context, reply) =>
-      this.dependencies.calls.checked(context, reply, () => {
+      this.calls.checked(context, reply, () => {
         const request = decodeMessage(name, type, bytes);
         if (this.#isStopping) return "stopped";
-        if (this.#count >= this.options.callsMax) return "too-many-requests";
+        if (this.#count >= this.callsMax) return "too-many-requests";
         return this.#begin((caller) => run(request, caller), context, reply);
       });
   }
@@ -63,7 +55,7 @@ export class RecipeCalls {
     this.#cleanups += 1;
     const over = (): void => void (this.#cleanups -= 1);
     // A refusal ends it too: the caller may have lost the permission to delete the key.
-    this.dependencies.store.patiently(attempt, this.#closed.signal).then(over, over);
+    this.store.patiently(attempt, this.#closed.signal).then(over, over);
   };
 
   /** Ends all calls and refuses new ones. Their keys are still deleted. */
@@ -89,7 +81,7 @@ export class RecipeCalls {
     const deadline =
       timeoutMs > TIMER_MS_MAX
         ? undefined
-        : this.dependencies.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
+        : this.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
     const settle = (answer: () => void): void => {
       this.#running.delete(call);
       deadline?.cancel();

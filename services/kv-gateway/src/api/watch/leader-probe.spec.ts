@@ -22,15 +22,13 @@ class Bench {
 
   constructor() {
     this.probe = new LeaderProbe(
-      { intervalMs: 1000 },
+      1000,
+      this.time,
+      this.tracker as unknown as LeaderTracker,
       {
-        clock: this.time,
-        tracker: this.tracker as unknown as LeaderTracker,
-        queries: {
-          status: (_member: bigint, _timeoutMs: number, answer: (status: NodeStatus | undefined) => void) =>
-            void this.asked.push({ at: this.time.now(), answer }),
-        } as unknown as NodeQueries,
-      },
+        status: (_member: bigint, _timeoutMs: number, answer: (status: NodeStatus | undefined) => void) =>
+          void this.asked.push({ at: this.time.now(), answer }),
+      } as unknown as NodeQueries,
     );
   }
 }

@@ -62,7 +62,12 @@ export class WatchApi {
     private readonly dependencies: WatchApiDependencies,
   ) {
     this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax });
-    this.#probe = new LeaderProbe({ intervalMs: options.electionTimeoutMs }, dependencies);
+    this.#probe = new LeaderProbe(
+      options.electionTimeoutMs,
+      dependencies.clock,
+      dependencies.tracker,
+      dependencies.queries,
+    );
   }
 
   get streamCount(): number {
@@ -176,12 +181,10 @@ export class LeaderProbe {
   #users = 0;
 
   constructor(
-    private readonly options: { readonly intervalMs: number },
-    private readonly dependencies: {
-      readonly clock: Clock;
-      readonly tracker: LeaderTracker;
-      readonly queries: NodeQueries;
-    },
+    private readonly intervalMs: number,
+    private readonly clock: Clock,
+    private readonly tracker: LeaderTracker,
+    private readonly queries: NodeQueries,
   ) {}
 
   acquire(): void {
@@ -195,17 +198,16 @@ export class LeaderProbe {
   }
 
   #later(): void {
-    this.#timer = this.dependencies.clock.setTimer(this.options.intervalMs, () => this.#probe());
+    this.#timer = this.clock.setTimer(this.intervalMs, () => this.#probe());
   }
 
   #probe(): void {
     this.#later();
-    const { tracker, queries } = this.dependencies;
-    const { leader } = tracker;
+    const { leader } = this.tracker;
     if (leader === undefined) return;
-    queries.status(leader.member, this.options.intervalMs, (status) => {
-      if (status === undefined) tracker.doubt(leader);
-      else tracker.learn({ sender: status.memberId, term: status.term, leader: status.leader });
+    this.queries.status(leader.member, this.intervalMs, (status) => {
+      if (status === undefined) this.tracker.doubt(leader);
+      else this.tracker.learn({ sender: status.memberId, term: status.term, leader: status.leader });
     });
   }
 }

@@ -21,7 +21,8 @@ describe("a gRPC call whose message is incomplete", () => {
   beforeAll(async () => {
     const incomplete = new IncompleteRequests(
       { bytesMax: 1000, timeoutMs: TIMEOUT_MS },
-      { clock: time, limitReached: (limit) => void reached.push(limit) },
+      time,
+      (limit) => void reached.push(limit),
     );
     server = new GrpcServer(
       { messageBytesMax: 10_000 },

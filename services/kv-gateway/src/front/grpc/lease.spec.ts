@@ -22,10 +22,11 @@ describe("LeaseKeepAlive over gRPC", () => {
   beforeEach(async () => {
     parts = testGateway({ clock: systemClock, scheduler: systemScheduler });
     const { gateway, nodes } = parts;
-    streams = new KeepAliveStreams(
-      { electionTimeoutMs: 20 },
-      { keepAlive: gateway.lease.keepAlive, tracker: gateway.tracker, clock: systemClock },
-    );
+    streams = new KeepAliveStreams(20, {
+      keepAlive: gateway.lease.keepAlive,
+      tracker: gateway.tracker,
+      clock: systemClock,
+    });
     server = grpcServer({
       unary: {},
       streams: { "etcdserverpb.Lease/LeaseKeepAlive": streams.open },

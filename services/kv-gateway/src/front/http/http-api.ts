@@ -103,7 +103,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
       },
     },
   );
-  const metrics = new GatewayMetrics({ homeMember, answerMs: MEMBER_ANSWER_MS }, { gateway, registry });
+  const metrics = new GatewayMetrics({ homeMember, answerMs: MEMBER_ANSWER_MS }, gateway, registry);
   const named = (): string => dependencies.namedMetrics?.text() ?? "";
   const pages = new Map([
     ["/version", versionPage],

@@ -4,7 +4,7 @@ import { JsonSplitter, JsonStreamError } from "./json-splitter";
 
 describe("JsonSplitter", () => {
   function split(parts: readonly string[], bytesMax = 1000): string[] {
-    const splitter = new JsonSplitter({ bytesMax });
+    const splitter = new JsonSplitter(bytesMax);
     const texts = parts.flatMap((part) => splitter.push(utf8(part)));
     splitter.end();
     return texts;
@@ -31,7 +31,7 @@ describe("JsonSplitter", () => {
         fc.infiniteStream(fc.integer({ min: 1, max: 9 })),
         (values, sizes) => {
           const bytes = utf8(values.map((item) => JSON.stringify(item)).join("\n"));
-          const splitter = new JsonSplitter({ bytesMax: 10_000 });
+          const splitter = new JsonSplitter(10_000);
           const texts: string[] = [];
           for (let at = 0; at < bytes.length;) {
             const size = sizes.next().value as number;
@@ -56,7 +56,7 @@ describe("JsonSplitter", () => {
   });
 
   it("refuses an object above the limit before its end arrives", () => {
-    const splitter = new JsonSplitter({ bytesMax: 10 });
+    const splitter = new JsonSplitter(10);
     expect(splitter.push(utf8('{"a":"12"}'))).toHaveLength(1);
     splitter.push(utf8('{"a":"'));
     expect(() => splitter.push(utf8("12345"))).toThrow("http: message larger than max (10 bytes)");

@@ -29,7 +29,7 @@ export class JsonSplitter {
   #inString = false;
   #escaped = false;
 
-  constructor(private readonly options: { readonly bytesMax: number }) {}
+  constructor(private readonly bytesMax: number) {}
 
   /**
    * @returns The texts of the objects that `chunk` completes.
@@ -81,10 +81,12 @@ export class JsonSplitter {
   }
 
   #keep(part: Uint8Array): void {
-    const { bytesMax } = this.options;
     this.#keptBytes += part.length;
-    if (this.#keptBytes > bytesMax) {
-      throw new JsonStreamError("message-too-large", `http: message larger than max (${bytesMax} bytes)`);
+    if (this.#keptBytes > this.bytesMax) {
+      throw new JsonStreamError(
+        "message-too-large",
+        `http: message larger than max (${this.bytesMax} bytes)`,
+      );
     }
     this.#kept.push(part);
   }

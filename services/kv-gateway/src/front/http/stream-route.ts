@@ -78,7 +78,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     private readonly response: HttpResponse,
     private readonly dependencies: HttpStreamDependencies,
   ) {
-    this.#splitter = new JsonSplitter(dependencies);
+    this.#splitter = new JsonSplitter(dependencies.bytesMax);
     this.#startedAt = dependencies.meter.start();
   }
 

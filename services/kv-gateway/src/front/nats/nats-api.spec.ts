@@ -26,7 +26,7 @@ describe("NatsApi", () => {
     parts = testGateway({ clock: time, scheduler: time });
     const { gateway, transport, subjects } = parts;
     const methods = natsMethods(gateway, undefined, MESSAGE_BYTES_MAX);
-    api = new NatsApi({ transport, metadata: {}, subjects, methods, failed: () => undefined });
+    api = new NatsApi(transport, {}, subjects, methods, () => undefined);
     void api.start();
     client = parts.network.connect("client");
     parts.nodes[0].leads(5);

@@ -32,16 +32,6 @@ export interface NatsCaller {
   readonly countError: (why: string) => void;
 }
 
-export interface NatsApiDependencies {
-  readonly transport: Transport;
-  /** What discovery shows with the service, such as the cluster's name. */
-  readonly metadata: Readonly<Record<string, string>>;
-  readonly subjects: Subjects;
-  readonly methods: readonly NatsMethod[];
-  /** Called for each call that failed. */
-  readonly failed: FailureListener;
-}
-
 /** All gateways of a cluster share the calls in this queue group. */
 const QUEUE = SERVICE_QUEUE.gateway;
 
@@ -67,25 +57,32 @@ type Handler = (message: InboundMessage, caller: NatsCaller) => void;
 export class NatsApi {
   #handle: ServiceHandle | undefined;
 
-  constructor(private readonly dependencies: NatsApiDependencies) {}
+  constructor(
+    private readonly transport: Transport,
+    /** What discovery shows with the service, such as the cluster's name. */
+    private readonly metadata: Readonly<Record<string, string>>,
+    private readonly subjects: Subjects,
+    private readonly methods: readonly NatsMethod[],
+    /** Called for each call that failed. */
+    private readonly failed: FailureListener,
+  ) {}
 
   /** Resolves when the broker has the subscriptions. */
   async start(): Promise<void> {
-    const { transport, subjects, methods, metadata } = this.dependencies;
-    this.#handle = await transport.serve({
+    this.#handle = await this.transport.serve({
       name: SERVICE_NAME.gateway,
       version: QUORATE_VERSION,
       description: "The key-value API of a Quorate cluster: etcd's requests over NATS, in protobuf or JSON.",
       queue: QUEUE,
-      metadata,
+      metadata: this.metadata,
       endpoints: SERVICES.map((service) => ({
         name: service,
-        subject: subjects.api(service, "*"),
-        metadata: requestFieldsOf(methods.filter((method) => method.service === service)),
+        subject: this.subjects.api(service, "*"),
+        metadata: requestFieldsOf(this.methods.filter((method) => method.service === service)),
         handler: this.#dispatcherOf(service),
       })),
     });
-    await transport.flush();
+    await this.transport.flush();
   }
 
   /** Takes no more calls. Running calls are still answered. Idempotent. */
@@ -97,7 +94,7 @@ export class NatsApi {
 
   #dispatcherOf(service: ApiService): ServiceEndpoint["handler"] {
     const handlers = new Map<string, Handler>();
-    for (const method of this.dependencies.methods) {
+    for (const method of this.methods) {
       if (method.service === service) handlers.set(method.method, this.#handlerOf(method));
     }
     return (message, countError) => {
@@ -142,7 +139,7 @@ export class NatsApi {
       return this.#fail(name, caller, definite("malformed", invalidTimeoutText(timeout)));
     }
     const token = tokenOf(headerOf(message.headers, "authorization"));
-    const { wholeBytesMax } = this.dependencies.transport;
+    const { wholeBytesMax } = this.transport;
     const context: CallContext = {
       timeoutMs,
       requireLeader,
@@ -160,21 +157,23 @@ export class NatsApi {
   }
 
   #answer(name: string, caller: NatsCaller, headers: Headers | undefined, outcome: CallOutcome): void {
-    const { transport } = this.dependencies;
-    const bytesMax = transport.wholeBytesMax;
+    const bytesMax = this.transport.wholeBytesMax;
     if (outcome.kind === "failed") {
       const isEndless = outcome.failure.code === "answer-too-large" && name === "kv.range";
       const isPlain = !caller.takesParts && bytesMax !== undefined;
       return this.#fail(name, caller, isEndless && isPlain ? endlessAnswer(bytesMax) : outcome.failure);
     }
-    const isSent = transport.publish(caller.reply, outcome.bytes, { whole: !caller.takesParts, headers });
-    if (isSent || transport.status !== "connected") return;
+    const isSent = this.transport.publish(caller.reply, outcome.bytes, {
+      whole: !caller.takesParts,
+      headers,
+    });
+    if (isSent || this.transport.status !== "connected") return;
     this.#fail(name, caller, unsendableAnswer(name, outcome.bytes.length, bytesMax));
   }
 
   #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
     const status = statusOf(failure);
-    this.dependencies.failed(name, status, failure.unknownOutcome);
+    this.failed(name, status, failure.unknownOutcome);
     caller.countError(`${name}: ${unquotedText(status.message)}`);
     const headers = {
       ...serviceErrorHeaders({
@@ -184,7 +183,7 @@ export class NatsApi {
       }),
       ...(status.retryMs !== undefined && { "Retry-After": retryAfter(status.retryMs) }),
     };
-    this.dependencies.transport.publish(caller.reply, EMPTY_BYTES, { headers });
+    this.transport.publish(caller.reply, EMPTY_BYTES, { headers });
   }
 }
 

@@ -34,7 +34,9 @@ describe("AuditFile", () => {
     const log = (message: string): void => void logged.push(message);
     return new AuditFile(
       { path, fileBytesMax: 1000, filesMax: 3, ...options },
-      { clock: time, logger: { info: log, error: log }, roomAgain: () => (roomAgain += 1) },
+      time,
+      { info: log, error: log },
+      () => (roomAgain += 1),
     );
   }
 

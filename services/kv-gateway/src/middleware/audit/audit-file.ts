@@ -13,13 +13,6 @@ export interface AuditFileOptions {
   readonly filesMax: number;
 }
 
-export interface AuditFileDependencies {
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, "info" | "error">;
-  /** Called when there is room again after {@link AuditFile.append} has refused a line. */
-  readonly roomAgain: () => void;
-}
-
 /** Lines that may wait for the disk, in bytes. */
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
@@ -55,7 +48,10 @@ export class AuditFile {
   /** @throws {NodeJS.ErrnoException} The file can't be opened. */
   constructor(
     private readonly options: AuditFileOptions,
-    private readonly dependencies: AuditFileDependencies,
+    private readonly clock: Clock,
+    private readonly logger: Pick<Logger, "info" | "error">,
+    /** Called when there is room again after {@link AuditFile.append} has refused a line. */
+    private readonly roomAgain: () => void,
   ) {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#descriptor = openSync(options.path, "a+", 0o600);
@@ -158,12 +154,11 @@ export class AuditFile {
     this.#chunk = undefined;
     this.#backlogBytes = Math.max(0, this.#backlogBytes - chunk.length);
     const { path } = this.options;
-    if (this.#failure !== undefined)
-      this.dependencies.logger.info("the audit log is written again", { path });
+    if (this.#failure !== undefined) this.logger.info("the audit log is written again", { path });
     this.#failure = undefined;
     if (this.#hasRefused) {
       this.#hasRefused = false;
-      this.dependencies.roomAgain();
+      this.roomAgain();
     }
     this.#next();
   }
@@ -171,13 +166,13 @@ export class AuditFile {
   #failed(error: Error): void {
     const { path } = this.options;
     if (this.#failure !== error.message)
-      this.dependencies.logger.error("can't write the audit log: its entries wait in memory", {
+      this.logger.error("can't write the audit log: its entries wait in memory", {
         path,
         reason: error.message,
       });
     this.#failure = error.message;
     if (this.#idle !== undefined) return this.#idle();
-    this.#retry = this.dependencies.clock.setTimer(RETRY_MS, () => {
+    this.#retry = this.clock.setTimer(RETRY_MS, () => {
       this.#writing = this.#write(this.#chunk!, true);
     });
   }

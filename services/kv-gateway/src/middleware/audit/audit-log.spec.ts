@@ -23,10 +23,7 @@ describe("AuditLog", () => {
 
   function open(publish?: (line: string) => void): AuditLog {
     const logger = { info: () => undefined, error: () => undefined };
-    return new AuditLog(
-      { path, fileBytesMax: Infinity, filesMax: 2, gateway: "m1" },
-      { clock: time, wallClock: () => 0, logger, ...(publish && { publish }) },
-    );
+    return new AuditLog({ path, fileBytesMax: Infinity, filesMax: 2, gateway: "m1" }, time, () => 0, logger);
   }
 
   const lines = (): string[] => readFileSync(path, "utf8").split("\n").slice(0, -1);

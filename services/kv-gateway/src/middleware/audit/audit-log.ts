@@ -9,15 +9,6 @@ export interface AuditLogOptions extends AuditFileOptions {
   readonly gateway: string;
 }
 
-export interface AuditLogDependencies {
-  readonly clock: Clock;
-  /** Wall-clock time in milliseconds. */
-  readonly wallClock: () => number;
-  readonly logger: Pick<Logger, "info" | "error">;
-  /** Sends each line to those who listen, too. */
-  readonly publish?: (line: string) => void;
-}
-
 /** What the caller tells of an entry. The log adds the rest. */
 export type NewEntry = Omit<AuditEntry, "time" | "gateway" | "n" | "part">;
 
@@ -43,10 +34,15 @@ export class AuditLog {
   /** @throws {NodeJS.ErrnoException} The file can't be opened. */
   constructor(
     private readonly options: AuditLogOptions,
-    private readonly dependencies: AuditLogDependencies,
+    clock: Clock,
+    /** Wall-clock time in milliseconds. */
+    private readonly wallClock: () => number,
+    private readonly logger: Pick<Logger, "info" | "error">,
+    /** Sends each line to those who listen, too. */
+    private readonly publish?: (line: string) => void,
   ) {
     const roomAgain = (): void => this.#tellLost();
-    this.#file = new AuditFile(options, { ...dependencies, roomAgain });
+    this.#file = new AuditFile(options, clock, logger, roomAgain);
     this.#recordOwn("AuditStart");
   }
 
@@ -71,7 +67,7 @@ export class AuditLog {
     const left = await this.#file.close();
     if (left === 0) return;
     const { path } = this.options;
-    this.dependencies.logger.error("the last entries of the audit log could not be written", {
+    this.logger.error("the last entries of the audit log could not be written", {
       path,
       entries: left,
     });
@@ -82,15 +78,14 @@ export class AuditLog {
   }
 
   #append(entry: Omit<AuditEntry, "time" | "gateway" | "n">): void {
-    const { wallClock, publish, logger } = this.dependencies;
     this.#number += 1;
     this.counters.entries += 1;
-    const time = new Date(wallClock()).toISOString();
+    const time = new Date(this.wallClock()).toISOString();
     const line = JSON.stringify({ time, gateway: this.options.gateway, n: this.#number, ...entry });
-    publish?.(line);
+    this.publish?.(line);
     if (this.#file.append(line)) return;
     if (this.#lost === 0)
-      logger.error("entries of the audit log get lost: too many wait for the disk", {
+      this.logger.error("entries of the audit log get lost: too many wait for the disk", {
         path: this.options.path,
       });
     this.#lost += 1;
@@ -100,7 +95,7 @@ export class AuditLog {
   #tellLost(): void {
     const lost = this.#lost;
     this.#lost = 0;
-    this.dependencies.logger.error("entries of the audit log were lost", { entries: lost });
+    this.logger.error("entries of the audit log were lost", { entries: lost });
     this.#recordOwn("EntriesLost", { entries: String(lost) });
   }
 }

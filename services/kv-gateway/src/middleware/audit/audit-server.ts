@@ -28,14 +28,6 @@ export interface AuditServerOptions {
   readonly homeMember: string | undefined;
 }
 
-export interface AuditServerDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly searches: AuditSearches;
-  /** Returns the ids of all known members, in hexadecimal. */
-  readonly members: () => readonly string[];
-}
-
 /** The lines of one message, in characters. A single line may be longer. */
 const MESSAGE_CHARACTERS = 128 * 1024;
 
@@ -45,27 +37,29 @@ export class AuditServer {
 
   constructor(
     private readonly options: AuditServerOptions,
-    private readonly dependencies: AuditServerDependencies,
+    private readonly transport: Transport,
+    subjects: Subjects,
+    private readonly searches: AuditSearches,
+    /** Returns the ids of all known members, in hexadecimal. */
+    private readonly members: () => readonly string[],
   ) {
-    const { transport, subjects } = dependencies;
     this.#subscription = transport.subscribe(subjects.auditSearch, (message) => this.#search(message));
   }
 
   close(): void {
     this.#subscription.unsubscribe();
-    this.dependencies.searches.close();
+    this.searches.close();
   }
 
   #search({ payload, reply }: InboundMessage): void {
     if (reply === undefined) return;
     const { id: from, gateway, homeMember: member } = this.options;
-    const { transport, searches, members } = this.dependencies;
     const send = (message: AuditMessage): void =>
-      void transport.publish(reply, utf8(JSON.stringify(message)));
+      void this.transport.publish(reply, utf8(JSON.stringify(message)));
     const query = queryOf(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
-    send({ kind: "searching", from, gateway, member, members: members() });
-    searches.run(query, (answer) => {
+    send({ kind: "searching", from, gateway, member, members: this.members() });
+    this.searches.run(query, (answer) => {
       if (typeof answer === "string") return send({ kind: "failed", from, reason: answer });
       const { lines, isCut } = answer;
       for (const some of slicesBySize(lines, (line) => line.length, MESSAGE_CHARACTERS))

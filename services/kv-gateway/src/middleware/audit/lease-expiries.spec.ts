@@ -22,17 +22,17 @@ describe("the audit of expired leases", () => {
     ];
     const asked: number[] = [];
     const entries: NewEntry[] = [];
-    const expiries = new LeaseExpiries({
-      clock: time,
-      log: { record: (entry) => void entries.push(entry) },
-      member: () => memberId(1),
-      queries: {
+    const expiries = new LeaseExpiries(
+      { record: (entry) => void entries.push(entry) },
+      {
         expiredLeases: (_member, after, _timeoutMs, reply) => {
           asked.push(after);
           reply(answers.shift());
         },
       },
-    });
+      () => memberId(1),
+      time,
+    );
     for (let at = 0; at < 4; at += 1) time.advance(1000);
     expiries.close();
     time.advance(10_000);

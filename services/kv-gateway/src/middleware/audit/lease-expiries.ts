@@ -3,14 +3,6 @@ import type { MemberId } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
 import type { AuditLog } from "./audit-log";
 
-export interface LeaseExpiriesDependencies {
-  readonly log: Pick<AuditLog, "record">;
-  readonly queries: Pick<NodeQueries, "expiredLeases">;
-  /** Returns the member to ask: the home member, or else the leader. */
-  readonly member: () => MemberId | undefined;
-  readonly clock: Clock;
-}
-
 /** How often the gateway asks for expired leases, in milliseconds. */
 const INTERVAL_MS = 1000;
 
@@ -21,7 +13,13 @@ export class LeaseExpiries {
   #recordedUpTo = 0;
   #isClosed = false;
 
-  constructor(private readonly dependencies: LeaseExpiriesDependencies) {
+  constructor(
+    private readonly log: Pick<AuditLog, "record">,
+    private readonly queries: Pick<NodeQueries, "expiredLeases">,
+    /** Returns the member to ask: the home member, or else the leader. */
+    private readonly member: () => MemberId | undefined,
+    private readonly clock: Clock,
+  ) {
     this.#wait();
   }
 
@@ -31,19 +29,18 @@ export class LeaseExpiries {
   }
 
   #wait(): void {
-    if (!this.#isClosed) this.#timer = this.dependencies.clock.setTimer(INTERVAL_MS, () => this.#ask());
+    if (!this.#isClosed) this.#timer = this.clock.setTimer(INTERVAL_MS, () => this.#ask());
   }
 
   #ask(): void {
-    const { log, queries, member } = this.dependencies;
-    const asked = member();
+    const asked = this.member();
     if (asked === undefined) return this.#wait();
-    queries.expiredLeases(asked, this.#recordedUpTo, INTERVAL_MS, (expired) => {
+    this.queries.expiredLeases(asked, this.#recordedUpTo, INTERVAL_MS, (expired) => {
       if (this.#isClosed) return;
       if (expired !== undefined && this.#recordedUpTo > 0 && expired.forgottenUpTo > this.#recordedUpTo)
-        log.record({ operation: "LeaseExpired", outcome: "unknown", error: "member-has-forgotten" });
+        this.log.record({ operation: "LeaseExpired", outcome: "unknown", error: "member-has-forgotten" });
       for (const { id, revision, index } of expired?.leases ?? []) {
-        log.record({ operation: "LeaseExpired", lease: hexId(id), revision, outcome: "ok" });
+        this.log.record({ operation: "LeaseExpired", lease: hexId(id), revision, outcome: "ok" });
         this.#recordedUpTo = index;
       }
       this.#wait();

@@ -26,18 +26,15 @@ class Bench {
   constructor(filter: Partial<AuditFilterOptions> = {}, refusesWhenBehind = false) {
     const record = (entry: NewEntry): void => void this.entries.push(entry);
     const isBehind = (): boolean => this.isBehind;
-    this.audit = new RequestAudit(
-      { refusesWhenBehind },
-      {
-        log: {
-          record,
-          get isBehind() {
-            return isBehind();
-          },
+    this.audit = new RequestAudit(refusesWhenBehind, {
+      log: {
+        record,
+        get isBehind() {
+          return isBehind();
         },
-        filter: new AuditFilter({ requests: EVERYTHING, exceptUsers: [], prefixes: [], ...filter }),
       },
-    );
+      filter: new AuditFilter({ requests: EVERYTHING, exceptUsers: [], prefixes: [], ...filter }),
+    });
   }
 
   /** Calls an operation that has this outcome. @returns What the caller gets. */

@@ -29,15 +29,11 @@ export interface RequestAuditDependencies {
   readonly filter: AuditFilter;
 }
 
-export interface RequestAuditOptions {
-  /** Whether requests are refused while their entries can't be written. */
-  readonly refusesWhenBehind: boolean;
-}
-
 /** Puts an entry into the audit log for each request that the filter wants, whatever way it came. */
 export class RequestAudit {
   constructor(
-    private readonly options: RequestAuditOptions,
+    /** Whether requests are refused while their entries can't be written. */
+    private readonly refusesWhenBehind: boolean,
     private readonly dependencies: RequestAuditDependencies,
   ) {}
 
@@ -91,7 +87,7 @@ export class RequestAudit {
   }
 
   #mustRefuse(operation: NamedOperation, request: Uint8Array): boolean {
-    if (!this.options.refusesWhenBehind || !this.dependencies.log.isBehind) return false;
+    if (!this.refusesWhenBehind || !this.dependencies.log.isBehind) return false;
     const kind = kindOf(operation, request);
     return kind !== undefined && this.dependencies.filter.wantsOperation(operation.name, kind);
   }

@@ -11,13 +11,6 @@ export interface AuthViewOptions {
   readonly requestTimeoutMs: number;
 }
 
-export interface AuthViewDependencies {
-  readonly clock: Clock;
-  readonly linearizable: ActorRef<ReadCall>;
-  readonly serializable: ActorRef<ReadCall>;
-  readonly tracker: Pick<LeaderTracker, "leader">;
-}
-
 /** The users and roles at one moment. */
 export interface AuthSnapshot {
   readonly access: AccessControl;
@@ -56,7 +49,10 @@ export class AuthView {
 
   constructor(
     private readonly options: AuthViewOptions,
-    private readonly dependencies: AuthViewDependencies,
+    private readonly clock: Clock,
+    private readonly linearizable: ActorRef<ReadCall>,
+    private readonly serializable: ActorRef<ReadCall>,
+    private readonly tracker: Pick<LeaderTracker, "leader">,
   ) {}
 
   /** Begins to follow changes. */
@@ -83,7 +79,7 @@ export class AuthView {
 
   /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
   recent(reply: AccessReply): void {
-    if (this.dependencies.tracker.leader === undefined) return this.known(reply);
+    if (this.tracker.leader === undefined) return this.known(reply);
     this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(reply) : reply(result)));
   }
 
@@ -108,7 +104,7 @@ export class AuthView {
    */
   whenCurrent(version: number | undefined, done: () => void): () => void {
     const waiter = { version, done };
-    const isLeaderless = this.dependencies.tracker.leader === undefined;
+    const isLeaderless = this.tracker.leader === undefined;
     if (this.knows(version) || (isLeaderless && this.#needsNoMajority(waiter))) done();
     else {
       this.#waiters.add(waiter);
@@ -146,7 +142,7 @@ export class AuthView {
         if (this.#isClosed) return;
         const hasFailed = "code" in result;
         this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
-        if (hasFailed) this.#retry = this.dependencies.clock.setTimer(RETRY_MS, askAgain);
+        if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, askAgain);
         else askAgain();
       },
     );
@@ -159,13 +155,13 @@ export class AuthView {
   #refreshLater(delayMs: number): void {
     if (this.#isClosed) return;
     const { refreshMs, requestTimeoutMs } = this.options;
-    this.#timer = this.dependencies.clock.setTimer(delayMs, () =>
+    this.#timer = this.clock.setTimer(delayMs, () =>
       this.#read("serializable", requestTimeoutMs, () => this.#refreshLater(refreshMs)),
     );
   }
 
   #read(reader: "linearizable" | "serializable", timeoutMs: number, reply: AuthReply): void {
-    const startedAt = this.dependencies.clock.now();
+    const startedAt = this.clock.now();
     const before = this.#access;
     const call: ReadCall = new RoutedCall({
       kind: "auth",
@@ -197,7 +193,7 @@ export class AuthView {
         reply({ access: this.#access!, header: told.header });
       },
     });
-    this.dependencies[reader].tell(call);
+    this[reader].tell(call);
   }
 
   #note(access: AccessControl, row: Uint8Array): void {
@@ -206,7 +202,7 @@ export class AuthView {
     this.#access = access;
     // Forbidden watches end before their events are released.
     for (const listener of [...this.#listeners]) listener();
-    const isLeaderless = this.dependencies.tracker.leader === undefined;
+    const isLeaderless = this.tracker.leader === undefined;
     this.#release(
       [...this.#waiters].filter(
         (waiter) => this.knows(waiter.version) || (isLeaderless && this.#needsNoMajority(waiter)),

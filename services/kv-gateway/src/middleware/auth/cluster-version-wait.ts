@@ -3,12 +3,6 @@ import type { CallContext } from "../../call/api-method";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
 
-export interface ClusterVersionWaitDependencies {
-  readonly queries: NodeQueries;
-  readonly tracker: LeaderTracker;
-  readonly clock: Clock;
-}
-
 const ANSWER_MS = 500;
 const PAUSE_MS = 50;
 /** A new cluster needs about a second to raise its version. */
@@ -19,7 +13,11 @@ export class ClusterVersionWait {
   /** The highest version that a leader has told. It never falls. */
   #known = 0;
 
-  constructor(private readonly dependencies: ClusterVersionWaitDependencies) {}
+  constructor(
+    private readonly queries: NodeQueries,
+    private readonly tracker: LeaderTracker,
+    private readonly clock: Clock,
+  ) {}
 
   /** @param reply Gets false if some members still run an earlier build after a while. */
   wait(
@@ -27,18 +25,17 @@ export class ClusterVersionWait {
     { timeoutMs }: Pick<CallContext, "timeoutMs">,
     reply: (areReady: boolean) => void,
   ): void {
-    this.#ask(version, this.dependencies.clock.now() + Math.min(timeoutMs / 2, WAIT_MS_MAX), reply);
+    this.#ask(version, this.clock.now() + Math.min(timeoutMs / 2, WAIT_MS_MAX), reply);
   }
 
   #ask(version: number, deadline: number, reply: (areReady: boolean) => void): void {
     if (this.#known >= version) return reply(true);
-    const { queries, tracker, clock } = this.dependencies;
     const again = (): void => {
-      if (clock.now() >= deadline) reply(false);
-      else clock.setTimer(PAUSE_MS, () => this.#ask(version, deadline, reply));
+      if (this.clock.now() >= deadline) reply(false);
+      else this.clock.setTimer(PAUSE_MS, () => this.#ask(version, deadline, reply));
     };
-    if (tracker.leader === undefined) return again();
-    queries.status(tracker.leader.member, ANSWER_MS, (status) => {
+    if (this.tracker.leader === undefined) return again();
+    this.queries.status(this.tracker.leader.member, ANSWER_MS, (status) => {
       this.#known = Math.max(this.#known, status?.clusterVersion ?? 0);
       if (this.#known >= version) reply(true);
       else again();

@@ -99,16 +99,10 @@ export function guardedStream(permission: Permission, method: StreamMethod, logi
     const context = { ...given, watchable: login.watchable(given) };
     // As in etcd, every caller may open a stream of watches. Each watch gets its own refusal.
     if (permission === "watch" || !login.isNeeded(permission, context)) return method(context, sink);
-    const stream = new GuardedStream(permission, method, { login, context, sink });
+    const stream = new GuardedStream(permission, method, login, context, sink);
     stream.start();
     return stream;
   };
-}
-
-interface GuardedOpening {
-  readonly login: Login;
-  readonly context: CallContext;
-  readonly sink: StreamSink;
 }
 
 /** A stream that waits until its caller is known. Requests that come before that are kept. */
@@ -120,14 +114,15 @@ class GuardedStream implements StreamCall {
   constructor(
     private readonly permission: Permission,
     private readonly method: StreamMethod,
-    private readonly fields: GuardedOpening,
+    private readonly login: Login,
+    private readonly context: CallContext,
+    private readonly sink: StreamSink,
   ) {}
 
   start(): void {
-    const { login, context } = this.fields;
     // A stream can't be repeated like a call when a member has newer users than this gateway.
     const isCurrent = freshnessOf(this.permission) === "current";
-    login.of(context, isCurrent ? "current" : "recent", (result) => this.#open(result, isCurrent));
+    this.login.of(this.context, isCurrent ? "current" : "recent", (result) => this.#open(result, isCurrent));
   }
 
   receive(request: Uint8Array): void {
@@ -155,26 +150,25 @@ class GuardedStream implements StreamCall {
 
   #open(result: LoggedIn | RequestFailure, isCurrent: boolean): void {
     if (this.#isOver) return;
-    const { login, context } = this.fields;
     if ("code" in result) return this.#refuse(result);
-    context.observer?.identified(result.caller?.user ?? "");
+    this.context.observer?.identified(result.caller?.user ?? "");
     const refusal = refusalOf(this.permission, NO_REQUEST, result);
     if (refusal !== undefined) {
       if (isCurrent) return this.#refuse(definite(refusal.code));
-      return login.of(context, "current", (current) => this.#open(current, true));
+      return this.login.of(this.context, "current", (current) => this.#open(current, true));
     }
     const { caller } = result;
-    this.#begin(caller === undefined ? context : { ...context, caller });
+    this.#begin(caller === undefined ? this.context : { ...this.context, caller });
   }
 
   #begin(context: CallContext): void {
-    this.#stream = this.method(context, this.fields.sink);
+    this.#stream = this.method(context, this.sink);
     for (const task of this.#waiting.splice(0)) task(this.#stream);
   }
 
   #refuse(failure: RequestFailure): void {
     this.#isOver = true;
     this.#waiting = [];
-    this.fields.sink.end(failureFor(this.permission, failure));
+    this.sink.end(failureFor(this.permission, failure));
   }
 }

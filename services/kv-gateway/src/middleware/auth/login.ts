@@ -6,31 +6,29 @@ import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
 import { freshnessOf, type Freshness, type LoggedIn, type Permission } from "./permissions";
 
-export interface LoginDependencies {
-  readonly view: AuthView;
-  readonly tokens: TokenProvider;
-  readonly tracker: Pick<LeaderTracker, "leader">;
-}
-
 /** Finds out who sent a request. */
 export class Login {
-  constructor(private readonly dependencies: LoginDependencies) {}
+  constructor(
+    private readonly view: AuthView,
+    private readonly tokens: TokenProvider,
+    private readonly tracker: Pick<LeaderTracker, "leader">,
+  ) {}
 
   /** False if the caller claims to be nobody, and members will refuse the request if authentication is on. */
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
     if (token !== undefined || certifiedName !== undefined || freshnessOf(permission) !== "known")
       return true;
-    const { access } = this.dependencies.view;
+    const { access } = this.view;
     // A leader of an earlier build checks no query about a lease.
     return access === undefined ? permission === "lease-keys" : access.state.isEnabled;
   }
 
   /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */
   of(context: CallContext, freshness: Freshness, reply: (result: LoggedIn | RequestFailure) => void): void {
-    const { view, tracker } = this.dependencies;
-    const waits = freshness === "current" || view.access === undefined;
-    if (waits && context.requireLeader && tracker.leader === undefined) return reply(definite("no-leader"));
-    view[freshness]((result) => {
+    const waits = freshness === "current" || this.view.access === undefined;
+    if (waits && context.requireLeader && this.tracker.leader === undefined)
+      return reply(definite("no-leader"));
+    this.view[freshness]((result) => {
       if ("code" in result) return reply(result);
       const { access } = result;
       const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
@@ -43,7 +41,6 @@ export class Login {
 
   /** The ranges that the caller may watch, now and after each change of users and roles. */
   watchable(context: CallContext): WatchableRanges {
-    const { view } = this.dependencies;
     const { observer } = context;
     const rights = new WatchRights((access) => {
       const caller = this.#callerOf(access, context);
@@ -51,23 +48,25 @@ export class Login {
       return caller;
     });
     return {
-      knows: (version) => view.knows(version),
-      whenCurrent: (version, done) => view.whenCurrent(version, done),
+      knows: (version) => this.view.knows(version),
+      whenCurrent: (version, done) => this.view.whenCurrent(version, done),
       refusalOfNew: (range) => {
-        const code = view.access === undefined ? "no-leader" : rights.refusalOfNew(view.access, [range]);
+        const code =
+          this.view.access === undefined ? "no-leader" : rights.refusalOfNew(this.view.access, [range]);
         observer?.watchChecked(range, code);
         return code;
       },
       refusalOfOpen: (range) => {
-        const code = view.access === undefined ? "no-leader" : rights.refusalOfOpen(view.access, [range]);
+        const code =
+          this.view.access === undefined ? "no-leader" : rights.refusalOfOpen(this.view.access, [range]);
         if (code !== undefined) observer?.watchChecked(range, code);
         return code;
       },
-      onChange: (listener) => view.onChange(listener),
+      onChange: (listener) => this.view.onChange(listener),
     };
   }
 
   #callerOf(access: AccessControl, { token, certifiedName }: CallContext): Caller | AccessErrorCode {
-    return callerOfToken({ access, tokens: this.dependencies.tokens }, token, certifiedName);
+    return callerOfToken({ access, tokens: this.tokens }, token, certifiedName);
   }
 }

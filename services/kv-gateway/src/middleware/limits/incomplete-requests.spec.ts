@@ -13,7 +13,8 @@ describe("IncompleteRequests", () => {
     reached = [];
     requests = new IncompleteRequests(
       { bytesMax: 100, timeoutMs: 1000 },
-      { clock: time, limitReached: (limit) => void reached.push(limit) },
+      time,
+      (limit) => void reached.push(limit),
     );
   });
 
@@ -56,7 +57,7 @@ describe("IncompleteRequests", () => {
 
   it("waits for a large request as long as it makes progress", () => {
     const slow = request("slow");
-    const large = new IncompleteRequests({ bytesMax: 1 << 30, timeoutMs: 1000 }, { clock: time });
+    const large = new IncompleteRequests({ bytesMax: 1 << 30, timeoutMs: 1000 }, time);
     for (let bytes = 0; bytes <= 10 * PROGRESS_BYTES; bytes += PROGRESS_BYTES) {
       large.hold(slow, bytes);
       time.advance(999);

@@ -44,7 +44,8 @@ export class IncompleteRequests {
 
   constructor(
     private readonly options: IncompleteRequestsOptions,
-    private readonly dependencies: { readonly clock: Clock; readonly limitReached?: LimitListener },
+    private readonly clock: Clock,
+    private readonly limitReached?: LimitListener,
   ) {}
 
   /** @param bytes The size of the part that has arrived. */
@@ -55,7 +56,7 @@ export class IncompleteRequests {
       this.#held.set(request, { ...before, bytes });
     else {
       this.#held.delete(request);
-      this.#held.set(request, { bytes, since: this.dependencies.clock.now(), bytesThen: bytes });
+      this.#held.set(request, { bytes, since: this.clock.now(), bytesThen: bytes });
     }
     while (this.#bytes > this.options.bytesMax) this.#giveUpOldest("too-many");
     this.#timer ??= this.#startTimer();
@@ -75,17 +76,16 @@ export class IncompleteRequests {
   #giveUpOldest(why: "too-late" | "too-many"): void {
     const [oldest] = this.#held.keys();
     this.release(oldest!);
-    this.dependencies.limitReached?.(why === "too-late" ? "body-time" : "incomplete-requests");
+    this.limitReached?.(why === "too-late" ? "body-time" : "incomplete-requests");
     oldest!.giveUp(why);
   }
 
   #startTimer(): Timer | undefined {
     const [oldest] = this.#held.values();
     if (oldest === undefined) return undefined;
-    const { clock } = this.dependencies;
-    return clock.setTimer(Math.max(0, oldest.since + this.options.timeoutMs - clock.now()), () => {
+    return this.clock.setTimer(Math.max(0, oldest.since + this.options.timeoutMs - this.clock.now()), () => {
       const [next] = this.#held.values();
-      if (next !== undefined && clock.now() - next.since >= this.options.timeoutMs)
+      if (next !== undefined && this.clock.now() - next.since >= this.options.timeoutMs)
         this.#giveUpOldest("too-late");
       this.#timer = this.#startTimer();
     });

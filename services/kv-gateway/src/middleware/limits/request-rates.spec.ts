@@ -22,7 +22,7 @@ describe("RequestRates", () => {
   ): RequestRates {
     reached.length = 0;
     const limitReached = (limit: string): void => void reached.push(limit);
-    return new RequestRates({ userRequestRate, connectionRequestRate }, { clock: time, limitReached });
+    return new RequestRates({ userRequestRate, connectionRequestRate }, time, limitReached);
   }
 
   /** @returns 0, or the milliseconds after which the client may come back. */

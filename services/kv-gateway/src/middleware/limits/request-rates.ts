@@ -12,11 +12,6 @@ export interface RequestRatesOptions {
   readonly connectionRequestRate: number;
 }
 
-export interface RequestRatesDependencies {
-  readonly clock: Clock;
-  readonly limitReached: LimitListener;
-}
-
 /** Without an answer to these, clients would lose their leases or take the gateway for dead. */
 const UNLIMITED = new Set(["etcdserverpb.Lease/LeaseKeepAlive", "grpc.health.v1.Health/Check"]);
 /** The only stream that is one large request. Others go on for long, and clients give up a watch that is refused. */
@@ -29,7 +24,8 @@ export class RequestRates {
 
   constructor(
     { userRequestRate, connectionRequestRate }: RequestRatesOptions,
-    private readonly dependencies: RequestRatesDependencies,
+    private readonly clock: Clock,
+    private readonly limitReached: LimitListener,
   ) {
     this.#ofUsers = limitOf(userRequestRate);
     this.#ofConnections = limitOf(connectionRequestRate);
@@ -60,16 +56,15 @@ export class RequestRates {
   }
 
   #refusalOf({ caller, client }: CallContext): RequestFailure | undefined {
-    const { clock, limitReached } = this.dependencies;
-    const now = clock.now();
+    const now = this.clock.now();
     const connectionMs = client === undefined ? 0 : (this.#ofConnections?.take(client.address, now) ?? 0);
     if (connectionMs > 0) {
-      limitReached("connection-requests");
+      this.limitReached("connection-requests");
       return tooManyRequests(connectionMs);
     }
     const userMs = caller === undefined ? 0 : (this.#ofUsers?.take(caller.user, now) ?? 0);
     if (userMs === 0) return undefined;
-    limitReached("user-requests");
+    this.limitReached("user-requests");
     return tooManyRequests(userMs);
   }
 }

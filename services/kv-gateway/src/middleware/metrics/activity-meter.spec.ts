@@ -7,7 +7,7 @@ import { PrefixNames } from "./prefix-names";
 
 function build() {
   const clock = new VirtualTime();
-  const meter = new ActivityMeter({ prefixDepth: 2 }, { clock });
+  const meter = new ActivityMeter({ prefixDepth: 2 }, clock);
   const begin = (key: string, address?: string): RoutedCall => {
     const times = { startedAt: clock.now(), deadline: Infinity };
     const call = new RoutedCall({

@@ -57,7 +57,7 @@ export class ActivityMeter implements CallListener {
 
   constructor(
     { prefixDepth }: { readonly prefixDepth: number },
-    private readonly dependencies: { readonly clock: Clock },
+    private readonly clock: Clock,
   ) {
     this.#prefixes = new PrefixNames(prefixDepth);
   }
@@ -65,7 +65,7 @@ export class ActivityMeter implements CallListener {
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void {
     const { address, startedAt } = call;
     if (address === undefined) return; // the gateway's own call, such as a health check
-    const now = this.dependencies.clock.now();
+    const now = this.clock.now();
     const second = this.#secondAt(now);
     const ms = now - startedAt;
     const writes = call.isWrite ? 1 : 0;
@@ -92,7 +92,7 @@ export class ActivityMeter implements CallListener {
 
   /** Returns the seconds that have ended. */
   report(): Activity {
-    const now = this.#secondAt(this.dependencies.clock.now()).at;
+    const now = this.#secondAt(this.clock.now()).at;
     const aged = <T>(
       list: readonly (T & { at: number })[],
       seconds: number,
@@ -111,7 +111,7 @@ export class ActivityMeter implements CallListener {
 
   /** Returns the totals since the start, for metrics. */
   totals(ranking: "prefixes" | "users"): NamedLoad[] {
-    this.#secondAt(this.dependencies.clock.now());
+    this.#secondAt(this.clock.now());
     return this.#totals[ranking].all();
   }
 
