@@ -38,22 +38,22 @@ export function simulatedSubject(seed: number): Subject {
 function ask(
   { gateway }: SmallCluster,
   { method, request }: KvRequest,
-  reply: (outcome: CallOutcome) => void,
+  done: (outcome: CallOutcome) => void,
 ): void {
   const bytes = etcdMethods[method].encode(request);
   switch (method) {
     case "range":
-      return gateway.read({ kind: "range", bytes }, reply);
+      return gateway.read({ kind: "range", bytes }, done);
     case "put":
     case "txn":
     case "compact":
-      return gateway.write({ kind: method, bytes }, reply);
+      return gateway.write({ kind: method, bytes }, done);
     case "deleteRange":
-      return gateway.write({ kind: "delete-range", bytes }, reply);
+      return gateway.write({ kind: "delete-range", bytes }, done);
     case "leaseGrant":
-      return gateway.write({ kind: "lease-grant", bytes }, reply);
+      return gateway.write({ kind: "lease-grant", bytes }, done);
     case "leaseRevoke":
-      return gateway.write({ kind: "lease-revoke", bytes }, reply);
+      return gateway.write({ kind: "lease-revoke", bytes }, done);
     default:
       throw new Error(`A simulated gateway is not asked ${method}`);
   }

@@ -105,7 +105,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: "progress-out-of-band",
     breaks: "a progress response follows all events up to its revision",
     file: "services/kv-gateway/src/api/watch/watch-stream.ts",
-    find: "if (this.#byNumber.size > 0) this.#respond({ watchId: NO_WATCH_ID, revision });",
+    find: "if (this.#byNumber.size > 0) this.#answerWith({ watchId: NO_WATCH_ID, revision });",
     replace:
       "if (this.#byNumber.size > 0) this.dependencies.sink.write(encodeWatchResponse({ origin: this.#origin, watchId: NO_WATCH_ID, revision }));",
     suites: ["simulation", "unit:kv-gateway/watch"],

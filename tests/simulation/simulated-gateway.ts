@@ -9,7 +9,7 @@ import type { ApiMethod } from "../../services/kv-gateway/src/call/api-method";
 import { Gateway } from "../../services/kv-gateway/src/gateway";
 import { LARGE_LIMITS, type SmallLimits } from "./small-limits";
 
-type Reply = (outcome: CallOutcome) => void;
+type AnswerCallback = (outcome: CallOutcome) => void;
 
 /** The reads that simulated clients send. A gateway sends the other kinds by itself. */
 export type SimulatedReadKind = Extract<RawRead["kind"], "range" | "txn" | "alarms">;
@@ -69,18 +69,18 @@ export class SimulatedGateway {
     );
   }
 
-  write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, reply: Reply): void {
-    this.#call(this.#writing(kind), bytes, reply);
+  write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {
+    this.#call(this.#writing(kind), bytes, done);
   }
 
-  read({ kind, bytes }: RawRead & { readonly kind: SimulatedReadKind }, reply: Reply): void {
+  read({ kind, bytes }: RawRead & { readonly kind: SimulatedReadKind }, done: AnswerCallback): void {
     const { kv, alarms } = this.#gateway;
-    this.#call(kind === "alarms" ? alarms.alarm : kv[kind], bytes, reply);
+    this.#call(kind === "alarms" ? alarms.alarm : kv[kind], bytes, done);
   }
 
-  askLease({ kind, bytes }: RawLeaseQuery, reply: Reply): void {
+  askLease({ kind, bytes }: RawLeaseQuery, done: AnswerCallback): void {
     const { lease } = this.#gateway;
-    this.#call(kind === "keep-alive" ? lease.keepAlive : lease.timeToLive, bytes, reply);
+    this.#call(kind === "keep-alive" ? lease.keepAlive : lease.timeToLive, bytes, done);
   }
 
   #writing(kind: WriteKind): ApiMethod {
@@ -105,7 +105,7 @@ export class SimulatedGateway {
     }
   }
 
-  #call(method: ApiMethod, bytes: Uint8Array, reply: Reply): void {
-    method(bytes, { timeoutMs: this.options.timeoutMs, requireLeader: false }, reply);
+  #call(method: ApiMethod, bytes: Uint8Array, done: AnswerCallback): void {
+    method(bytes, { timeoutMs: this.options.timeoutMs, requireLeader: false }, done);
   }
 }

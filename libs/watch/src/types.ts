@@ -69,7 +69,7 @@ export type WatchItem =
       readonly kind: "events";
       /** At least one. Each of them gets all the events. */
       readonly watchers: readonly WatcherNumber[];
-      /** The revision for the response header: that of a new event, or the store's revision for past events. */
+      /** The revision for the answer header: that of a new event, or the store's revision for past events. */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;

@@ -233,7 +233,7 @@ export class WatchHub {
     return { from, withPrevious, ...(wasSynced && { wasSynced }) };
   }
 
-  /** Takes the response to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
+  /** Takes the answer to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
   history(chunk: HistoryChunk): void {
     const { events, next, withPrevious } = chunk;
     const waiting: Watcher[] = [];

@@ -81,7 +81,7 @@ export class Bench {
         bytes,
         startedAt,
         deadline: startedAt + timeoutMs,
-        reply: (outcome) => (result.seen = seenOf(outcome)),
+        done: (outcome) => (result.seen = seenOf(outcome)),
       }),
     };
     return result;

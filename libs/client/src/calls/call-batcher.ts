@@ -23,7 +23,7 @@ export interface CallBatcherOptions {
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** Sends the call in a batch of its own, because other calls would wait for its large response. */
+  /** Sends the call in a batch of its own, because other calls would wait for its large answer. */
   readonly alone: boolean;
   /** The header of a traced call. Such a call is sent alone, too. */
   readonly trace?: { readonly traceparent: string } | undefined;
@@ -34,7 +34,7 @@ const ENVELOPE_BYTES = 16;
 
 /**
  * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the broker and the
- * gateway about as much as a call does. A batch doesn't wait for the responses to earlier batches.
+ * gateway about as much as a call does. A batch doesn't wait for the answers to earlier batches.
  */
 export class CallBatcher {
   #queue: QueuedCall[] = [];

@@ -53,7 +53,7 @@ export class CallSender {
     );
   }
 
-  /** Sends a call in the batch of this turn. @param alone Sends it apart, because its response may be large. */
+  /** Sends a call in the batch of this turn. @param alone Sends it apart, because its answer may be large. */
   batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, alone = false): Promise<T> {
     const trace = this.#trace();
     return this.#start(call, options, (pending) =>

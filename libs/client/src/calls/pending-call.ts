@@ -9,7 +9,7 @@ export interface CallOptions {
   readonly timeoutMs?: number;
   /** Ends the wait. A write that was sent may still take effect: see the error's `outcome`. */
   readonly signal?: AbortSignal;
-  /** Gets the header of the response, before the call resolves. Results that have a `header` return the same one. */
+  /** Gets the header of the answer, before the call resolves. Results that have a `header` return the same one. */
   readonly onHeader?: (header: ResponseHeader) => void;
 }
 
@@ -97,7 +97,7 @@ export class PendingCall<T> {
     return Math.max(1, this.#deadline - this.#dependencies.clock.now());
   }
 
-  /** Called before the request is sent. From then on, the outcome of a write is unknown until the response. */
+  /** Called before the request is sent. From then on, the outcome of a write is unknown until the answer. */
   markSent(session: LoginSession = ANONYMOUS): void {
     this.#sent = true;
     this.#session = session;

@@ -23,7 +23,7 @@ export interface AttemptRequest {
   readonly headers: Headers;
 }
 
-/** Converts the result of a transport request, including errors in the headers of a response. */
+/** Converts the result of a transport request, including errors in the headers of an answer. */
 export function attemptResultOf(result: RequestResult): AttemptResult {
   switch (result.kind) {
     case "answer": {

@@ -37,7 +37,7 @@ export interface WatchConnectionOptions {
   readonly windowBytes: number;
   /** The interval of heartbeats to the fan-out, in milliseconds. */
   readonly heartbeatMs: number;
-  /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
+  /** The timeout of a heartbeat in milliseconds. After two missing answers another fan-out is used. */
   readonly answerMs: number;
 }
 
@@ -209,7 +209,7 @@ export class WatchConnection {
       const source = sourceOf(result);
       if (source === undefined || !this.#subscriber.bind(source, stream)) {
         if (this.#subscriber.source === undefined) return this.#reopen();
-        // The response was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
+        // The answer was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
         // close the stream after a while.
         return this.#sendHeartbeat();
       }

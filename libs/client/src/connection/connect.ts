@@ -23,7 +23,7 @@ export interface BrokerOptions {
     readonly certFile?: string;
     readonly keyFile?: string;
   };
-  /** Called when the broker refuses a subject. Calls that use it get no response. Must not throw. */
+  /** Called when the broker refuses a subject. Calls that use it get no answer. Must not throw. */
   readonly onDenied?: (subject: string) => void;
 }
 
@@ -33,7 +33,7 @@ export interface SharedConnectionOptions {
   readonly connection: NatsConnectionLike;
   /** The prefix of the subjects on which the connection may receive. Default: that of the connection, or `_INBOX`. */
   readonly inboxPrefix?: string;
-  /** Called when the broker refuses a subject. Calls that use it get no response. Must not throw. */
+  /** Called when the broker refuses a subject. Calls that use it get no answer. Must not throw. */
   readonly onDenied?: (subject: string) => void;
 }
 

@@ -12,7 +12,7 @@ import {
 import { KeyValue } from "./key-value";
 
 /**
- * The header of a response. `memberId` is the member that the gateway represents, or else the leader: another member may have
+ * The header of an answer. `memberId` is the member that the gateway represents, or else the leader: another member may have
  * answered. In the results of a transaction's operations, all fields but the revision are 0.
  */
 export interface ResponseHeader {
@@ -254,7 +254,7 @@ function answered(answer: Answer): { readonly revision: number; readonly header:
   return { revision: header.revision, header };
 }
 
-/** Reads only the header of a response. All messages have it in the same place. */
+/** Reads only the header of an answer. All messages have it in the same place. */
 export function headerOf(response: Uint8Array): ResponseHeader {
   return responseHeader(decodeMessage("header", etcdserverpb.LeaseRevokeResponse, response));
 }

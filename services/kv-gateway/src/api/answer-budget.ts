@@ -1,10 +1,10 @@
 import type { AnswerParts } from "../call/answer-parts";
-import type { Reply } from "../call/api-method";
+import type { AnswerCallback } from "../call/api-method";
 
-/** Why a response gets no memory: it exceeds the budget, or it had to give way to others. */
+/** Why an answer gets no memory: it exceeds the budget, or it had to give way to others. */
 export type AnswerRefusal = "answer-too-large" | "too-many-requests";
 
-/** A response that holds memory or waits for some. */
+/** An answer that holds memory or waits for some. */
 interface Holder {
   bytes: number;
   /** Set while it waits for memory. */
@@ -19,7 +19,7 @@ interface Holder {
 }
 
 /**
- * Limits the memory for responses that come in parts. Responses wait for memory in the order in which they started. If all of
+ * Limits the memory for answers that come in parts. Answers wait for memory in the order in which they started. If all of
  * them hold some and wait for more, the youngest is refused, because they would block each other.
  */
 export class AnswerBudget {
@@ -33,7 +33,7 @@ export class AnswerBudget {
     return this.options.bytesMax;
   }
 
-  /** Bytes held by all responses. */
+  /** Bytes held by all answers. */
   get held(): number {
     return this.#held;
   }
@@ -89,13 +89,13 @@ export class AnswerBudget {
   }
 }
 
-/** The memory of one response. */
+/** The memory of one answer. */
 export interface AnswerClaim {
   /** @param settled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason. */
   grow(bytes: number, settled: (refusal: AnswerRefusal | undefined) => void): void;
   /**
-   * Takes the memory for a whole response at once, instead of `grow`. It is never refused: if the response exceeds the budget, it
-   * waits until no other response holds memory.
+   * Takes the memory for a whole answer at once, instead of `grow`. It is never refused: if the answer exceeds the budget, it
+   * waits until no other answer holds memory.
    */
   takeAll(bytes: number, settled: () => void): void;
   /** Frees the memory and ends a wait. Idempotent. */
@@ -103,12 +103,17 @@ export interface AnswerClaim {
 }
 
 /**
- * Joins the parts of a large response for a caller that doesn't take parts. It waits for memory as long as needed: the response
+ * Joins the parts of a large answer for a caller that doesn't take parts. It waits for memory as long as needed: the answer
  * may belong to a write that has taken effect.
  *
- * @param header The beginning of the response. Borrowed.
+ * @param header The beginning of the answer. Borrowed.
  */
-export function joinParts(header: Uint8Array, parts: AnswerParts, answers: AnswerBudget, reply: Reply): void {
+export function joinParts(
+  header: Uint8Array,
+  parts: AnswerParts,
+  answers: AnswerBudget,
+  done: AnswerCallback,
+): void {
   const claim = answers.open();
   let whole: Uint8Array = new Uint8Array(header);
   let length = whole.length;
@@ -117,13 +122,13 @@ export function joinParts(header: Uint8Array, parts: AnswerParts, answers: Answe
     parts.next((part) => {
       if (part.kind === "lost") {
         claim.release();
-        return reply({ kind: "failed", failure: part.failure });
+        return done({ kind: "failed", failure: part.failure });
       }
       const add = (): void => {
         whole.set(part.content, length);
         length += part.content.length;
         if (!part.isLast) return next();
-        replyHolding(whole, claim, reply);
+        answerHolding(whole, claim, done);
       };
       if (hasRoom) return add();
       const start = whole;
@@ -137,10 +142,10 @@ export function joinParts(header: Uint8Array, parts: AnswerParts, answers: Answe
   next();
 }
 
-/** Replies with bytes that `claim` has memory for, and frees it once they are sent. */
-export function replyHolding(bytes: Uint8Array, claim: AnswerClaim, reply: Reply): void {
+/** Answers with bytes that `claim` has memory for, and frees it once they are sent. */
+export function answerHolding(bytes: Uint8Array, claim: AnswerClaim, done: AnswerCallback): void {
   let kept = false;
   const release = (): void => claim.release();
-  reply({ kind: "ok", bytes, hold: { keep: () => void (kept = true), release } });
+  done({ kind: "ok", bytes, hold: { keep: () => void (kept = true), release } });
   if (!kept) release();
 }

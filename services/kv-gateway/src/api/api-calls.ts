@@ -3,7 +3,7 @@ import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@q
 import { DecodeError } from "@quorate/wire";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
-import { type Abandonable, type CallContext, type Reply, fail } from "../call/api-method";
+import { type Abandonable, type CallContext, type AnswerCallback, fail } from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
 import { type AnswerBudget, joinParts } from "./answer-budget";
 
@@ -38,16 +38,16 @@ export class ApiCalls {
   /** Runs `start`, which returns the call that it began, the code of a failure, or nothing if its work can't be taken back. */
   checked(
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
     start: () => Abandonable | FailureCode | void,
   ): Abandonable | undefined {
-    if (lacksLeader(context, this.dependencies.tracker, reply)) return undefined;
+    if (lacksLeader(context, this.dependencies.tracker, done)) return undefined;
     try {
       const started = start() ?? NOTHING_TO_ABANDON;
-      return typeof started === "string" ? fail(reply, started) : started;
+      return typeof started === "string" ? fail(done, started) : started;
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      return fail(reply, "malformed", error.message);
+      return fail(done, "malformed", error.message);
     }
   }
 
@@ -59,28 +59,28 @@ export class ApiCalls {
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
-    replyInParts: Reply,
+    doneInParts: AnswerCallback,
   ): RoutedCall<K> {
-    const reply = context.takesParts === true ? replyInParts : this.#whole(replyInParts);
+    const done = context.takesParts === true ? doneInParts : this.#whole(doneInParts);
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
     const { caller, client } = context;
     const span = this.#startSpan(kind, context);
     const { listener, tracer } = this.dependencies;
-    const fields = { kind, bytes, startedAt, deadline, caller, address: client?.address, listener, reply };
+    const fields = { kind, bytes, startedAt, deadline, caller, address: client?.address, listener, done };
     if (span === undefined) return new RoutedCall(fields);
     context.observer?.traced(span.context);
     const call: RoutedCall<K> = new RoutedCall({
       ...fields,
       traceContext: span.context,
-      reply: (outcome) => {
+      done: (outcome) => {
         // Members trace a batch once. The other calls of the batch get a link to that trace.
         const shared = call.attempt?.trace ?? span.context;
         if (shared !== span.context)
           tracer.startSpan("shared batch", span.context, undefined, { links: [shared] })?.end();
         if (outcome.kind === "failed") span.fail(outcome.failure.code);
         span.end();
-        reply(outcome);
+        done(outcome);
       },
     });
     return call;
@@ -92,18 +92,18 @@ export class ApiCalls {
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
   ): Abandonable {
-    const call = this.begin(kind, bytes, context, reply);
+    const call = this.begin(kind, bytes, context, done);
     to.tell(call);
     return call;
   }
 
   /** Joins an answer that comes in parts. */
-  #whole(reply: Reply): Reply {
+  #whole(done: AnswerCallback): AnswerCallback {
     return (outcome) => {
-      if (outcome.kind === "failed" || outcome.parts === undefined) return reply(outcome);
-      joinParts(outcome.bytes, outcome.parts, this.dependencies.answers, reply);
+      if (outcome.kind === "failed" || outcome.parts === undefined) return done(outcome);
+      joinParts(outcome.bytes, outcome.parts, this.dependencies.answers, done);
     };
   }
 
@@ -157,24 +157,24 @@ export function partOf(context: CallContext, whole: TraceContext | undefined): C
   return whole === undefined ? { ...context, traced: false } : { ...context, traceparent: whole };
 }
 
-/** Returns whether `request` is a message of that type. If not, it replies with the failure. */
+/** Returns whether `request` is a message of that type. If not, it answers with the failure. */
 export function isReadable(
   type: { decode(bytes: Uint8Array): unknown },
   request: Uint8Array,
-  reply: Reply,
+  done: AnswerCallback,
 ): boolean {
   try {
     type.decode(request);
     return true;
   } catch (error) {
-    fail(reply, "malformed", String(error));
+    fail(done, "malformed", String(error));
     return false;
   }
 }
 
-/** Returns whether the caller requires a leader and none is known. If so, it replies with the failure. */
-export function lacksLeader(context: CallContext, tracker: LeaderTracker, reply: Reply): boolean {
+/** Returns whether the caller requires a leader and none is known. If so, it answers with the failure. */
+export function lacksLeader(context: CallContext, tracker: LeaderTracker, done: AnswerCallback): boolean {
   if (!context.requireLeader || tracker.leader !== undefined) return false;
-  fail(reply, "no-leader");
+  fail(done, "no-leader");
   return true;
 }

@@ -15,7 +15,7 @@ import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait
 import { PASSWORD_BYTES_MAX, type Passwords, hashForUnknown } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
-import { type ApiMethod, type CallContext, type Reply, fail } from "../call/api-method";
+import { type ApiMethod, type CallContext, type AnswerCallback, fail } from "../call/api-method";
 import { tooManyRequests, type FailureCode } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { ApiCalls } from "./api-calls";
@@ -93,42 +93,42 @@ export class AuthApi {
   );
 
   /** The password is hashed here, so it never reaches the log. */
-  readonly userAdd: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly userAdd: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const { AuthUserAddRequest } = etcdserverpb;
       const request = decodeMessage("AuthUserAddRequest", AuthUserAddRequest, bytes);
       const { name, options } = request;
       const noPassword = options?.noPassword ?? false;
       const add = (passwordHash: string): void =>
-        this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, reply);
+        this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, done);
       if (noPassword) add("");
-      else this.#hashOf(request, context, reply, add);
+      else this.#hashOf(request, context, done, add);
     });
 
-  readonly userChangePassword: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly userChangePassword: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const { AuthUserChangePasswordRequest: type } = etcdserverpb;
       const request = decodeMessage("AuthUserChangePasswordRequest", type, bytes);
       const { name, password, hashedPassword } = request;
       const change = (passwordHash: string): void =>
-        this.#propose({ action: "user-change-password", name, passwordHash }, context, reply);
+        this.#propose({ action: "user-change-password", name, passwordHash }, context, done);
       // As in etcd, no password logs in after a change to the empty one.
       if (password === "" && hashedPassword === "") change("");
-      else this.#hashOf(request, context, reply, change);
+      else this.#hashOf(request, context, done, change);
     });
 
-  readonly replaceTokenKey: ApiMethod = (_bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly replaceTokenKey: ApiMethod = (_bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const { view, drawTokenKey } = this.dependencies;
       view.current((result) => {
-        if ("code" in result) return reply({ kind: "failed", failure: result });
-        if (!result.access.state.isEnabled) return fail(reply, "auth-not-enabled");
-        this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, reply);
+        if ("code" in result) return done({ kind: "failed", failure: result });
+        if (!result.access.state.isEnabled) return fail(done, "auth-not-enabled");
+        this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, done);
       });
     });
 
-  readonly authenticate: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly authenticate: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const { name, password } = decodeMessage(
         "AuthenticateRequest",
         etcdserverpb.AuthenticateRequest,
@@ -143,31 +143,31 @@ export class AuthApi {
         const waitMs = attempts.waitMs(name, client);
         if (waitMs === 0) return false;
         limitReached("login-attempts");
-        reply({ kind: "failed", failure: tooManyRequests(waitMs) });
+        done({ kind: "failed", failure: tooManyRequests(waitMs) });
         return true;
       };
       const isWanted = (): boolean => {
         if (isAbandoned) return false;
         if (clock.now() < deadline) return !isRefused();
-        fail(reply, "timeout");
+        fail(done, "timeout");
         return false;
       };
       if (isRefused()) return undefined;
       view.current((result) => {
-        if ("code" in result) return reply({ kind: "failed", failure: result });
+        if ("code" in result) return done({ kind: "failed", failure: result });
         const { state } = result.access;
-        if (!state.isEnabled) return fail(reply, "auth-not-enabled");
+        if (!state.isEnabled) return fail(done, "auth-not-enabled");
         const user = state.users.get(name);
-        if (user?.noPassword === true) return fail(reply, "no-password-user");
+        if (user?.noPassword === true) return fail(done, "no-password-user");
         const hash = user?.passwordHash || hashForUnknown(name, state.users.values());
         const comparison = { client, password, hash, requestBytes: bytes.length, isWanted };
         const isAsked = passwords.compare(comparison, (isRight) => {
           if (isRefused()) return;
-          if (isRight && hash === user?.passwordHash) return this.#issue(result, user, context, reply);
+          if (isRight && hash === user?.passwordHash) return this.#issue(result, user, context, done);
           attempts.failed(name, client);
-          fail(reply, "authentication-failed");
+          fail(done, "authentication-failed");
         });
-        if (!isAsked) this.#refuseWaiting(reply);
+        if (!isAsked) this.#refuseWaiting(done);
       });
       return { abandon: () => void (isAbandoned = true) };
     });
@@ -208,9 +208,9 @@ export class AuthApi {
   );
 
   #change<T>(type: Message<T>, commandOf: (request: T) => AuthCommand): ApiMethod {
-    return (bytes, context, reply) =>
-      this.dependencies.calls.checked(context, reply, () =>
-        this.#propose(commandOf(decodeMessage("the request", type, bytes)), context, reply),
+    return (bytes, context, done) =>
+      this.dependencies.calls.checked(context, done, () =>
+        this.#propose(commandOf(decodeMessage("the request", type, bytes)), context, done),
       );
   }
 
@@ -219,60 +219,60 @@ export class AuthApi {
     responseType: { encode(response: Response): { finish(): Uint8Array } },
     answerOf: (request: Request, snapshot: AuthSnapshot) => Omit<Response, "header"> | FailureCode,
   ): ApiMethod {
-    return (bytes, context, reply) =>
-      this.dependencies.calls.checked(context, reply, () => {
+    return (bytes, context, done) =>
+      this.dependencies.calls.checked(context, done, () => {
         const request = decodeMessage("the request", type, bytes);
         this.dependencies.view.current((result) => {
-          if ("code" in result) return reply({ kind: "failed", failure: result });
+          if ("code" in result) return done({ kind: "failed", failure: result });
           const answer = answerOf(request, result);
-          if (typeof answer === "string") return fail(reply, answer);
+          if (typeof answer === "string") return fail(done, answer);
           const response = { ...answer, header: result.header } as Response;
-          reply({ kind: "ok", bytes: responseType.encode(response).finish() });
+          done({ kind: "ok", bytes: responseType.encode(response).finish() });
         });
       });
   }
 
   /** A restored cluster has no key, because its members must have equal states. Its first login sets one through the log. */
-  #issue({ access, header }: AuthSnapshot, user: User, context: CallContext, reply: Reply): void {
+  #issue({ access, header }: AuthSnapshot, user: User, context: CallContext, done: AnswerCallback): void {
     const { view, tokens, drawTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
       const issued = tokens.issue(access.state, user);
-      if (typeof issued === "string") return fail(reply, issued);
-      return reply({
+      if (typeof issued === "string") return fail(done, issued);
+      return done({
         kind: "ok",
         bytes: etcdserverpb.AuthenticateResponse.encode({ header, ...issued }).finish(),
       });
     }
     const command = { action: "set-token-key", tokenKey: drawTokenKey(), replaces: false } as const;
     this.#propose(command, { ...context, caller: SYSTEM }, (outcome) => {
-      if (outcome.kind === "failed") return reply(outcome);
+      if (outcome.kind === "failed") return done(outcome);
       view.current((result) => {
-        if ("code" in result) return reply({ kind: "failed", failure: result });
+        if ("code" in result) return done({ kind: "failed", failure: result });
         const { isEnabled, users } = result.access.state;
-        if (!isEnabled) return fail(reply, "auth-not-enabled");
+        if (!isEnabled) return fail(done, "auth-not-enabled");
         // The password may have changed meanwhile.
-        if (users.get(user.name)?.since !== user.since) return fail(reply, "authentication-failed");
-        this.#issue(result, user, context, reply);
+        if (users.get(user.name)?.since !== user.since) return fail(done, "authentication-failed");
+        this.#issue(result, user, context, done);
       });
     });
   }
 
   /** A change whose caller has left is made all the same. */
-  #propose(command: AuthCommand, context: CallContext, reply: Reply): void {
+  #propose(command: AuthCommand, context: CallContext, done: AnswerCallback): void {
     const isKey = command.action === "set-token-key";
     this.dependencies.members.wait(isKey ? SINCE.tokenKey : SINCE.auth, context, (areReady) => {
-      if (areReady) this.#send(command, context, reply);
-      else fail(reply, isKey ? "members-with-fixed-key" : "members-without-users");
+      if (areReady) this.#send(command, context, done);
+      else fail(done, isKey ? "members-with-fixed-key" : "members-without-users");
     });
   }
 
-  #send(command: AuthCommand, context: CallContext, reply: Reply): void {
+  #send(command: AuthCommand, context: CallContext, done: AnswerCallback): void {
     const { calls, proposer, view } = this.dependencies;
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
-      if (outcome.kind === "failed") return reply(outcome);
+      if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
       // This gateway knows the change before its caller does.
-      view.current(() => reply({ kind: "ok", bytes }));
+      view.current(() => done({ kind: "ok", bytes }));
     });
   }
 
@@ -280,27 +280,27 @@ export class AuthApi {
   #hashOf(
     { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
     next: (hash: string) => void,
   ): void {
     if (password === "" && hashedPassword !== "") {
       const hash = Buffer.from(hashedPassword, "base64").toString("latin1");
       return BCRYPT_HASH.test(hash)
         ? next(hash)
-        : fail(reply, "malformed", "hashedPassword is no hash of bcrypt in base64");
+        : fail(done, "malformed", "hashedPassword is no hash of bcrypt in base64");
     }
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
-      return fail(reply, "internal", "bcrypt: password length exceeds 72 bytes");
+      return fail(done, "internal", "bcrypt: password length exceeds 72 bytes");
     const isAsked = this.dependencies.passwords.hash(hostOf(context), password, (hash) => {
-      if (hash === undefined) fail(reply, "internal", "the password could not be hashed");
+      if (hash === undefined) fail(done, "internal", "the password could not be hashed");
       else next(hash);
     });
-    if (!isAsked) this.#refuseWaiting(reply);
+    if (!isAsked) this.#refuseWaiting(done);
   }
 
-  #refuseWaiting(reply: Reply): void {
+  #refuseWaiting(done: AnswerCallback): void {
     this.dependencies.limitReached("waiting-passwords");
-    fail(reply, "too-many-requests");
+    fail(done, "too-many-requests");
   }
 }
 

@@ -17,15 +17,15 @@ export class HealthService {
   stop(): void {
     this.#serving = false;
     for (const watcher of this.#watchers) {
-      watcher.send(this.#response());
+      watcher.send(this.#answer());
       watcher.end();
     }
     this.#watchers.clear();
   }
 
-  readonly check: ApiMethod = (request, _context, reply) => {
-    if (serviceNameOf(request) === "") reply({ kind: "ok", bytes: this.#response() });
-    else return fail(reply, "unknown-service");
+  readonly check: ApiMethod = (request, _context, done) => {
+    if (serviceNameOf(request) === "") done({ kind: "ok", bytes: this.#answer() });
+    else return fail(done, "unknown-service");
   };
 
   readonly watch: StreamMethod = (_context, sink) => ({
@@ -33,7 +33,7 @@ export class HealthService {
       // The protocol keeps the stream open, because an unknown service may appear later. Here none will.
       if (serviceNameOf(request) !== "") sink.send(encodeStatus(ServingStatus.SERVICE_UNKNOWN));
       else {
-        sink.send(this.#response());
+        sink.send(this.#answer());
         if (!this.#serving) return sink.end();
       }
       this.#watchers.add(sink);
@@ -43,7 +43,7 @@ export class HealthService {
     cancel: () => void this.#watchers.delete(sink),
   });
 
-  #response(): Uint8Array {
+  #answer(): Uint8Array {
     return encodeStatus(this.#serving ? ServingStatus.SERVING : ServingStatus.NOT_SERVING);
   }
 }

@@ -10,11 +10,11 @@ import {
 import type { RequestFailure } from "./request-failure";
 
 export interface AnswerPartsOptions {
-  /** The member that holds the response. */
+  /** The member that holds the answer. */
   readonly member: bigint;
-  /** The response's id at that member. */
+  /** The answer's id at that member. */
   readonly id: bigint;
-  /** The failure to report if the member no longer has the response. */
+  /** The failure to report if the member no longer has the answer. */
   readonly lost: RequestFailure;
 }
 
@@ -35,13 +35,13 @@ const RETRY_MS = 200;
 /** The longest wait for a part. Encoding the first one can take seconds. */
 const GIVE_UP_MS = 30_000;
 /**
- * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the response.
+ * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the answer.
  */
 const GONE_MS = 3000;
-/** A member drops a response without requests for a minute, and a slow client may need longer for a few parts. */
+/** A member drops an answer without requests for a minute, and a slow client may need longer for a few parts. */
 const REMIND_MS = 20_000;
 
-/** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
+/** Fetches the rest of a large answer from the member that holds it, as fast as the caller reads. */
 export class AnswerParts {
   /** Called with the size of each part that the caller gets. */
   read: ((bytes: number) => void) | undefined;
@@ -51,7 +51,7 @@ export class AnswerParts {
   #nextRequested = 0;
   /** The next part to return. */
   #nextReturned = 0;
-  #reply: ((part: NextPart) => void) | undefined;
+  #done: ((part: NextPart) => void) | undefined;
   /** The time of the last part or of the last `next` call. */
   #waitingSince: number;
   #reminder: Timer;
@@ -68,18 +68,18 @@ export class AnswerParts {
     this.#askAhead();
   }
 
-  /** Requests the next part. @param reply Called once, possibly at once, but not after `close`. */
-  next(reply: (part: NextPart) => void): void {
-    this.#reply = reply;
+  /** Requests the next part. @param done Called once, possibly at once, but not after `close`. */
+  next(done: (part: NextPart) => void): void {
+    this.#done = done;
     this.#waitingSince = this.clock.now();
     this.#handOut();
   }
 
-  /** Drops the rest of the response. Idempotent. */
+  /** Drops the rest of the answer. Idempotent. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#reply = undefined;
+    this.#done = undefined;
     this.#arrived.clear();
     this.#reminder.cancel();
     this.#notify(0, ALL_PARTS);
@@ -107,8 +107,7 @@ export class AnswerParts {
   #answered(index: number, result: RequestResult): void {
     if (result.kind !== "answer") {
       const patienceMs = result.kind === "no-responders" ? GONE_MS : GIVE_UP_MS;
-      if (this.#reply !== undefined && this.clock.now() - this.#waitingSince > patienceMs)
-        return this.#lost();
+      if (this.#done !== undefined && this.clock.now() - this.#waitingSince > patienceMs) return this.#lost();
       this.clock.setTimer(RETRY_MS, () => {
         if (!this.#closed) this.#ask(index);
       });
@@ -125,23 +124,23 @@ export class AnswerParts {
 
   #handOut(): void {
     const content = this.#arrived.get(this.#nextReturned);
-    const reply = this.#reply;
-    if (content === undefined || reply === undefined || this.#size === undefined) return;
+    const done = this.#done;
+    if (content === undefined || done === undefined || this.#size === undefined) return;
     this.#arrived.delete(this.#nextReturned);
     this.#nextReturned += 1;
-    this.#reply = undefined;
+    this.#done = undefined;
     const { totalBytes, parts } = this.#size;
     const isLast = this.#nextReturned === parts;
     if (isLast) this.close();
     else this.#askAhead();
     this.read?.(content.length);
-    reply({ kind: "part", content, totalBytes, isLast });
+    done({ kind: "part", content, totalBytes, isLast });
   }
 
   #lost(): void {
-    const reply = this.#reply;
+    const done = this.#done;
     this.close();
-    reply?.({ kind: "lost", failure: this.options.lost });
+    done?.({ kind: "lost", failure: this.options.lost });
   }
 
   #remindLater(): Timer {
@@ -151,7 +150,7 @@ export class AnswerParts {
     });
   }
 
-  /** Sends a request that needs no response. */
+  /** Sends a request that needs no answer. */
   #notify(index: number, neededFrom: number): void {
     const { member, id } = this.options;
     this.transport.publish(

@@ -62,7 +62,7 @@ export interface WatchableRanges {
   onChange(listener: () => void): () => void;
 }
 
-export type Reply = (outcome: CallOutcome) => void;
+export type AnswerCallback = (outcome: CallOutcome) => void;
 
 /** A call whose answer the caller may stop waiting for. */
 export interface Abandonable {
@@ -73,14 +73,18 @@ export interface Abandonable {
  * Answers one request, whether it came over gRPC, HTTP or NATS.
  *
  * @param request An encoded etcdserverpb request. The call keeps it: it must not change afterwards.
- * @param reply Called exactly once, unless the call is abandoned first. May be called before this returns.
+ * @param done Called exactly once, unless the call is abandoned first. May be called before this returns.
  * @returns The call to abandon when the caller disconnects; `undefined` if there is nothing to abandon.
  */
-export type ApiMethod = (request: Uint8Array, context: CallContext, reply: Reply) => Abandonable | undefined;
+export type ApiMethod = (
+  request: Uint8Array,
+  context: CallContext,
+  done: AnswerCallback,
+) => Abandonable | undefined;
 
 /** Answers a call with a failure that had no effect. */
-export function fail(reply: Reply, code: FailureCode, detail?: string): undefined {
-  reply({ kind: "failed", failure: definite(code, detail) });
+export function fail(done: AnswerCallback, code: FailureCode, detail?: string): undefined {
+  done({ kind: "failed", failure: definite(code, detail) });
 }
 
 /**
@@ -88,9 +92,9 @@ export function fail(reply: Reply, code: FailureCode, detail?: string): undefine
  * limit also keeps requests to members below the broker's largest message.
  */
 export function limited(method: ApiMethod, messageBytesMax: number): ApiMethod {
-  return (request, context, reply) => {
+  return (request, context, done) => {
     const { length } = request;
-    if (length <= messageBytesMax) return method(request, context, reply);
-    return fail(reply, "message-too-large", tooLargeText(length, messageBytesMax));
+    if (length <= messageBytesMax) return method(request, context, done);
+    return fail(done, "message-too-large", tooLargeText(length, messageBytesMax));
   };
 }

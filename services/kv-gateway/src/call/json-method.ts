@@ -13,22 +13,22 @@ export function jsonMethod(
   method: ApiMethod,
   messages: { readonly request: string; readonly response: string },
 ): ApiMethod {
-  return (text, context, reply) => {
+  return (text, context, done) => {
     let request: Uint8Array;
     try {
       // `nats request SUBJECT ""` sends an empty text for a request without fields.
       const json = text.length === 0 ? {} : parseJson(textOf(text));
       request = messageFromJson(messages.request, json, context.json);
     } catch (error) {
-      reply({ kind: "failed", failure: malformed(messages.request, error) });
+      done({ kind: "failed", failure: malformed(messages.request, error) });
       return undefined;
     }
     const { takesParts, ...inner } = context;
     return method(request, inner, (outcome) => {
-      if (outcome.kind === "failed") return reply(outcome);
+      if (outcome.kind === "failed") return done(outcome);
       const { bytes, hold } = outcome;
       if (bytes.length <= JSON_AT_ONCE_BYTES)
-        return reply(jsonOutcome(messages.response, bytes, context.json));
+        return done(jsonOutcome(messages.response, bytes, context.json));
       hold?.keep();
       const json = new JsonText(
         messages.response,
@@ -36,8 +36,8 @@ export function jsonMethod(
         hold,
         context.json,
       );
-      if (takesParts === true) reply({ kind: "ok", bytes: EMPTY_BYTES, json });
-      else json.join((text) => reply(text === undefined ? unreadable() : { kind: "ok", bytes: text }));
+      if (takesParts === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
+      else json.join((text) => done(text === undefined ? unreadable() : { kind: "ok", bytes: text }));
     });
   };
 }

@@ -15,28 +15,28 @@ export type LeaseQueryKind = RawLeaseQuery["kind"];
 export type CallKind = ReadKind | WriteKind | LeaseQueryKind;
 
 export type CallOutcome =
-  /** An encoded etcd response. Borrowed: valid until the callback returns. */
+  /** An encoded etcd answer. Borrowed: valid until the callback returns. */
   | {
       readonly kind: "ok";
       readonly bytes: Uint8Array;
       /** Set for a slice of a range: the key at which the rest starts. Borrowed as well. */
       readonly next?: Uint8Array;
       /**
-       * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
+       * Set for a large answer, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
        * close it.
        */
       readonly parts?: AnswerParts;
       /**
-       * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
+       * Set for a large JSON answer, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
        * close it.
        */
       readonly json?: JsonText;
-      /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
+      /** Set for a large answer: the receiver must use it if it keeps `bytes` after the callback. */
       readonly hold?: AnswerHold;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
-/** Keeps a large response in the memory budget for such responses. */
+/** Keeps a large answer in the memory budget for such answers. */
 export interface AnswerHold {
   /** Keeps the bytes until `release` instead of until the callback returns. */
   keep(): void;
@@ -44,7 +44,7 @@ export interface AnswerHold {
   release(): void;
 }
 
-/** For a response in memory of its own, which counts for no budget. */
+/** For an answer in memory of its own, which counts for no budget. */
 const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
 
 export interface CallListener {
@@ -74,13 +74,13 @@ export interface RoutedCallFields<K extends CallKind> {
   /** The address of the client. The gateway's own calls have none. */
   readonly address?: string | undefined;
   readonly listener?: CallListener | undefined;
-  readonly reply: (outcome: CallOutcome) => void;
+  readonly done: (outcome: CallOutcome) => void;
 }
 
 /**
  * A client's request on its way through the gateway.
  *
- * Invariant: `reply` is called at most once. It is a callback because a promise would cost more than everything else that the
+ * Invariant: `done` is called at most once. It is a callback because a promise would cost more than everything else that the
  * gateway does for a request.
  */
 export class RoutedCall<K extends CallKind = CallKind> {
@@ -99,7 +99,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   attempt: Attempt | undefined;
   /** True if one large answer is better than several smaller ones. */
   takesLarge = false;
-  #reply: ((outcome: CallOutcome) => void) | undefined;
+  #done: ((outcome: CallOutcome) => void) | undefined;
 
   constructor(fields: RoutedCallFields<K>) {
     this.kind = fields.kind;
@@ -110,12 +110,12 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.caller = fields.caller;
     this.address = fields.address;
     this.#listener = fields.listener;
-    this.#reply = fields.reply;
+    this.#done = fields.done;
   }
 
   /** True if the call was answered or abandoned. */
   get settled(): boolean {
-    return this.#reply === undefined;
+    return this.#done === undefined;
   }
 
   /** @param isLasting True if `bytes` never change, so that the receiver needs no copy. */
@@ -124,7 +124,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#settle(next === undefined ? { kind: "ok", bytes, ...hold } : { kind: "ok", bytes, next, ...hold });
   }
 
-  /** @param header The beginning of the response. */
+  /** @param header The beginning of the answer. */
   succeedInParts(header: Uint8Array, parts: AnswerParts): void {
     if (this.settled) parts.close();
     else this.#settle({ kind: "ok", bytes: header, parts });
@@ -134,18 +134,18 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#settle({ kind: "failed", failure });
   }
 
-  /** Called when the caller has left. The call isn't sent if it still waits, and its response is dropped. */
+  /** Called when the caller has left. The call isn't sent if it still waits, and its answer is dropped. */
   abandon(): void {
     if (!this.settled) this.#listener?.ended(this, undefined);
-    this.#reply = undefined;
+    this.#done = undefined;
   }
 
   #settle(outcome: CallOutcome): void {
-    const reply = this.#reply;
-    if (reply === undefined) return;
-    this.#reply = undefined;
+    const done = this.#done;
+    if (done === undefined) return;
+    this.#done = undefined;
     this.#listener?.ended(this, outcome);
-    reply(outcome);
+    done(outcome);
   }
 }
 

@@ -5,7 +5,7 @@ import type { SharedMessages } from "@quorate/grpc";
 /**
  * Starts one stream of the API, such as a watch, over gRPC or HTTP. Its messages are encoded protobuf in both cases.
  *
- * @param sink Takes the responses. The method may use and end it before this returns.
+ * @param sink Takes the answers. The method may use and end it before this returns.
  * @returns The receiver of the caller's requests.
  */
 export type StreamMethod = (context: CallContext, sink: StreamSink) => StreamCall;
@@ -13,14 +13,14 @@ export type StreamMethod = (context: CallContext, sink: StreamSink) => StreamCal
 /** The caller's end of a stream. */
 export interface StreamSink {
   /**
-   * Sends one encoded response. The bytes are read before this returns. Has no effect after the end of the stream.
+   * Sends one encoded answer. The bytes are read before this returns. Has no effect after the end of the stream.
    *
-   * @returns False if the caller reads too slowly. This response is still delivered, but the method should wait for
+   * @returns False if the caller reads too slowly. This answer is still delivered, but the method should wait for
    * {@link StreamCall.drained} before it sends more.
    */
-  send(response: Uint8Array): boolean;
-  /** Sends responses until none is {@link SharedMessages.left}, or until `send` would return false. */
-  sendShared(responses: SharedMessages): boolean;
+  send(answer: Uint8Array): boolean;
+  /** Sends answers until none is {@link SharedMessages.left}, or until `send` would return false. */
+  sendShared(shared: SharedMessages): boolean;
   /** Stops reading requests until {@link resume}, which slows the caller down. Requests that were already read still come. */
   pause(): void;
   resume(): void;

@@ -11,7 +11,7 @@ export type NatsSubject = `${ApiService}.${string}`;
 
 export interface Operation {
   readonly permission: Permission;
-  /** Answers one request with one response. */
+  /** Answers one request with one answer. */
   readonly call?: (gateway: Gateway) => ApiMethod;
   /** Answers a stream. An operation with neither `call` nor `stream` is answered UNIMPLEMENTED. */
   readonly stream?: (gateway: Gateway) => StreamMethod;

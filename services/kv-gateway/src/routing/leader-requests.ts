@@ -47,8 +47,8 @@ interface PendingRequest extends RequestLimits {
   /** True for a change: it has an id, so the cluster ignores a repeated one. */
   readonly repeatable: boolean;
   readonly startedAt: Instant;
-  readonly reply: (outcome: RequestOutcome) => void;
-  /** True after an attempt without a response. The request may take effect then, even if a later attempt fails. */
+  readonly done: (outcome: RequestOutcome) => void;
+  /** True after an attempt without an answer. The request may take effect then, even if a later attempt fails. */
   uncertain: boolean;
   /** The failure that explains the last refusal. */
   refusedFor: FailureCode | undefined;
@@ -59,8 +59,8 @@ interface PendingRequest extends RequestLimits {
  * Sends requests about the membership to the leader, one in each message.
  *
  * Invariants:
- * - A refused request is sent again. A request without a response is sent again only if it is repeatable.
- * - After an attempt without a response, a failure is never definite.
+ * - A refused request is sent again. A request without an answer is sent again only if it is repeatable.
+ * - After an attempt without an answer, a failure is never definite.
  */
 export class LeaderRequests {
   readonly #pending = new Set<PendingRequest>();
@@ -78,17 +78,17 @@ export class LeaderRequests {
     return this.#pending.size === 0;
   }
 
-  /** @param reply Called exactly once. */
-  send(order: MembershipChangeRequest, terms: RequestLimits, reply: (outcome: RequestOutcome) => void): void {
+  /** @param done Called exactly once. */
+  send(order: MembershipChangeRequest, terms: RequestLimits, done: (outcome: RequestOutcome) => void): void {
     const refused = this.#closed ? "stopped" : "too-many-requests";
     if (this.#closed || this.#pending.size >= this.options.requestsMax)
-      return reply({ kind: "failed", failure: definite(refused) });
+      return done({ kind: "failed", failure: definite(refused) });
     const request: PendingRequest = {
       ...terms,
       payload: encodeMembershipOrder(order),
       repeatable: order.order.kind === "change",
       startedAt: this.dependencies.clock.now(),
-      reply,
+      done,
       uncertain: false,
       refusedFor: undefined,
       pause: undefined,
@@ -149,7 +149,7 @@ export class LeaderRequests {
     const [result] = answer.results;
     if (!result!.ok) return this.#fail(request, definite(result!.failure.code, result!.failure.detail));
     this.#pending.delete(request);
-    request.reply({ kind: "ok", bytes: result!.bytes, by: leader });
+    request.done({ kind: "ok", bytes: result!.bytes, by: leader });
   }
 
   #unanswered(request: PendingRequest): void {
@@ -166,7 +166,7 @@ export class LeaderRequests {
   #fail(request: PendingRequest, failure: RequestFailure): void {
     this.#pending.delete(request);
     request.pause?.cancel();
-    request.reply({
+    request.done({
       kind: "failed",
       failure: request.uncertain ? { ...failure, unknownOutcome: true } : failure,
     });

@@ -3,7 +3,7 @@ import type { NodeStatus } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 import type { NodeQueries } from "./node-queries";
 
-type StatusReply = (status: NodeStatus | undefined) => void;
+type StatusCallback = (status: NodeStatus | undefined) => void;
 
 /**
  * Finds the status of the leader. Right after an election the gateway may not know the new leader, and a follower may not
@@ -19,24 +19,24 @@ export class LeaderStatus {
 
   /**
    * @param candidates The most likely leader comes first.
-   * @param reply Called once, with `undefined` if no candidate answered before `deadline`.
+   * @param done Called once, with `undefined` if no candidate answered before `deadline`.
    */
-  find(candidates: readonly MemberId[], deadline: number, reply: StatusReply): void {
+  find(candidates: readonly MemberId[], deadline: number, done: StatusCallback): void {
     const [member, ...others] = candidates;
     const leftMs = deadline - this.clock.now();
-    if (member === undefined || leftMs <= 0) return reply(undefined);
+    if (member === undefined || leftMs <= 0) return done(undefined);
     this.queries.status(member, Math.min(leftMs, this.answerMs), (status) => {
-      if (status === undefined) this.find(others, deadline, reply);
-      else if (leads(status)) reply(status);
-      else this.#askAll(others, status, deadline, reply);
+      if (status === undefined) this.find(others, deadline, done);
+      else if (leads(status)) done(status);
+      else this.#askAll(others, status, deadline, done);
     });
   }
 
-  /** Replies with the status of the first member that leads, or else with the one of the highest term. */
-  #askAll(members: readonly MemberId[], known: NodeStatus, deadline: number, reply: StatusReply): void {
+  /** Answers with the status of the first member that leads, or else with the one of the highest term. */
+  #askAll(members: readonly MemberId[], known: NodeStatus, deadline: number, done: StatusCallback): void {
     // Half of the time, so that the caller still gets the known status if a member hangs.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), this.answerMs);
-    if (members.length === 0 || timeoutMs <= 0) return reply(known);
+    if (members.length === 0 || timeoutMs <= 0) return done(known);
     let newest = known;
     let awaited = members.length;
     for (const member of members) {
@@ -45,7 +45,7 @@ export class LeaderStatus {
         awaited -= 1;
         if (status !== undefined && isNewer(status, newest)) newest = status;
         if (leads(newest)) awaited = 0;
-        if (awaited === 0) reply(newest);
+        if (awaited === 0) done(newest);
       });
     }
   }

@@ -24,10 +24,10 @@ export class NewestRevision implements SeenRevision {
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
-  /** Records the revision of responses that clients are about to get. @param responses Encoded responses of one batch. */
-  note(responses: readonly { readonly ok: boolean; readonly bytes?: Uint8Array }[]): void {
-    // The last response of a batch has the highest revision.
-    const bytes = responses.findLast(({ ok }) => ok)?.bytes;
+  /** Records the revision of answers that clients are about to get. @param answers Encoded answers of one batch. */
+  note(answers: readonly { readonly ok: boolean; readonly bytes?: Uint8Array }[]): void {
+    // The last answer of a batch has the highest revision.
+    const bytes = answers.findLast(({ ok }) => ok)?.bytes;
     if (bytes === undefined) return;
     const revision = headerRevisionOf(bytes);
     if (revision > this.#revision) this.#revision = revision as Revision;

@@ -24,22 +24,22 @@ export class NodeQueries {
   ) {}
 
   /** Reads the node's status. `undefined`: it didn't answer within `timeoutMs`. */
-  status(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
-    this.#status(member, { metrics: false }, timeoutMs, reply);
+  status(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
+    this.#status(member, { metrics: false }, timeoutMs, done);
   }
 
   /** Like {@link status}, with the node's metrics.  */
-  metrics(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
-    this.#status(member, { metrics: true }, timeoutMs, reply);
+  metrics(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
+    this.#status(member, { metrics: true }, timeoutMs, done);
   }
 
   /** Like {@link status}, with the notes that the node keeps. Nodes of earlier builds send none. */
-  notes(member: MemberId, timeoutMs: number, reply: (status: NodeStatus | undefined) => void): void {
-    this.#status(member, { metrics: false, notes: true }, timeoutMs, reply);
+  notes(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
+    this.#status(member, { metrics: false, notes: true }, timeoutMs, done);
   }
 
-  leaveNote(member: MemberId, note: Note, timeoutMs: number, reply: (isKept: boolean) => void): void {
-    this.#status(member, { metrics: false, note }, timeoutMs, (status) => reply(status !== undefined));
+  leaveNote(member: MemberId, note: Note, timeoutMs: number, done: (isKept: boolean) => void): void {
+    this.#status(member, { metrics: false, note }, timeoutMs, (status) => done(status !== undefined));
   }
 
   /** Returns the leases that expired after the log entry `after`. `undefined`: there are none, or the node didn't answer. */
@@ -47,10 +47,10 @@ export class NodeQueries {
     member: MemberId,
     after: number,
     timeoutMs: number,
-    reply: (expired: ExpiredLeaseList | undefined) => void,
+    done: (expired: ExpiredLeaseList | undefined) => void,
   ): void {
     this.#status(member, { metrics: false, expiredAfter: after }, timeoutMs, (status) =>
-      reply(status?.expired),
+      done(status?.expired),
     );
   }
 
@@ -58,28 +58,28 @@ export class NodeQueries {
    * Waits until the node has applied everything that the cluster acknowledged before this call. This is a linearizable read
    * without keys.
    */
-  confirm(member: MemberId, timeoutMs: number, reply: (confirmed: boolean) => void): void {
+  confirm(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
     const nothing = encodeReadRequest({ reads: [], serializable: false });
     this.#ask(member, "read", nothing, timeoutMs, (payload) => {
-      reply(payload !== undefined && tryDecode(decodeNodeAnswer, payload)?.kind === "results");
+      done(payload !== undefined && tryDecode(decodeNodeAnswer, payload)?.kind === "results");
     });
   }
 
   /**
    * Sends a query that can take long.
    *
-   * @param reply Gets "absent" if the node isn't connected, and `undefined` if it didn't answer within `timeoutMs`.
+   * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't answer within `timeoutMs`.
    */
   maintenance(
     member: MemberId,
     query: RawMaintenanceQuery,
     timeoutMs: number,
-    reply: (answer: NodeAnswer | "absent" | undefined) => void,
+    done: (answer: NodeAnswer | "absent" | undefined) => void,
   ): void {
     const payload = encodeMaintenanceRequest(query, timeoutMs);
     this.transport.request(this.subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      if (result.kind === "answer") reply(tryDecode(decodeNodeAnswer, result.payload));
-      else reply(result.kind === "no-responders" ? "absent" : undefined);
+      if (result.kind === "answer") done(tryDecode(decodeNodeAnswer, result.payload));
+      else done(result.kind === "no-responders" ? "absent" : undefined);
     });
   }
 
@@ -87,10 +87,10 @@ export class NodeQueries {
     member: MemberId,
     request: NodeStatusRequest,
     timeoutMs: number,
-    reply: (status: NodeStatus | undefined) => void,
+    done: (status: NodeStatus | undefined) => void,
   ): void {
     this.#ask(member, "status", encodeNodeStatusRequest(request), timeoutMs, (payload) =>
-      reply(payload && tryDecode(decodeNodeStatus, payload)),
+      done(payload && tryDecode(decodeNodeStatus, payload)),
     );
   }
 
@@ -99,14 +99,14 @@ export class NodeQueries {
     operation: "status" | "read",
     payload: Uint8Array,
     timeoutMs: number,
-    reply: (payload: Uint8Array | undefined) => void,
+    done: (payload: Uint8Array | undefined) => void,
   ): void {
     this.transport.request(
       this.subjects.node(member, operation),
       payload,
       { timeoutMs },
       (result: RequestResult) => {
-        reply(result.kind === "answer" ? result.payload : undefined);
+        done(result.kind === "answer" ? result.payload : undefined);
       },
     );
   }

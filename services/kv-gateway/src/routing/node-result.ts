@@ -3,10 +3,10 @@ import { definite } from "../call/request-failure";
 import type { AnswerParts } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
 
-/** A small response is copied all the same: it then shares a write with others. */
+/** A small answer is copied all the same: it then shares a write with others. */
 const COPIED_BYTES_MAX = 32 * 1024;
 
-/** Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
+/** Decodes a node's answer to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
 export function readableAnswer(
   payload: Uint8Array,
   decode: (payload: Uint8Array) => NodeAnswer,
@@ -17,9 +17,9 @@ export function readableAnswer(
 }
 
 /**
- * Settles a call with the result of its execution. The response isn't decoded.
+ * Settles a call with the result of its execution. The answer isn't decoded.
  *
- * @param partsOf Opens a large response that stayed at the member.
+ * @param partsOf Opens a large answer that stayed at the member.
  * @param isLasting True if the memory of the result never changes.
  */
 export function settleFromResult(

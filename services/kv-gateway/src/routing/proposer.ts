@@ -43,7 +43,7 @@ interface Batch {
  *
  * Invariants:
  * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without
- *   a response it fails with an unknown outcome and is never sent again.
+ *   an answer it fails with an unknown outcome and is never sent again.
  * - A leader that restarted during its term can't refuse a batch: the broker may have delivered the same batch before the
  *   restart. So the outcome is unknown.
  * - A batch names its term. So a copy that the broker delivers late has no effect.
@@ -159,7 +159,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       if (call.kind === "compact" && result.ok) this.dependencies.newest.noteCompaction(call.bytes);
       settleFromResult(call, result, (id) => {
         const { member } = batch.leader;
-        // The write took effect, but without the whole response the caller can't know.
+        // The write took effect, but without the whole answer the caller can't know.
         return new AnswerParts(
           { id, member, lost: unknownOutcome("timeout-connection-lost") },
           this.dependencies.transport,

@@ -72,10 +72,10 @@ export interface Targets {
 
 export interface ReaderOptions<C extends RoutedCall = ReadCall> {
   readonly question: NodeRequestType<C>;
-  /** Batches that may wait for a response or for the next attempt. */
+  /** Batches that may wait for an answer or for the next attempt. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /** The time for a member to answer, in milliseconds. It doubles with each attempt, since a large response may need it. */
+  /** The time for a member to answer, in milliseconds. It doubles with each attempt, since a large answer may need it. */
   readonly attemptMs: number;
   readonly attemptMsMax: number;
   /** The delay between two attempts. */
@@ -224,17 +224,17 @@ function failureOf(result: RequestResult, answer: NodeAnswer | undefined): Membe
   return { kind: result.kind === "no-responders" ? "absent" : "silent" };
 }
 
-/** The size of a response at which a member stops reading, roughly. */
+/** The size of an answer at which a member stops reading, roughly. */
 const ANSWER_BYTES = 2 * 1024 * 1024;
 
 /**
- * Chooses how many calls share a request, from the sizes of the last responses. If a batch were too large, the member would
+ * Chooses how many calls share a request, from the sizes of the last answers. If a batch were too large, the member would
  * answer only some of its calls and the others would have to be sent again.
  */
 export class BatchFit {
   #callsMax: number;
 
-  /** @param limit The most calls in a batch with small responses. */
+  /** @param limit The most calls in a batch with small answers. */
   constructor(private readonly limit: number) {
     this.#callsMax = limit;
   }
@@ -244,11 +244,11 @@ export class BatchFit {
   }
 
   /**
-   * Records a response.
+   * Records an answer.
    *
    * @param calls The number of calls in the batch.
    * @param whole The number of calls that were answered completely.
-   * @param bytes The size of the response.
+   * @param bytes The size of the answer.
    */
   note(calls: number, whole: number, bytes: number): void {
     if (whole < calls) this.#callsMax = Math.max(1, whole);

@@ -31,9 +31,9 @@ export class ClusterApi {
   ) {}
 
   /** Returns the members: confirmed by a quorum with `linearizable`, otherwise as one node knows them. */
-  readonly memberList: ApiMethod = (request, context, reply) => {
-    if (!isReadable(etcdserverpb.MemberListRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.tracker, reply)) return undefined;
+  readonly memberList: ApiMethod = (request, context, done) => {
+    if (!isReadable(etcdserverpb.MemberListRequest, request, done)) return undefined;
+    if (lacksLeader(context, this.tracker, done)) return undefined;
     const { linearizable } = etcdserverpb.MemberListRequest.decode(request);
     const { homeMember, requestTimeoutMs } = this.options;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
@@ -42,24 +42,24 @@ export class ClusterApi {
       (member) => member !== homeMember,
     );
     const candidates = homeMember === undefined ? others : [homeMember, ...others];
-    this.#askInTurn({ candidates, at: 0, deadline, linearizable }, reply);
+    this.#askInTurn({ candidates, at: 0, deadline, linearizable }, done);
     return undefined;
   };
 
-  #askInTurn(search: MemberSearch, reply: (outcome: CallOutcome) => void): void {
+  #askInTurn(search: MemberSearch, done: (outcome: CallOutcome) => void): void {
     const leftMs = search.deadline - this.clock.now();
     const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
-    if (leftMs <= 0 || member === undefined) return fail(reply, "timeout");
+    if (leftMs <= 0 || member === undefined) return fail(done, "timeout");
     const timeoutMs = Math.max(1, Math.min(leftMs, this.options.answerMs));
     // Pause before the next round, so that immediate refusals don't cause a busy loop.
     const next = { ...search, at: search.at + 1 };
     const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, leftMs) : 0;
-    const askNext = (): void => void this.clock.setTimer(pauseMs, () => this.#askInTurn(next, reply));
+    const askNext = (): void => void this.clock.setTimer(pauseMs, () => this.#askInTurn(next, done));
     const askStatus = (): void =>
       this.queries.status(member, timeoutMs, (status) => {
         // A member that has just started doesn't know the members yet.
         if (status === undefined || status.members.length === 0) askNext();
-        else reply({ kind: "ok", bytes: this.#encodeMemberList(status) });
+        else done({ kind: "ok", bytes: this.#encodeMemberList(status) });
       });
     // The node first applies everything that was acknowledged, then returns its list.
     if (!search.linearizable) askStatus();
@@ -79,7 +79,7 @@ interface MemberSearch {
   readonly linearizable: boolean;
 }
 
-/** Has no revision, as in etcd's responses that aren't about keys. */
+/** Has no revision, as in etcd's answers that aren't about keys. */
 function headerOf({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
 }

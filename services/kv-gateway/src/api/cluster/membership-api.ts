@@ -12,7 +12,7 @@ import {
 import type { LeaderRequests, RequestLimits } from "../../routing/leader-requests";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiCalls } from "../api-calls";
-import type { Reply, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import type { AnswerCallback, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { unknownOutcome } from "../../call/request-failure";
 import { memberMessages, type MemberView } from "./cluster-api";
 
@@ -28,7 +28,7 @@ export interface MembershipApiOptions extends MemberView {
   readonly requestTimeoutMs: number;
 }
 
-/** The fields that all responses to changes have. */
+/** The fields that all answers to changes have. */
 interface ChangeAnswer {
   readonly header: etcdserverpb.ResponseHeader.$Properties;
   readonly members: etcdserverpb.Member.$Properties[];
@@ -46,8 +46,8 @@ export class MembershipApi {
   ) {}
 
   /** The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as random. */
-  readonly memberAdd: ApiMethod = (bytes, context, reply) =>
-    this.calls.checked(context, reply, () => {
+  readonly memberAdd: ApiMethod = (bytes, context, done) =>
+    this.calls.checked(context, done, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
@@ -56,7 +56,7 @@ export class MembershipApi {
       return this.#change(
         { kind: "add", member, learner: isLearner, learnersMax },
         context,
-        reply,
+        done,
         ({ header, members }) =>
           etcdserverpb.MemberAddResponse.encode({
             header,
@@ -66,60 +66,60 @@ export class MembershipApi {
       );
     });
 
-  readonly memberRemove: ApiMethod = (bytes, context, reply) =>
-    this.calls.checked(context, reply, () => {
+  readonly memberRemove: ApiMethod = (bytes, context, done) =>
+    this.calls.checked(context, done, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
-      return this.#change({ kind: "remove", id: idOf(ID) }, context, reply, (answer) =>
+      return this.#change({ kind: "remove", id: idOf(ID) }, context, done, (answer) =>
         etcdserverpb.MemberRemoveResponse.encode(answer).finish(),
       );
     });
 
   /** The URLs aren't validated, as in etcd. */
-  readonly memberUpdate: ApiMethod = (bytes, context, reply) =>
-    this.calls.checked(context, reply, () => {
+  readonly memberUpdate: ApiMethod = (bytes, context, done) =>
+    this.calls.checked(context, done, () => {
       const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
       return this.#change(
         { kind: "update", id: idOf(ID), peerUrls: [...peerURLs] },
         context,
-        reply,
+        done,
         (answer) => etcdserverpb.MemberUpdateResponse.encode(answer).finish(),
       );
     });
 
-  readonly memberPromote: ApiMethod = (bytes, context, reply) =>
-    this.calls.checked(context, reply, () => {
+  readonly memberPromote: ApiMethod = (bytes, context, done) =>
+    this.calls.checked(context, done, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
-      return this.#change({ kind: "promote", id: idOf(ID) }, context, reply, (answer) =>
+      return this.#change({ kind: "promote", id: idOf(ID) }, context, done, (answer) =>
         etcdserverpb.MemberPromoteResponse.encode(answer).finish(),
       );
     });
 
   /** As in etcd, a gateway that represents a member refuses the call unless that member leads. */
-  readonly moveLeader: ApiMethod = (bytes, context, reply) => {
+  readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.options;
     const terms = this.#terms(context);
     const strict = homeMember === undefined ? terms : { ...terms, onlyAt: homeMember };
-    return this.#moveLeader(bytes, strict, context, reply);
+    return this.#moveLeader(bytes, strict, context, done);
   };
 
   /** Works on every gateway, for callers that can't choose one. */
-  readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, reply) =>
-    this.#moveLeader(bytes, this.#terms(context), context, reply);
+  readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, done) =>
+    this.#moveLeader(bytes, this.#terms(context), context, done);
 
   #moveLeader(
     bytes: Uint8Array,
     terms: RequestLimits,
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
   ): Abandonable | undefined {
-    return this.calls.checked(context, reply, () => {
+    return this.calls.checked(context, done, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
       this.orders.send(
         { order: { kind: "move-leader", to: idOf(targetID) }, skipHealthCheck: false },
         terms,
         (outcome) => {
-          if (outcome.kind === "failed") return reply(outcome);
-          reply({ kind: "ok", bytes: etcdserverpb.MoveLeaderResponse.encode({}).finish() });
+          if (outcome.kind === "failed") return done(outcome);
+          done({ kind: "ok", bytes: etcdserverpb.MoveLeaderResponse.encode({}).finish() });
         },
       );
     });
@@ -128,7 +128,7 @@ export class MembershipApi {
   #change(
     change: MembershipChange,
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
     encode: (answer: ChangeAnswer) => Uint8Array,
   ): void {
     const request = { changeId: this.drawId(), change };
@@ -138,11 +138,11 @@ export class MembershipApi {
       { order: { kind: "change", request }, skipHealthCheck },
       this.#terms(context),
       (outcome) => {
-        if (outcome.kind === "failed") return reply(outcome);
+        if (outcome.kind === "failed") return done(outcome);
         const answer = this.#answer(outcome.bytes, outcome.by);
-        // The change took effect, but the response can't be read.
-        if (answer === undefined) return reply({ kind: "failed", failure: unknownOutcome("timeout") });
-        reply({ kind: "ok", bytes: encode(answer) });
+        // The change took effect, but the answer can't be read.
+        if (answer === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
+        done({ kind: "ok", bytes: encode(answer) });
       },
     );
   }

@@ -41,29 +41,29 @@ export class InspectionApi {
   constructor(private readonly dependencies: InspectionApiDependencies) {}
 
   /** Works without a majority, when it is needed most. The last known users and roles count then. */
-  readonly overview: ApiMethod = (request, { caller }, reply) => {
-    if (!isReadable(OverviewRequest, request, reply)) return undefined;
+  readonly overview: ApiMethod = (request, { caller }, done) => {
+    if (!isReadable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
     const isRoot = access !== undefined && access.refusalOfRoot(caller) === undefined;
     this.#running ??= this.#survey().finally(() => (this.#running = undefined));
     this.#running.then(
-      ({ details, ...basics }) => reply(outcomeOf(isRoot && details ? { ...basics, details } : basics)),
-      (error: unknown) => reply(outcomeOf(unreadable(error))),
+      ({ details, ...basics }) => done(outcomeOf(isRoot && details ? { ...basics, details } : basics)),
+      (error: unknown) => done(outcomeOf(unreadable(error))),
     );
     return undefined;
   };
 
   /** Needs the permission to read every key of the prefix. */
-  readonly usage: ApiMethod = (bytes, context, reply) => {
-    if (!isReadable(UsageRequest, bytes, reply)) return undefined;
+  readonly usage: ApiMethod = (bytes, context, done) => {
+    if (!isReadable(UsageRequest, bytes, done)) return undefined;
     const request = decodeUsageRequest(bytes);
     const { prefix } = request;
     const range = { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO };
     this.dependencies.login.of(context, "current", (loggedIn) => {
-      if ("code" in loggedIn) return reply(outcomeOf(loggedIn));
+      if ("code" in loggedIn) return done(outcomeOf(loggedIn));
       const refusal = loggedIn.access.refusalOfRead(loggedIn.caller, range);
-      if (refusal !== undefined) return reply(outcomeOf(definite(refusal.code)));
-      this.measure(request, context.timeoutMs, (result) => reply(outcomeOf(result)));
+      if (refusal !== undefined) return done(outcomeOf(definite(refusal.code)));
+      this.measure(request, context.timeoutMs, (result) => done(outcomeOf(result)));
     });
     return undefined;
   };

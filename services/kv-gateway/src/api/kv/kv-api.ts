@@ -19,7 +19,7 @@ import {
 } from "@quorate/wire";
 import type { ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
-import type { Reply, ApiMethod, CallContext } from "../../call/api-method";
+import type { AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode } from "../../call/request-failure";
@@ -38,12 +38,12 @@ export interface ReaderPair {
 }
 
 export interface KvReaders extends ReaderPair {
-  /** Used for ranges that may be large, because calls in the same batch wait for the whole response. */
+  /** Used for ranges that may be large, because calls in the same batch wait for the whole answer. */
   readonly long: ReaderPair;
 }
 
 export interface KvApiDependencies {
-  /** Memory for responses that come in parts. */
+  /** Memory for answers that come in parts. */
   readonly answers: AnswerBudget;
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
@@ -62,48 +62,48 @@ export class KvApi implements SliceReader {
     private readonly dependencies: KvApiDependencies,
   ) {}
 
-  readonly range: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly range: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const request = decodeRangeRequest(bytes);
       const error = validateRange(request)?.code;
       if (error !== undefined) return error;
       return new UnaryRange(
         { request, bytes, context },
-        { kv: this, answers: this.dependencies.answers, reply },
+        { kv: this, answers: this.dependencies.answers, done },
       );
     });
 
-  readonly put: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly put: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const request = decodePutRequest(bytes);
-      return validatePut(request)?.code ?? this.#write("put", request.key, bytes, context, reply);
+      return validatePut(request)?.code ?? this.#write("put", request.key, bytes, context, done);
     });
 
-  readonly deleteRange: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly deleteRange: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const request = decodeDeleteRangeRequest(bytes);
       const error = validateDeleteRange(request)?.code;
-      return error ?? this.#write("delete-range", request.key, bytes, context, reply);
+      return error ?? this.#write("delete-range", request.key, bytes, context, done);
     });
 
-  readonly txn: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly txn: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const request = decodeTxnRequest(bytes);
       const error = validateTxn(request, this.options)?.code;
       if (error !== undefined) return error;
-      if (!isReadOnlyTxn(request)) return this.#write("txn", firstKeyOf(request), bytes, context, reply);
-      return this.#readTxn(request, bytes, context, reply);
+      if (!isReadOnlyTxn(request)) return this.#write("txn", firstKeyOf(request), bytes, context, done);
+      return this.#readTxn(request, bytes, context, done);
     });
 
-  readonly compact: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly compact: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const { revision, physical } = decodeCompactRequest(bytes);
       return this.#write(
         "compact",
         EMPTY_BYTES,
         bytes,
         context,
-        physical ? this.#onceDeleted(revision, context, reply) : reply,
+        physical ? this.#onceDeleted(revision, context, done) : done,
       );
     });
 
@@ -111,10 +111,10 @@ export class KvApi implements SliceReader {
     bytes: Uint8Array,
     { key, long, serializable, takesLarge }: SliceOptions,
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
   ): ReadCall {
     const { calls, readers } = this.dependencies;
-    const call = calls.begin("slice", bytes, context, reply);
+    const call = calls.begin("slice", bytes, context, done);
     call.key = key;
     call.takesLarge = takesLarge;
     readerOf(long ? readers.long : readers, serializable).tell(call);
@@ -130,22 +130,22 @@ export class KvApi implements SliceReader {
     return kind === "delete-range" ? this.deleteRange : this[kind];
   }
 
-  /** Delays the response to a compaction until the member has deleted the compacted revisions. */
-  #onceDeleted(revision: Revision, context: CallContext, reply: Reply): Reply {
+  /** Delays the answer to a compaction until the member has deleted the compacted revisions. */
+  #onceDeleted(revision: Revision, context: CallContext, done: AnswerCallback): AnswerCallback {
     const { clock, maintenance } = this.dependencies;
     const startedAt = clock.now();
     return (outcome) => {
-      if (outcome.kind === "failed") return reply(outcome);
+      if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
       maintenance.whenCompacted(revision, context.timeoutMs - (clock.now() - startedAt), (compacted) => {
-        reply(compacted ? { kind: "ok", bytes } : { kind: "failed", failure: unknownOutcome("timeout") });
+        done(compacted ? { kind: "ok", bytes } : { kind: "failed", failure: unknownOutcome("timeout") });
       });
     };
   }
 
-  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, reply: Reply): ReadCall {
+  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: AnswerCallback): ReadCall {
     const { calls, readers } = this.dependencies;
-    const call = calls.begin("txn", bytes, context, reply);
+    const call = calls.begin("txn", bytes, context, done);
     call.key = firstKeyOf(request);
     readerOf(readers, isSerializableTxn(request)).tell(call);
     return call;
@@ -156,11 +156,11 @@ export class KvApi implements SliceReader {
     key: Uint8Array,
     bytes: Uint8Array,
     context: CallContext,
-    reply: Reply,
+    done: AnswerCallback,
   ): WriteCall | FailureCode {
     const { calls, proposer } = this.dependencies;
     if (calls.isTooLarge(bytes)) return "too-large";
-    const call = calls.begin(kind, bytes, context, reply);
+    const call = calls.begin(kind, bytes, context, done);
     call.key = key;
     proposer.tell(call);
     return call;

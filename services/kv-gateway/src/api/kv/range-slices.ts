@@ -8,19 +8,19 @@ export interface SliceOptions {
   /** The first key of the whole range. */
   readonly key: Uint8Array;
   readonly serializable: boolean;
-  /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
+  /** Whether the answer may be large, so that other calls shouldn't share a batch with it. */
   readonly long: boolean;
   /** Whether one large slice is better than several smaller ones. */
   readonly takesLarge: boolean;
 }
 
 export interface SliceReader {
-  /** Reads the first slice of a valid range: as much as a node returns in one response. */
+  /** Reads the first slice of a valid range: as much as a node returns in one answer. */
   slice(
     bytes: Uint8Array,
     options: SliceOptions,
     context: CallContext,
-    reply: (outcome: CallOutcome) => void,
+    done: (outcome: CallOutcome) => void,
   ): ReadCall;
 }
 
@@ -74,7 +74,7 @@ export class RangeSlices implements Abandonable {
     this.#ask(this.#header === undefined ? this.#request.serializable : true);
   }
 
-  /** @param outcome The response to the whole range, which contains only its first slice. */
+  /** @param outcome The answer to the whole range, which contains only its first slice. */
   take(outcome: CallOutcome): void {
     this.#answered(outcome, true);
   }

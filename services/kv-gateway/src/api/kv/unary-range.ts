@@ -3,10 +3,10 @@ import type { RangeRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
-import { type AnswerBudget, type AnswerClaim, replyHolding } from "../answer-budget";
+import { type AnswerBudget, type AnswerClaim, answerHolding } from "../answer-budget";
 import { partOf } from "../api-calls";
 import {
-  type Reply,
+  type AnswerCallback,
   ANSWER_BYTES_MAX,
   type Abandonable,
   type CallContext,
@@ -25,17 +25,17 @@ export interface UnaryRangeCall {
 interface UnaryRangeDependencies {
   readonly kv: SliceReader;
   readonly answers: AnswerBudget;
-  readonly reply: Reply;
+  readonly done: AnswerCallback;
 }
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
 const ATTEMPTS_MAX = 3;
-/** Larger responses count as memory in use until the client has them. */
+/** Larger answers count as memory in use until the client has them. */
 const FREE_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Runs a Range call. Usually one request to a node is enough. A response in slices is joined here, within the memory for large
- * responses.
+ * Runs a Range call. Usually one request to a node is enough. An answer in slices is joined here, within the memory for large
+ * answers.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
@@ -57,7 +57,7 @@ export class UnaryRange implements Abandonable {
   /** @param whole Returns the trace context of the first request, which exists only after that request was sent. */
   #ask(context: CallContext, whole: () => TraceContext | undefined): ReadCall {
     const { request, bytes } = this.#call;
-    const { kv, reply } = this.dependencies;
+    const { kv, done } = this.dependencies;
     const options = {
       key: request.key,
       serializable: request.serializable,
@@ -65,11 +65,11 @@ export class UnaryRange implements Abandonable {
       takesLarge: true,
     };
     return kv.slice(bytes, options, context, (outcome) => {
-      if (outcome.kind === "failed") return reply(outcome);
+      if (outcome.kind === "failed") return done(outcome);
       if (outcome.next === undefined)
-        return outcome.bytes.length > FREE_BYTES_MAX ? this.#replyLarge(outcome) : reply(outcome);
+        return outcome.bytes.length > FREE_BYTES_MAX ? this.#answerLarge(outcome) : done(outcome);
       const parts = partOf(this.#call.context, whole());
-      // The slice is empty, because the other calls of the batch filled the response. So there is nothing to join yet.
+      // The slice is empty, because the other calls of the batch filled the answer. So there is nothing to join yet.
       const isUnread = equalBytes(outcome.next, request.key);
       this.#running = isUnread
         ? this.#ask(parts, whole)
@@ -77,23 +77,23 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** A whole response has the same limits as one that is joined. */
-  #replyLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>): void {
-    const { answers, reply } = this.dependencies;
+  /** A whole answer has the same limits as one that is joined. */
+  #answerLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>): void {
+    const { answers, done } = this.dependencies;
 
-    if (bytes.length > bytesMaxOf(this.#call.context, answers)) return fail(reply, "answer-too-large");
+    if (bytes.length > bytesMaxOf(this.#call.context, answers)) return fail(done, "answer-too-large");
     const kept = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
     const claim = answers.open();
     this.#running = { abandon: () => claim.release() };
     claim.grow(kept.length, (refusal) => {
-      if (refusal === undefined) return replyHolding(kept, claim, reply);
+      if (refusal === undefined) return answerHolding(kept, claim, done);
       claim.release();
-      fail(reply, refusal);
+      fail(done, refusal);
     });
   }
 }
 
-/** The most bytes that the caller and the memory for large responses allow. */
+/** The most bytes that the caller and the memory for large answers allow. */
 function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers: AnswerBudget): number {
   return Math.min(answerBytesMax, answers.bytesMax);
 }
@@ -171,11 +171,11 @@ class LargeRange implements Abandonable {
 
   #succeed(): void {
     this.#over = true;
-    replyHolding(new Uint8Array(this.#buffer, 0, this.#length), this.#claim, this.dependencies.reply);
+    answerHolding(new Uint8Array(this.#buffer, 0, this.#length), this.#claim, this.dependencies.done);
   }
 
   #end(failure: RequestFailure): void {
     this.abandon();
-    this.dependencies.reply({ kind: "failed", failure });
+    this.dependencies.done({ kind: "failed", failure });
   }
 }

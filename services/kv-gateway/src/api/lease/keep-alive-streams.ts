@@ -47,10 +47,10 @@ export class KeepAliveStreams {
 interface Outstanding {
   call: Abandonable | undefined;
   /** `undefined` until it arrives. */
-  response: Uint8Array | undefined;
+  answer: Uint8Array | undefined;
 }
 
-/** One stream of renewals for any number of leases. Responses are sent in the order of the requests. */
+/** One stream of renewals for any number of leases. Answers are sent in the order of the requests. */
 class KeepAliveStream implements StreamCall {
   readonly #outstanding: Outstanding[] = [];
   #leaderChange: Subscription | undefined;
@@ -77,11 +77,11 @@ class KeepAliveStream implements StreamCall {
 
   receive(request: Uint8Array): void {
     if (this.#ended) return;
-    const outstanding: Outstanding = { call: undefined, response: undefined };
+    const outstanding: Outstanding = { call: undefined, answer: undefined };
     this.#outstanding.push(outstanding);
     outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
       if (outcome.kind === "failed") return this.fail(outcome.failure);
-      outstanding.response = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
+      outstanding.answer = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier answers
       this.#answer();
     });
     if (this.#outstanding.length < OUTSTANDING_MAX || this.#isPaused) return;
@@ -94,7 +94,7 @@ class KeepAliveStream implements StreamCall {
     this.#answer();
   }
 
-  /** Nothing to do: responses are small, and the number of unanswered requests is limited. */
+  /** Nothing to do: answers are small, and the number of unanswered requests is limited. */
   drained(): void {}
 
   cancel(): void {
@@ -111,9 +111,9 @@ class KeepAliveStream implements StreamCall {
     if (this.#ended) return;
     const { sink } = this.dependencies;
     let answered = 0;
-    for (const { response } of this.#outstanding) {
-      if (response === undefined) break;
-      sink.send(response);
+    for (const { answer } of this.#outstanding) {
+      if (answer === undefined) break;
+      sink.send(answer);
       answered += 1;
     }
     this.#outstanding.splice(0, answered);

@@ -13,7 +13,7 @@ import {
 } from "@quorate/wire";
 import type { LeaseQueryCall, LeaseQueryKind, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
-import type { Reply, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
+import type { AnswerCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
 export interface LeaseApiOptions {
   /** The nodes' minimum election timeout in milliseconds. The shortest TTL is one and a half times that. */
@@ -41,67 +41,72 @@ export class LeaseApi {
     private readonly dependencies: LeaseApiDependencies,
   ) {}
 
-  readonly grant: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly grant: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const request = decodeLeaseGrantRequest(bytes);
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
       // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
       const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.options.electionTimeoutMs));
-      return this.#write("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, reply);
+      return this.#write("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, done);
     });
 
-  readonly revoke: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly revoke: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       decodeLeaseRevokeRequest(bytes);
-      return this.#write("lease-revoke", bytes, context, reply);
+      return this.#write("lease-revoke", bytes, context, done);
     });
 
   /** Renews a lease once. `KeepAliveStreams` serves the stream of etcd's API. */
-  readonly keepAlive: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly keepAlive: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const id = decodeLeaseKeepAliveRequest(bytes);
-      return this.#withAccess({ id, access: "write" }, context, reply, () =>
-        this.#query("keep-alive", bytes, context, reply),
+      return this.#withAccess({ id, access: "write" }, context, done, () =>
+        this.#query("keep-alive", bytes, context, done),
       );
     });
 
-  readonly timeToLive: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly timeToLive: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
-      const query = (): Abandonable => this.#query("time-to-live", bytes, context, reply);
+      const query = (): Abandonable => this.#query("time-to-live", bytes, context, done);
       // Every user may ask without the keys. No key is attached to NO_LEASE, so only the user is checked.
-      return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, reply, query);
+      return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
 
   /** Returns the leases that one member knows, like a serializable read. */
-  readonly leases: ApiMethod = (bytes, context, reply) =>
-    this.dependencies.calls.checked(context, reply, () => {
+  readonly leases: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
       decodeMessage("LeaseLeasesRequest", etcdserverpb.LeaseLeasesRequest, bytes);
       return this.dependencies.calls.send(
         this.dependencies.serializableReader,
         "leases",
         bytes,
         context,
-        reply,
+        done,
       );
     });
 
   /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
-  #withAccess(wanted: LeaseAccess, context: CallContext, reply: Reply, next: () => Abandonable): Abandonable {
+  #withAccess(
+    wanted: LeaseAccess,
+    context: CallContext,
+    done: AnswerCallback,
+    next: () => Abandonable,
+  ): Abandonable {
     if (context.caller === undefined) return next();
     const { calls, linearizableReader } = this.dependencies;
     return calls.send(linearizableReader, "lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
-      if (outcome.kind === "failed") reply(outcome);
+      if (outcome.kind === "failed") done(outcome);
       else next();
     });
   }
 
-  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, reply: Reply): Abandonable {
-    return this.dependencies.calls.send(this.dependencies.proposer, kind, bytes, context, reply);
+  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
+    return this.dependencies.calls.send(this.dependencies.proposer, kind, bytes, context, done);
   }
 
-  #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, reply: Reply): Abandonable {
-    return this.dependencies.calls.send(this.dependencies.leaseReader, kind, bytes, context, reply);
+  #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
+    return this.dependencies.calls.send(this.dependencies.leaseReader, kind, bytes, context, done);
   }
 }

@@ -12,10 +12,10 @@ export class AlarmApi {
     private readonly linearizableReader: ActorRef<ReadCall>,
   ) {}
 
-  readonly alarm: ApiMethod = (bytes, context, reply) =>
-    this.calls.checked(context, reply, () => {
+  readonly alarm: ApiMethod = (bytes, context, done) =>
+    this.calls.checked(context, done, () => {
       return decodeAlarmQuery(bytes).action === "get"
-        ? this.calls.send(this.linearizableReader, "alarms", bytes, context, reply)
-        : this.calls.send(this.proposer, "alarm", bytes, context, reply);
+        ? this.calls.send(this.linearizableReader, "alarms", bytes, context, done)
+        : this.calls.send(this.proposer, "alarm", bytes, context, done);
     });
 }

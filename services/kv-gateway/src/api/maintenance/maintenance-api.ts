@@ -14,7 +14,7 @@ import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import type { NodeQueries } from "../../routing/node-queries";
-import { type Reply, type ApiMethod, type CallContext, fail } from "../../call/api-method";
+import { type AnswerCallback, type ApiMethod, type CallContext, fail } from "../../call/api-method";
 import { isReadable, lacksLeader } from "../api-calls";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
 
@@ -51,44 +51,44 @@ export class MaintenanceApi {
    * Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. A gateway without
    * a home member returns the leader's view.
    */
-  readonly status: ApiMethod = (request, context, reply) => {
-    if (!isReadable(etcdserverpb.StatusRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.tracker, reply)) return undefined;
-    return this.#tellStatus(encodeStatus, context, reply);
+  readonly status: ApiMethod = (request, context, done) => {
+    if (!isReadable(etcdserverpb.StatusRequest, request, done)) return undefined;
+    if (lacksLeader(context, this.tracker, done)) return undefined;
+    return this.#tellStatus(encodeStatus, context, done);
   };
 
   /**
    * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for an unknown
    * target. Returning to an earlier build of Quorate doesn't need this call: see docs/operating/upgrade.md.
    */
-  readonly downgrade: ApiMethod = (request, context, reply) => {
-    if (!isReadable(etcdserverpb.DowngradeRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.tracker, reply)) return undefined;
+  readonly downgrade: ApiMethod = (request, context, done) => {
+    if (!isReadable(etcdserverpb.DowngradeRequest, request, done)) return undefined;
+    if (lacksLeader(context, this.tracker, done)) return undefined;
     const { action, version } = etcdserverpb.DowngradeRequest.decode(request);
     if (action !== etcdserverpb.DowngradeRequest.DowngradeAction.CANCEL) {
       const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
-      return fail(reply, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
+      return fail(done, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
     }
-    return this.#tellStatus(encodeNoDowngrade, context, reply);
+    return this.#tellStatus(encodeNoDowngrade, context, done);
   };
 
   /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
-  readonly hashKv: ApiMethod = (request, context, reply) => {
-    if (!isReadable(etcdserverpb.HashKVRequest, request, reply)) return undefined;
-    return this.ask({ kind: "hash-kv", bytes: request }, context, reply);
+  readonly hashKv: ApiMethod = (request, context, done) => {
+    if (!isReadable(etcdserverpb.HashKVRequest, request, done)) return undefined;
+    return this.ask({ kind: "hash-kv", bytes: request }, context, done);
   };
 
   /** Returns a hash of everything that a member stores, for tests. It may differ between members. */
-  readonly hash: ApiMethod = (request, context, reply) => {
-    if (!isReadable(etcdserverpb.HashRequest, request, reply)) return undefined;
-    return this.ask({ kind: "hash", bytes: request }, context, reply);
+  readonly hash: ApiMethod = (request, context, done) => {
+    if (!isReadable(etcdserverpb.HashRequest, request, done)) return undefined;
+    return this.ask({ kind: "hash", bytes: request }, context, done);
   };
 
   /** Succeeds at once, for scripts that call it. RocksDB frees space while it runs, so there is nothing to do. */
-  readonly defragment: ApiMethod = (request, context, reply) => {
-    if (!isReadable(etcdserverpb.DefragmentRequest, request, reply)) return undefined;
-    if (lacksLeader(context, this.tracker, reply)) return undefined;
-    reply({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
+  readonly defragment: ApiMethod = (request, context, done) => {
+    if (!isReadable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
+    if (lacksLeader(context, this.tracker, done)) return undefined;
+    done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
     return undefined;
   };
 
@@ -120,20 +120,20 @@ export class MaintenanceApi {
     });
   }
 
-  #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, reply: Reply): undefined {
+  #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: AnswerCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
     this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
-      if (status === undefined) fail(reply, "member-unreachable");
-      else reply({ kind: "ok", bytes: encode(status) });
+      if (status === undefined) fail(done, "member-unreachable");
+      else done({ kind: "ok", bytes: encode(status) });
     });
     return undefined;
   }
 
   /** Sends a query that may take long to the home member, or else to the leader. */
-  ask(query: RawMaintenanceQuery, context: CallContext, reply: Reply): undefined {
-    if (lacksLeader(context, this.tracker, reply)) return undefined;
+  ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback): undefined {
+    if (lacksLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, this.options.longestMs);
-    this.#askInTurn(this.#candidates(), query, deadline, reply);
+    this.#askInTurn(this.#candidates(), query, deadline, done);
     return undefined;
   }
 
@@ -142,16 +142,16 @@ export class MaintenanceApi {
     candidates: readonly MemberId[],
     query: RawMaintenanceQuery,
     deadline: number,
-    reply: Reply,
+    done: AnswerCallback,
   ): void {
     const [member, ...others] = candidates;
     const leftMs = deadline - this.clock.now();
-    if (leftMs <= 0) return fail(reply, "timeout");
-    if (member === undefined) return fail(reply, "member-unreachable");
+    if (leftMs <= 0) return fail(done, "timeout");
+    if (member === undefined) return fail(done, "member-unreachable");
     this.queries.maintenance(member, query, leftMs, (answer) => {
-      if (answer === "absent") this.#askInTurn(others, query, deadline, reply);
-      else if (answer === undefined) fail(reply, "timeout");
-      else settle(answer, reply);
+      if (answer === "absent") this.#askInTurn(others, query, deadline, done);
+      else if (answer === undefined) fail(done, "timeout");
+      else settle(answer, done);
     });
   }
 
@@ -215,15 +215,15 @@ function alarmText({ type, memberId }: Alarm): string {
   return `${member}alarm:${ALARM_NAMES[type]} `;
 }
 
-function settle(answer: NodeAnswer, reply: Reply): void {
+function settle(answer: NodeAnswer, done: AnswerCallback): void {
   if (answer.kind === "refused") {
     const { reason } = answer.refusal;
-    if (reason === "overloaded") fail(reply, "too-many-requests");
-    else fail(reply, "internal", `the member refused: ${reason}`);
+    if (reason === "overloaded") fail(done, "too-many-requests");
+    else fail(done, "internal", `the member refused: ${reason}`);
     return;
   }
   const [result] = answer.results;
-  if (result === undefined) return fail(reply, "member-unreachable");
-  if (result.ok) reply({ kind: "ok", bytes: result.bytes });
-  else fail(reply, result.failure.code, result.failure.detail);
+  if (result === undefined) return fail(done, "member-unreachable");
+  if (result.ok) done({ kind: "ok", bytes: result.bytes });
+  else fail(done, result.failure.code, result.failure.detail);
 }

@@ -38,8 +38,8 @@ export class Deletions {
     this.#waiters.set(watchId, waiter);
     this.#stream ??= this.watch.open(
       {
-        write: (response) => this.#receive(response),
-        writeShared: (responses) => responses.sendWhole((response) => this.#receive(response)),
+        write: (answer) => this.#receive(answer),
+        writeShared: (shared) => shared.sendWhole((answer) => this.#receive(answer)),
         fail: (failure) => this.#fail(new RecipeError(failure)),
       },
       false,

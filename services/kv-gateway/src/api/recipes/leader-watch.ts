@@ -44,8 +44,8 @@ export class LeaderWatch {
       (this.#refusal ??= watchable?.refusalOfOpen(range));
     this.#stream = watch.open(
       {
-        write: (response) => this.#receive(response),
-        writeShared: (responses) => responses.sendWhole((response) => this.#receive(response)),
+        write: (answer) => this.#receive(answer),
+        writeShared: (shared) => shared.sendWhole((answer) => this.#receive(answer)),
         fail: failed,
       },
       requireLeader,

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { DecodeError, decodeMessage } from "@quorate/wire";
 import type { ApiCalls } from "../api-calls";
-import type { Reply, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
+import type { AnswerCallback, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import { RecipeError, type Caller, type RecipeStore } from "./recipe-store";
 
@@ -41,12 +41,12 @@ export class RecipeCalls {
     type: MessageType<Request>,
     run: (request: Request, caller: Caller) => Promise<Uint8Array>,
   ): ApiMethod {
-    return (bytes, context, reply) =>
-      this.calls.checked(context, reply, () => {
+    return (bytes, context, done) =>
+      this.calls.checked(context, done, () => {
         const request = decodeMessage(name, type, bytes);
         if (this.#isStopping) return "stopped";
         if (this.#count >= this.callsMax) return "too-many-requests";
-        return this.#begin((caller) => run(request, caller), context, reply);
+        return this.#begin((caller) => run(request, caller), context, done);
       });
   }
 
@@ -74,7 +74,11 @@ export class RecipeCalls {
     return this.#running.size + this.#cleanups;
   }
 
-  #begin(run: (caller: Caller) => Promise<Uint8Array>, context: CallContext, reply: Reply): Abandonable {
+  #begin(
+    run: (caller: Caller) => Promise<Uint8Array>,
+    context: CallContext,
+    done: AnswerCallback,
+  ): Abandonable {
     const call = new AbortController();
     this.#running.add(call);
     const { timeoutMs } = context;
@@ -89,8 +93,8 @@ export class RecipeCalls {
     };
     let isAbandoned = false;
     run({ context, signal: call.signal }).then(
-      (bytes) => settle(() => reply({ kind: "ok", bytes })),
-      (error: unknown) => settle(() => reply({ kind: "failed", failure: failureOf(error) })),
+      (bytes) => settle(() => done({ kind: "ok", bytes })),
+      (error: unknown) => settle(() => done({ kind: "failed", failure: failureOf(error) })),
     );
     return {
       abandon: () => {

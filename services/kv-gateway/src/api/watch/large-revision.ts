@@ -5,15 +5,15 @@ import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget"
 
 export interface LargeRevisionOptions {
   readonly revision: Revision;
-  /** The size above which events are split into several responses. `undefined`: the client doesn't accept fragments. */
+  /** The size above which events are split into several answers. `undefined`: the client doesn't accept fragments. */
   readonly fragmentBytes: number | undefined;
-  /** The largest response that the client accepts, in bytes. */
-  readonly responseBytesMax: number;
+  /** The largest answer that the client accepts, in bytes. */
+  readonly answerBytesMax: number;
 }
 
 /**
  * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all are here, because
- * a revision must be one response, or fragments without other responses between them. The memory comes from a budget.
+ * a revision must be one answer, or fragments without other answers between them. The memory comes from a budget.
  */
 export class LargeRevision {
   readonly #claim: AnswerClaim;
@@ -29,10 +29,10 @@ export class LargeRevision {
     private readonly options: LargeRevisionOptions,
     budget: AnswerBudget,
   ) {
-    const { fragmentBytes, responseBytesMax } = options;
+    const { fragmentBytes, answerBytesMax } = options;
     this.#claim = budget.open();
-    this.#isLimitedByBudget = fragmentBytes !== undefined || budget.bytesMax <= responseBytesMax;
-    this.#bytesMax = this.#isLimitedByBudget ? budget.bytesMax : responseBytesMax;
+    this.#isLimitedByBudget = fragmentBytes !== undefined || budget.bytesMax <= answerBytesMax;
+    this.#bytesMax = this.#isLimitedByBudget ? budget.bytesMax : answerBytesMax;
   }
 
   /** Counts the bytes of a part. @returns The reason for ending the watcher if the revision is too large. */
@@ -60,7 +60,7 @@ export class LargeRevision {
     });
   }
 
-  /** Takes the encoded events, one entry for each response. */
+  /** Takes the encoded events, one entry for each answer. */
   take(): readonly Uint8Array[] {
     const parts = this.#parts;
     this.#parts = [];
@@ -75,12 +75,12 @@ export class LargeRevision {
   }
 }
 
-/** The most bytes of a response without its events. */
+/** The most bytes of an answer without its events. */
 const HEAD_BYTES = 128;
 /** The most bytes for the tag and length of an event. */
 export const EVENT_HEAD_BYTES = 6;
 
-/** Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own. */
+/** Splits the events of an answer into parts below `bytesMax`. A single larger event makes a part of its own. */
 export function fragmentsOf(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];

@@ -20,7 +20,7 @@ export interface WatchApiOptions {
   readonly progressNotifyMs: number;
   /** The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this interval. */
   readonly electionTimeoutMs: number;
-  /** Responses above this size are split if the client accepts fragments. */
+  /** Answers above this size are split if the client accepts fragments. */
   readonly fragmentBytes: number;
   /** Bytes of events in flight to one stream or waiting for its client. */
   readonly streamWindowBytes: number;
@@ -40,15 +40,15 @@ export interface WatchApiDependencies {
   readonly tracer: Tracer;
   readonly tracker: LeaderTracker;
   readonly queries: NodeQueries;
-  /** Returns the member that response headers name. */
+  /** Returns the member that answer headers name. */
   readonly answerAs: () => AnswerAs;
   readonly newest: SeenRevision;
 }
 
 const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 1000;
-/** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
-const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
+/** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
+const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
@@ -93,14 +93,14 @@ export class WatchApi {
   /**
    * @param requireLeader Ends the stream if there is no leader now, or none for three election timeouts.
    * @param traceparent The caller's W3C trace context.
-   * @param responseBytesMax The largest response that the caller accepts.
+   * @param answerBytesMax The largest answer that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.
    */
   open(
     sink: WatchSink,
     requireLeader: boolean,
     traceparent?: string,
-    responseBytesMax = RESPONSE_BYTES_MAX,
+    answerBytesMax = WATCH_ANSWER_BYTES_MAX,
     watchable?: WatchableRanges,
   ): WatchStream | undefined {
     const { prng, tracker, clock, tracer, answerAs, newest } = this.dependencies;
@@ -115,7 +115,7 @@ export class WatchApi {
         progressNotifyMs: progressNotifyMs * jitter,
         leaderCheckMs: requireLeader ? electionTimeoutMs : undefined,
         fragmentBytes,
-        responseBytesMax,
+        answerBytesMax,
         watchersMax: streamWatchersMax,
       },
       {

@@ -8,7 +8,7 @@ export function watchMethod(api: WatchApi): StreamMethod {
   return (context, sink) => {
     let [isFull, isBusy] = [false, false];
     const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
-    // A client that doesn't read can't send requests either, or their responses would pile up here.
+    // A client that doesn't read can't send requests either, or their answers would pile up here.
     const pauseIfFull = (hasRoom: boolean): boolean => {
       if (hasRoom) return true;
       isFull = true;
@@ -18,8 +18,8 @@ export function watchMethod(api: WatchApi): StreamMethod {
     const { requireLeader, traceparent, answerBytesMax, watchable } = context;
     const stream = api.open(
       {
-        write: (response) => pauseIfFull(sink.send(response)),
-        writeShared: (responses) => pauseIfFull(sink.sendShared(responses)),
+        write: (answer) => pauseIfFull(sink.send(answer)),
+        writeShared: (shared) => pauseIfFull(sink.sendShared(shared)),
         fail: (failure) => sink.end(failure),
         busy: (is) => {
           isBusy = is;

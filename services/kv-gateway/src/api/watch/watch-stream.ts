@@ -19,12 +19,12 @@ import type { AnswerBudget } from "../answer-budget";
 import { fragmentsOf, LargeRevision } from "./large-revision";
 import { WaitingLine, type Wait } from "./waiting-line";
 
-/** Receives the responses of a stream. */
+/** Receives the answers of a stream. */
 export interface WatchSink {
   /** Takes an encoded WatchResponse. @returns false if the stream should wait for `drained`. */
-  write(response: Uint8Array): boolean;
-  /** Takes as many of the responses as there is room for. @returns The same as `write`. */
-  writeShared(responses: SharedMessages): boolean;
+  write(answer: Uint8Array): boolean;
+  /** Takes as many of the answers as there is room for. @returns The same as `write`. */
+  writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
   /** Called with true when many requests wait for their check, so that no more should be read. */
@@ -36,8 +36,8 @@ export interface WatchStreamOptions {
   /** The interval of checks for a leader. `undefined`: the stream doesn't need one. */
   readonly leaderCheckMs: number | undefined;
   readonly fragmentBytes: number;
-  /** The largest response that the client accepts, in bytes. */
-  readonly responseBytesMax: number;
+  /** The largest answer that the client accepts, in bytes. */
+  readonly answerBytesMax: number;
   /** The most watchers of a stream. More are refused, and the stream continues. */
   readonly watchersMax: number;
 }
@@ -46,7 +46,7 @@ export interface WatchStreamDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
   readonly sink: WatchSink;
-  /** Returns the member that response headers name. */
+  /** Returns the member that answer headers name. */
   readonly answerAs: () => AnswerAs;
   readonly newest: SeenRevision;
   /** Memory for revisions that come in parts. */
@@ -84,14 +84,14 @@ interface ClientWatcher {
   large: LargeRevision | undefined;
 }
 
-/** A create request without a response yet. Responses come in the order of the requests. */
+/** A create request without an answer yet. Answers come in the order of the requests. */
 type PendingCreate =
   | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
   | { readonly kind: "refused"; readonly reason: string };
 
-/** An entry of the output queue: a response, or an action for when everything before it was written. */
+/** An entry of the output queue: an answer, or an action for when everything before it was written. */
 type Outgoing =
-  | { readonly response: Uint8Array }
+  | { readonly answer: Uint8Array }
   | { readonly shared: SharedMessages }
   | { readonly consumed: number }
   | PartOfRevision
@@ -106,9 +106,9 @@ interface PartOfRevision {
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
+/** The id in answers to refused create requests, and in those about all watchers. No watcher has it. */
 const NO_WATCH_ID = -1n;
-/** Leaves the id out of the part of a response that several watchers share. */
+/** Leaves the id out of the part of an answer that several watchers share. */
 const SHARED_ID = 0n;
 const LEADER_CHECKS = 3;
 const WAITING_REQUESTS_MAX = 1000;
@@ -125,7 +125,7 @@ const REFUSED_NUMBER = "quorate: too many watchers on this stream";
 const REFUSED_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 /**
- * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and fragments. Events come
+ * A client's Watch stream, with etcd's rules for ids, the order of answers, cancels, progress and fragments. Events come
  * through a `WatchConnection`, which survives the loss of a fan-out.
  *
  * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they were written, and the
@@ -221,7 +221,7 @@ export class WatchStream {
     this.#flush();
   }
 
-  /** Frees everything. The client gets no more responses. Idempotent. */
+  /** Frees everything. The client gets no more answers. Idempotent. */
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -323,7 +323,7 @@ export class WatchStream {
     this.#byId.delete(watcher.watchId);
     if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#forget(watcher);
-    this.#respond({
+    this.#answerWith({
       watchId: watcher.watchId,
       revision: this.#connection.revision,
       canceled: true,
@@ -356,7 +356,7 @@ export class WatchStream {
     const next = items.findLast((item) => item.kind === "events")?.next;
     this.#unwritten.push(next === undefined ? this.#connection.revision : next - 1);
     this.#outgoing.push({ consumed: delivery });
-    this.#answerCreates(); // the response to a refused create may have waited for a revision
+    this.#answerCreates(); // the answer to a refused create may have waited for a revision
     this.#flush();
   }
 
@@ -373,7 +373,7 @@ export class WatchStream {
         return this.#answerCreates();
       case "compacted":
         this.#forget(watcher); // as in etcd, its id stays in use until the client cancels it
-        return this.#respond({
+        return this.#answerWith({
           watchId: watcher.watchId,
           revision: 0,
           canceled: true,
@@ -384,7 +384,7 @@ export class WatchStream {
     }
   }
 
-  /** Responds to create requests in order, up to the first one whose result isn't known yet. */
+  /** Answers create requests in order, up to the first one whose result isn't known yet. */
   #answerCreates(): void {
     const { revision } = this.#connection;
     if (revision === 0) return;
@@ -393,7 +393,7 @@ export class WatchStream {
       this.#creates.shift();
       if (next.kind === "refused") {
         const { reason } = next;
-        this.#respond({
+        this.#answerWith({
           watchId: NO_WATCH_ID,
           revision,
           created: true,
@@ -404,7 +404,7 @@ export class WatchStream {
       }
       // Not the current revision: clients may resume from this one, and later events haven't been sent yet.
       const { watchId, createdAt = revision } = next.watcher;
-      this.#respond({ watchId, revision: createdAt, created: true });
+      this.#answerWith({ watchId, revision: createdAt, created: true });
       if (next.watcher.isCanceled) this.#finishCancel(next.watcher);
     }
     this.#flush();
@@ -418,7 +418,7 @@ export class WatchStream {
       if (watcher === undefined) continue; // it was cancelled
       watcher.isActive = true;
       if (nextSub !== undefined || watcher.large?.isComplete === false) this.#takePart(watcher, item);
-      else if (watcher.request.fragment) this.#respondFragments(watcher, revision, events);
+      else if (watcher.request.fragment) this.#answerInFragments(watcher, revision, events);
       else idBytes.push(watcher.idBytes);
     }
     if (idBytes.length === 0) return;
@@ -429,16 +429,16 @@ export class WatchStream {
   #takePart(watcher: ClientWatcher, part: EventsItem): void {
     const { watchId, request, number } = watcher;
     const { answers } = this.dependencies;
-    const { responseBytesMax } = this.options;
+    const { answerBytesMax } = this.options;
     const fragmentBytes = request.fragment ? this.options.fragmentBytes : undefined;
     if (watcher.large?.isComplete !== false)
-      watcher.large = new LargeRevision({ revision: part.next, fragmentBytes, responseBytesMax }, answers);
+      watcher.large = new LargeRevision({ revision: part.next, fragmentBytes, answerBytesMax }, answers);
     const { large } = watcher;
     const cancelReason = large.announce(part.events);
     if (cancelReason !== undefined) {
       this.#connection.cancel(number);
       this.#forget(watcher);
-      return this.#respond({ watchId, revision: part.revision, canceled: true, cancelReason });
+      return this.#answerWith({ watchId, revision: part.revision, canceled: true, cancelReason });
     }
     large.isComplete = part.nextSub === undefined;
     this.#outgoing.push({ part, watchId, large });
@@ -459,12 +459,12 @@ export class WatchStream {
     isLater = true;
   }
 
-  /** Puts the responses of a complete revision before everything else in the queue. */
+  /** Puts the answers of a complete revision before everything else in the queue. */
   #sendNext(watchId: bigint, revision: Revision, large: LargeRevision): void {
     const behind = this.#outgoing.drain();
-    const responses = large.take();
-    responses.forEach((events, at) => {
-      const fragment = at < responses.length - 1;
+    const shared = large.take();
+    shared.forEach((events, at) => {
+      const fragment = at < shared.length - 1;
       const head = encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment });
       this.#outgoing.push({ shared: new SharedMessages([head], events) });
     });
@@ -473,10 +473,10 @@ export class WatchStream {
     for (const each of behind) this.#outgoing.push(each);
   }
 
-  #respondFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
+  #answerInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
     const parts = fragmentsOf(events, this.options.fragmentBytes);
     parts.forEach((part, at) => {
-      this.#respond({ watchId, revision, events: part, fragment: at < parts.length - 1 });
+      this.#answerWith({ watchId, revision, events: part, fragment: at < parts.length - 1 });
     });
   }
 
@@ -488,13 +488,13 @@ export class WatchStream {
         ![...this.#byNumber.values()].every((watcher) => watcher.createdAt !== undefined && hasBegun(watcher))
       )
         return;
-      if (this.#byNumber.size > 0) this.#respond({ watchId: NO_WATCH_ID, revision });
+      if (this.#byNumber.size > 0) this.#answerWith({ watchId: NO_WATCH_ID, revision });
       return;
     }
     for (const number of numbers) {
       const watcher = this.#byNumber.get(number);
       if (watcher !== undefined && !watcher.isActive && hasBegun(watcher)) {
-        this.#respond({ watchId: watcher.watchId, revision });
+        this.#answerWith({ watchId: watcher.watchId, revision });
       }
     }
   }
@@ -519,8 +519,8 @@ export class WatchStream {
     });
   }
 
-  #respond(response: Omit<Parameters<typeof encodeWatchResponse>[0], "origin">): void {
-    this.#outgoing.push({ response: encodeWatchResponse({ origin: this.#origin, ...response }) });
+  #answerWith(answer: Omit<Parameters<typeof encodeWatchResponse>[0], "origin">): void {
+    this.#outgoing.push({ answer: encodeWatchResponse({ origin: this.#origin, ...answer }) });
   }
 
   /** An error ends only this stream. */
@@ -550,7 +550,7 @@ export class WatchStream {
         this.#unwritten.shift();
         this.#connection.consumed(next.consumed);
       } else if ("sent" in next) release(next);
-      else if ("response" in next) this.#isBlocked = !sink.write(next.response);
+      else if ("answer" in next) this.#isBlocked = !sink.write(next.answer);
     }
   }
 }

@@ -52,9 +52,9 @@ describe("ClientPorts", () => {
         api: { everything: says("api"), pages: says("pages"), stop: () => undefined },
         methods: {
           unary: {
-            "etcdserverpb.KV/Put": (_bytes, context, reply) => {
+            "etcdserverpb.KV/Put": (_bytes, context, done) => {
               ({ certifiedName } = context);
-              return void reply({ kind: "ok", bytes: new Uint8Array(0) });
+              return void done({ kind: "ok", bytes: new Uint8Array(0) });
             },
           },
           streams: {},

@@ -28,7 +28,7 @@ describe("a gRPC call whose message is incomplete", () => {
       { messageBytesMax: 10_000 },
       {
         methods: {
-          unary: { [PATH.slice(1)]: (bytes, _context, reply) => void reply({ kind: "ok", bytes }) },
+          unary: { [PATH.slice(1)]: (bytes, _context, done) => void done({ kind: "ok", bytes }) },
           streams: {},
         },
         clock: time,

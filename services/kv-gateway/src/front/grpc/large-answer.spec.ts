@@ -21,7 +21,7 @@ describe("a large answer in lent memory", () => {
   beforeAll(async () => {
     server = grpcServer({
       unary: {
-        [PATH.slice(1)]: (_bytes, _context, reply) => {
+        [PATH.slice(1)]: (_bytes, _context, done) => {
           const bytes = new Uint8Array(ANSWER_BYTES).fill(7);
           isReturned = false;
           returned = new Promise((resolve) =>
@@ -32,7 +32,7 @@ describe("a large answer in lent memory", () => {
             }),
           );
           const hold = { keep: () => undefined, release: () => undefined };
-          reply({ kind: "ok", bytes, hold });
+          done({ kind: "ok", bytes, hold });
           return undefined;
         },
       },

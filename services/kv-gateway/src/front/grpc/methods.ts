@@ -84,15 +84,15 @@ export function streamGrpcMethod(method: StreamMethod, chunks: ChunkPool): GrpcM
     };
     const writer = new MessageWriter(stream, { chunks, drained });
     const sink: StreamSink = {
-      send: (response) => {
+      send: (answer) => {
         if (!call.isOpen) return true;
         call.begin();
-        return writer.write(response);
+        return writer.write(answer);
       },
-      sendShared: (responses) => {
+      sendShared: (shared) => {
         if (!call.isOpen) return true;
         call.begin();
-        return writer.writeShared(responses);
+        return writer.writeShared(shared);
       },
       pause: () => void stream.pause(),
       resume: () => void stream.resume(),

@@ -23,19 +23,19 @@ export function unaryRoute(
   const call = metered(jsonMethod(limited(method, messageBytesMax), rpcSchemaOf(name)), meters.ofRpc(name));
   const tooLarge = `http: request body larger than max (${limits.bytesMax} bytes)`;
   const refused = metered(
-    (_request, _context, reply) => fail(reply, "message-too-large", tooLarge),
+    (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
   return (request, response) => {
     const context = contextOf(request);
     readBody(request, limits, incomplete, (body) => {
-      const reply = (outcome: CallOutcome): void => show(response, name, outcome, failed);
+      const done = (outcome: CallOutcome): void => show(response, name, outcome, failed);
       if (body === "gone") return;
       if (body === "too-late") return answerTooLate(response);
-      if (body === "too-many") return fail(reply, "too-many-requests");
-      if (typeof context === "string") return fail(reply, "malformed", context);
-      if (body === "too-large") return void refused(new Uint8Array(0), context, reply);
-      const pending = call(body, { ...context, takesParts: true, answerBytesMax: Infinity }, reply);
+      if (body === "too-many") return fail(done, "too-many-requests");
+      if (typeof context === "string") return fail(done, "malformed", context);
+      if (body === "too-large") return void refused(new Uint8Array(0), context, done);
+      const pending = call(body, { ...context, takesParts: true, answerBytesMax: Infinity }, done);
       if (pending === undefined) return;
       response.on("close", () => {
         if (!response.writableEnded) pending.abandon();

@@ -8,22 +8,22 @@ import { statusOf } from "../../call/status";
  * the message waits for all of them.
  */
 export function batchMethod(methodOf: (kind: BatchCall["kind"]) => ApiMethod): ApiMethod {
-  return (request, context, reply) => {
+  return (request, context, done) => {
     let calls: readonly BatchCall[];
     try {
       calls = decodeBatchRequest(request);
     } catch (error) {
-      return fail(reply, "malformed", (error as Error).message);
+      return fail(done, "malformed", (error as Error).message);
     }
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;
       return methodOf(kind)(bytes, context, (outcome) =>
-        reply({ kind: "ok", bytes: encodeBatchResponse([answerOf(outcome)]) }),
+        done({ kind: "ok", bytes: encodeBatchResponse([answerOf(outcome)]) }),
       );
     }
     const answers: BatchAnswer[] = new Array<BatchAnswer>(calls.length);
     let missing = calls.length;
-    const answer = (): void => reply({ kind: "ok", bytes: encodeBatchResponse(answers) });
+    const answer = (): void => done({ kind: "ok", bytes: encodeBatchResponse(answers) });
     if (missing === 0) answer();
     calls.forEach((call, at) => {
       methodOf(call.kind)(call.bytes, context, (outcome) => {

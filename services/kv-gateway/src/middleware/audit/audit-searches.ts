@@ -27,11 +27,11 @@ export class AuditSearches {
     private readonly path: string,
   ) {}
 
-  /** @param reply Gets a text if the search has failed. */
-  run(query: AuditQuery, reply: (answer: AuditSearchResult | string) => void): void {
-    if (this.#waiting.size >= WAITING_MAX) return reply("too many searches wait");
+  /** @param done Gets a text if the search has failed. */
+  run(query: AuditQuery, done: (answer: AuditSearchResult | string) => void): void {
+    if (this.#waiting.size >= WAITING_MAX) return done("too many searches wait");
     const id = (this.#nextId += 1);
-    this.#waiting.set(id, reply);
+    this.#waiting.set(id, done);
     this.#worker ??= this.#start();
     this.#worker.postMessage({ id, path: this.path, query } satisfies AuditSearchTask);
   }
@@ -45,9 +45,9 @@ export class AuditSearches {
     const worker = new Worker(this.thread, { name: "audit" });
     worker.unref();
     worker.on("message", (answer: AuditSearchAnswer) => {
-      const reply = this.#waiting.get(answer.id);
+      const done = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
-      reply?.("result" in answer ? answer.result : answer.failure);
+      done?.("result" in answer ? answer.result : answer.failure);
     });
     worker.on("error", (error) => this.#ended((error as Error).message));
     return worker;
@@ -58,6 +58,6 @@ export class AuditSearches {
     this.#worker = undefined;
     const replies = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (const reply of replies) reply(why);
+    for (const done of replies) done(why);
   }
 }

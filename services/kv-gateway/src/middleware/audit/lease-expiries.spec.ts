@@ -25,9 +25,9 @@ describe("the audit of expired leases", () => {
     const expiries = new LeaseExpiries(
       { record: (entry) => void entries.push(entry) },
       {
-        expiredLeases: (_member, after, _timeoutMs, reply) => {
+        expiredLeases: (_member, after, _timeoutMs, done) => {
           asked.push(after);
-          reply(answers.shift());
+          done(answers.shift());
         },
       },
       () => memberId(1),

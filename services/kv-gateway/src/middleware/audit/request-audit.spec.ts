@@ -45,9 +45,9 @@ class Bench {
     context: Partial<CallContext> = {},
   ): CallOutcome | undefined {
     let answer: CallOutcome | undefined;
-    const method: ApiMethod = (_request, { observer }, reply) => {
+    const method: ApiMethod = (_request, { observer }, done) => {
       observer?.identified(context.certifiedName ?? "");
-      reply(outcome);
+      done(outcome);
       return undefined;
     };
     const whole: CallContext = { timeoutMs: 1, requireLeader: false, ...context };
@@ -106,8 +106,8 @@ describe("the audit of requests", () => {
   it("records a request once whose caller has left, with an unknown outcome", () => {
     const bench = new Bench();
     let late: ((outcome: CallOutcome) => void) | undefined;
-    const method = bench.audit.method("etcdserverpb.KV/Put", (_request, _context, reply) => {
-      late = reply;
+    const method = bench.audit.method("etcdserverpb.KV/Put", (_request, _context, done) => {
+      late = done;
       return { abandon: () => undefined };
     });
     method(PUT, { timeoutMs: 1, requireLeader: false }, () => undefined)!.abandon();
@@ -189,15 +189,12 @@ describe("the audit of requests", () => {
 
   it("gives each call of a batch an entry, or the batch one if it is refused as a whole", () => {
     const bench = new Bench();
-    const inner = bench.audit.method(
-      batchOperation("put"),
-      (_request, _context, reply) => void reply(PUT_OK),
-    );
+    const inner = bench.audit.method(batchOperation("put"), (_request, _context, done) => void done(PUT_OK));
     const batch = encodeBatchRequest([{ kind: "put", bytes: PUT }]);
-    const whole = bench.audit.method("quorate.KV/Batch", (_request, context, reply) => {
+    const whole = bench.audit.method("quorate.KV/Batch", (_request, context, done) => {
       context.observer!.identified("ann");
       inner(PUT, context, () => undefined);
-      reply(ok(new Uint8Array(0)));
+      done(ok(new Uint8Array(0)));
       return undefined;
     });
     whole(batch, { timeoutMs: 1, requireLeader: false }, () => undefined);

@@ -41,13 +41,13 @@ export class RequestAudit {
   method(name: string, method: ApiMethod): ApiMethod {
     const operation = operationOf(name);
     if (operation === undefined) return method;
-    return (request, context, reply) => {
+    return (request, context, done) => {
       if (this.#mustRefuse(operation, request))
-        return void reply({ kind: "failed", failure: definite("audit-log-behind") });
+        return void done({ kind: "failed", failure: definite("audit-log-behind") });
       const call = new AuditedCall(operation, context, this.dependencies);
       const pending = method(request, { ...context, observer: call }, (outcome) => {
         call.answered(request, outcome);
-        reply(outcome);
+        done(outcome);
       });
       return pending && abandonable(pending, () => call.left(request));
     };
@@ -61,8 +61,8 @@ export class RequestAudit {
       const call = new AuditedCall(streamed, context, this.dependencies);
       let first: Uint8Array | undefined;
       const audited: StreamSink = {
-        send: (response) => sink.send(response),
-        sendShared: (responses) => sink.sendShared(responses),
+        send: (answer) => sink.send(answer),
+        sendShared: (shared) => sink.sendShared(shared),
         pause: () => sink.pause(),
         resume: () => sink.resume(),
         end: (failure) => {

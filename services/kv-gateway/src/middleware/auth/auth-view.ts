@@ -17,9 +17,9 @@ export interface AuthSnapshot {
   readonly header: etcdserverpb.ResponseHeader.$Properties;
 }
 
-export type AuthReply = (result: AuthSnapshot | RequestFailure) => void;
+export type AuthCallback = (result: AuthSnapshot | RequestFailure) => void;
 
-export type AccessReply = (result: Pick<AuthSnapshot, "access"> | RequestFailure) => void;
+export type AccessCallback = (result: Pick<AuthSnapshot, "access"> | RequestFailure) => void;
 
 /** Somebody who waits for newer users and roles. */
 interface Waiter {
@@ -72,20 +72,20 @@ export class AuthView {
   }
 
   /** Answers with the last known users and roles, or those of any member. Enough for requests that members check again. */
-  known(reply: AccessReply): void {
-    if (this.#access !== undefined) return reply({ access: this.#access });
-    this.#read("serializable", this.options.requestTimeoutMs, reply);
+  known(done: AccessCallback): void {
+    if (this.#access !== undefined) return done({ access: this.#access });
+    this.#read("serializable", this.options.requestTimeoutMs, done);
   }
 
   /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
-  recent(reply: AccessReply): void {
-    if (this.tracker.leader === undefined) return this.known(reply);
-    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(reply) : reply(result)));
+  recent(done: AccessCallback): void {
+    if (this.tracker.leader === undefined) return this.known(done);
+    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(done) : done(result)));
   }
 
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
-  current(reply: AuthReply): void {
-    this.#read("linearizable", this.options.requestTimeoutMs, reply);
+  current(done: AuthCallback): void {
+    this.#read("linearizable", this.options.requestTimeoutMs, done);
   }
 
   /** True if {@link access} has this version or a later one. */
@@ -160,7 +160,7 @@ export class AuthView {
     );
   }
 
-  #read(reader: "linearizable" | "serializable", timeoutMs: number, reply: AuthReply): void {
+  #read(reader: "linearizable" | "serializable", timeoutMs: number, done: AuthCallback): void {
     const startedAt = this.clock.now();
     const before = this.#access;
     const call: ReadCall = new RoutedCall({
@@ -168,8 +168,8 @@ export class AuthView {
       bytes: EMPTY_BYTES,
       startedAt,
       deadline: startedAt + timeoutMs,
-      reply: (outcome) => {
-        if (outcome.kind === "failed") return reply(outcome.failure);
+      done: (outcome) => {
+        if (outcome.kind === "failed") return done(outcome.failure);
         let told: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
         try {
           const { header, state: row } = decodeMessage(
@@ -181,7 +181,7 @@ export class AuthView {
           const known = equalBytes(row, this.#row) ? this.#access : undefined;
           told = { access: known ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {
-          return reply(
+          return done(
             definite("internal", `cannot read the users of the cluster: ${(error as Error).message}`),
           );
         }
@@ -190,7 +190,7 @@ export class AuthView {
         if (!isOlder || (reader === "linearizable" && before === this.#access))
           this.#note(told.access, told.row);
         else if (reader === "serializable") this.recent(() => undefined);
-        reply({ access: this.#access!, header: told.header });
+        done({ access: this.#access!, header: told.header });
       },
     });
     this[reader].tell(call);

@@ -19,25 +19,25 @@ export class ClusterVersionWait {
     private readonly clock: Clock,
   ) {}
 
-  /** @param reply Gets false if some members still run an earlier build after a while. */
+  /** @param done Gets false if some members still run an earlier build after a while. */
   wait(
     version: number,
     { timeoutMs }: Pick<CallContext, "timeoutMs">,
-    reply: (areReady: boolean) => void,
+    done: (areReady: boolean) => void,
   ): void {
-    this.#ask(version, this.clock.now() + Math.min(timeoutMs / 2, WAIT_MS_MAX), reply);
+    this.#ask(version, this.clock.now() + Math.min(timeoutMs / 2, WAIT_MS_MAX), done);
   }
 
-  #ask(version: number, deadline: number, reply: (areReady: boolean) => void): void {
-    if (this.#known >= version) return reply(true);
+  #ask(version: number, deadline: number, done: (areReady: boolean) => void): void {
+    if (this.#known >= version) return done(true);
     const again = (): void => {
-      if (this.clock.now() >= deadline) reply(false);
-      else this.clock.setTimer(PAUSE_MS, () => this.#ask(version, deadline, reply));
+      if (this.clock.now() >= deadline) done(false);
+      else this.clock.setTimer(PAUSE_MS, () => this.#ask(version, deadline, done));
     };
     if (this.tracker.leader === undefined) return again();
     this.queries.status(this.tracker.leader.member, ANSWER_MS, (status) => {
       this.#known = Math.max(this.#known, status?.clusterVersion ?? 0);
-      if (this.#known >= version) reply(true);
+      if (this.#known >= version) done(true);
       else again();
     });
   }

@@ -1,5 +1,5 @@
 import { DecodeError } from "@quorate/wire";
-import type { Abandonable, ApiMethod, CallContext, Reply } from "../../call/api-method";
+import type { Abandonable, ApiMethod, CallContext, AnswerCallback } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
@@ -15,9 +15,9 @@ const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
 /** Lets only those callers through who have `permission`, and tells the members who they are. */
 export function guardedMethod(permission: Permission, method: ApiMethod, login: Login): ApiMethod {
   if (permission === "anyone") return method;
-  return (request, context, reply) => {
-    if (!login.isNeeded(permission, context)) return method(request, context, reply);
-    const call = new GuardedCall(permission, method, { login, request, context, reply });
+  return (request, context, done) => {
+    if (!login.isNeeded(permission, context)) return method(request, context, done);
+    const call = new GuardedCall(permission, method, { login, request, context, done });
     call.start();
     return call;
   };
@@ -27,7 +27,7 @@ interface GuardedRequest {
   readonly login: Login;
   readonly request: Uint8Array;
   readonly context: CallContext;
-  readonly reply: Reply;
+  readonly done: AnswerCallback;
 }
 
 /** One call whose caller must be checked, which may take a request to a member. */
@@ -63,9 +63,9 @@ class GuardedCall implements Abandonable {
 
   #run(result: LoggedIn | RequestFailure): void {
     if (this.#isAbandoned) return;
-    const { request, context, reply } = this.fields;
+    const { request, context, done } = this.fields;
     const refuse = (failure: RequestFailure): void =>
-      reply({ kind: "failed", failure: failureFor(this.permission, failure) });
+      done({ kind: "failed", failure: failureFor(this.permission, failure) });
     if ("code" in result) return refuse(result);
     context.observer?.identified(result.caller?.user ?? "");
     let refusal: RequestFailure | undefined;
@@ -86,7 +86,7 @@ class GuardedCall implements Abandonable {
     const isOutdated =
       !this.#isCurrent && outcome.kind === "failed" && MAY_BE_OUTDATED.has(outcome.failure.code);
     if (isOutdated) this.#again();
-    else this.fields.reply(outcome);
+    else this.fields.done(outcome);
   }
 }
 

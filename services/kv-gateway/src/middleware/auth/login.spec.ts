@@ -108,7 +108,7 @@ class Bench {
     let result: string | undefined;
     const serve = guardedMethod(
       permission,
-      (_request, _context, reply) => void reply({ kind: "ok", bytes: EMPTY_BYTES }),
+      (_request, _context, done) => void done({ kind: "ok", bytes: EMPTY_BYTES }),
       this.parts.gateway.login,
     );
     serve(

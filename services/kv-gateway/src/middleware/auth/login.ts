@@ -24,18 +24,18 @@ export class Login {
   }
 
   /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */
-  of(context: CallContext, freshness: Freshness, reply: (result: LoggedIn | RequestFailure) => void): void {
+  of(context: CallContext, freshness: Freshness, done: (result: LoggedIn | RequestFailure) => void): void {
     const waits = freshness === "current" || this.view.access === undefined;
     if (waits && context.requireLeader && this.tracker.leader === undefined)
-      return reply(definite("no-leader"));
+      return done(definite("no-leader"));
     this.view[freshness]((result) => {
-      if ("code" in result) return reply(result);
+      if ("code" in result) return done(result);
       const { access } = result;
       const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
-      if (typeof caller !== "string") reply({ access, caller });
+      if (typeof caller !== "string") done({ access, caller });
       // Only the newest users and roles can prove that a token is false.
-      else if (freshness !== "current") this.of(context, "current", reply);
-      else reply(definite(caller));
+      else if (freshness !== "current") this.of(context, "current", done);
+      else done(definite(caller));
     });
   }
 

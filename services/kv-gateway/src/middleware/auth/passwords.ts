@@ -34,14 +34,14 @@ export interface PasswordComparison {
   readonly password: string;
   readonly hash: string;
   readonly requestBytes: number;
-  /** Called when a thread is free. False: the comparison is dropped without a reply. */
+  /** Called when a thread is free. False: the comparison is dropped without an answer. */
   readonly isWanted: () => boolean;
 }
 
 interface WaitingTask {
   readonly isWanted?: () => boolean;
   readonly task: PasswordTask;
-  readonly reply: (result: string | boolean | undefined) => void;
+  readonly done: (result: string | boolean | undefined) => void;
 }
 
 /** Hashes passwords in a few threads, which leave half of the processors to other work. Clients take turns. */
@@ -59,35 +59,35 @@ export class Passwords {
 
   /**
    * @param client The address of the client.
-   * @returns False if too many passwords wait. Then `reply` isn't called.
+   * @returns False if too many passwords wait. Then `done` isn't called.
    */
-  hash(client: string, password: string, reply: (hash: string | undefined) => void): boolean {
+  hash(client: string, password: string, done: (hash: string | undefined) => void): boolean {
     const task = { password, cost: this.options.cost };
     return this.#ask(client, {
       task,
-      reply: (result) => reply(typeof result === "string" ? result : undefined),
+      done: (result) => done(typeof result === "string" ? result : undefined),
     });
   }
 
   /**
    * Tells whether the password belongs to the hash.
    *
-   * @returns False if too many passwords wait. Then `reply` isn't called.
+   * @returns False if too many passwords wait. Then `done` isn't called.
    */
   compare(
     { client, password, hash, requestBytes, isWanted }: PasswordComparison,
-    reply: (isRight: boolean) => void,
+    done: (isRight: boolean) => void,
   ): boolean {
     // A longer text would take longer, and its end doesn't matter.
     const task = { password: password.slice(0, PASSWORD_BYTES_MAX + 1), hash, cost: this.options.cost };
     const places = 1 + Math.floor(requestBytes / PLACE_BYTES);
-    return this.#ask(client, { task, isWanted, reply: (result) => reply(result === true) }, places);
+    return this.#ask(client, { task, isWanted, done: (result) => done(result === true) }, places);
   }
 
   /** Answers everybody who waits. */
   close(): void {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
-      next.reply(undefined);
+      next.done(undefined);
     for (const worker of this.#idle.splice(0)) void worker.terminate();
     for (const worker of [...this.#running.keys()]) {
       void worker.terminate();
@@ -116,11 +116,11 @@ export class Passwords {
     const worker = new Worker(this.options.thread, { name: "passwords" });
     worker.unref();
     worker.on("message", (result: string | boolean) => {
-      const done = this.#running.get(worker);
+      const task = this.#running.get(worker);
       this.#running.delete(worker);
       this.#idle.push(worker);
       // A wrong password must count before the next one is let in.
-      done?.reply(result);
+      task?.done(result);
       this.#runNext();
     });
     worker.on("error", () => {
@@ -134,7 +134,7 @@ export class Passwords {
   #ended(worker: Worker): void {
     const lost = this.#running.get(worker);
     this.#running.delete(worker);
-    lost?.reply(undefined);
+    lost?.done(undefined);
   }
 }
 

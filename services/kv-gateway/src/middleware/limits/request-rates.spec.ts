@@ -10,7 +10,7 @@ const contextOf = (user: string, port: number): CallContext => ({
   caller: { user, revision: undefined, since: undefined },
   client: { protocol: "grpc", address: `10.0.0.1:${port}` },
 });
-const answer: ApiMethod = (bytes, _context, reply) => void reply({ kind: "ok", bytes });
+const answer: ApiMethod = (bytes, _context, done) => void done({ kind: "ok", bytes });
 
 describe("RequestRates", () => {
   const reached: string[] = [];

@@ -34,10 +34,10 @@ export class RequestRates {
   /** @param name `etcdserverpb.KV/Range` */
   method(name: string, method: ApiMethod): ApiMethod {
     if (!this.#isOn || UNLIMITED.has(name)) return method;
-    return (request, context, reply) => {
+    return (request, context, done) => {
       const failure = this.#refusalOf(context);
-      if (failure === undefined) return method(request, context, reply);
-      return void reply({ kind: "failed", failure });
+      if (failure === undefined) return method(request, context, done);
+      return void done({ kind: "failed", failure });
     };
   }
 

@@ -16,7 +16,7 @@ function build() {
       ...times,
       address,
       listener: meter,
-      reply: () => undefined,
+      done: () => undefined,
     });
     return Object.assign(call, { key: utf8(key), isWrite: true });
   };

@@ -138,7 +138,7 @@ export class CallMeter {
 
 /** Counts the calls of `method`. An abandoned call counts as Canceled. */
 export function metered(method: ApiMethod, meter: CallMeter): ApiMethod {
-  return (request, context, reply) => {
+  return (request, context, done) => {
     const startedAt = meter.start();
     let open = true;
     const end = (code: number): void => {
@@ -147,7 +147,7 @@ export function metered(method: ApiMethod, meter: CallMeter): ApiMethod {
     };
     const pending = method(request, context, (outcome) => {
       end(outcome.kind === "ok" ? GrpcCode.OK : statusOf(outcome.failure).code);
-      reply(outcome);
+      done(outcome);
     });
     if (pending === undefined) return undefined;
     return {

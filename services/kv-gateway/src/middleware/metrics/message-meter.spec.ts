@@ -22,8 +22,8 @@ describe("countedMethod", () => {
   it("counts a request and its answer, also if the rest of that comes in parts", () => {
     const { meter, counted } = build();
     const parts = Object.create(AnswerParts.prototype) as AnswerParts;
-    const method = countedMethod((_request, _context, reply) => {
-      reply({ kind: "ok", bytes: new Uint8Array(5), parts });
+    const method = countedMethod((_request, _context, done) => {
+      done({ kind: "ok", bytes: new Uint8Array(5), parts });
       return undefined;
     }, meter);
     method(new Uint8Array(3), CONTEXT, () => undefined);

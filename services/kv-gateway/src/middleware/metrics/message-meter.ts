@@ -27,14 +27,14 @@ export class MessageMeter {
 
 /** Counts the request and the answer of each call. */
 export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod {
-  return (request, context, reply) => {
+  return (request, context, done) => {
     meter.received(request.length);
     return method(request, context, (outcome) => {
       if (outcome.kind === "ok") {
         meter.sent(outcome.bytes.length);
         if (outcome.parts !== undefined) outcome.parts.read = (bytes) => meter.sent(bytes, 0);
       }
-      reply(outcome);
+      done(outcome);
     });
   };
 }
@@ -43,14 +43,14 @@ export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod
 export function countedStream(method: StreamMethod, meter: MessageMeter): StreamMethod {
   return (context, sink) => {
     const call = method(context, {
-      send: (response) => {
-        meter.sent(response.length);
-        return sink.send(response);
+      send: (answer) => {
+        meter.sent(answer.length);
+        return sink.send(answer);
       },
-      sendShared: (responses) => {
-        const { left, takenBytes } = responses;
-        const goesOn = sink.sendShared(responses);
-        meter.sent(responses.takenBytes - takenBytes, left - responses.left);
+      sendShared: (shared) => {
+        const { left, takenBytes } = shared;
+        const goesOn = sink.sendShared(shared);
+        meter.sent(shared.takenBytes - takenBytes, left - shared.left);
         return goesOn;
       },
       pause: () => sink.pause(),
