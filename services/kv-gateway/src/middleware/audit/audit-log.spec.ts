@@ -23,7 +23,13 @@ describe("AuditLog", () => {
 
   function open(publish?: (line: string) => void): AuditLog {
     const logger = { info: () => undefined, error: () => undefined };
-    return new AuditLog({ path, fileBytesMax: Infinity, filesMax: 2, gateway: "m1" }, time, () => 0, logger);
+    return new AuditLog(
+      { path, fileBytesMax: Infinity, filesMax: 2, gateway: "m1" },
+      time,
+      () => 0,
+      logger,
+      publish,
+    );
   }
 
   const lines = (): string[] => readFileSync(path, "utf8").split("\n").slice(0, -1);
