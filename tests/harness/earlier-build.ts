@@ -1,6 +1,5 @@
 import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-
 import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
@@ -68,7 +67,14 @@ async function linkPackages(folder: string): Promise<void> {
   const from = join(repositoryRoot, "node_modules");
   const to = join(folder, "node_modules");
   await mkdir(join(to, own), { recursive: true });
-  for (const name of await readdir(from)) if (name !== own) await symlink(join(from, name), join(to, name));
+  for (const name of await readdir(from))
+    if (name !== own && name !== "minio") await symlink(join(from, name), join(to, name));
+  // Earlier builds import this S3 client, which is no longer installed. No test lets them use S3.
+  await mkdir(join(to, "minio"));
+  await writeFile(
+    join(to, "minio/index.js"),
+    "exports.Client = class {};\nexports.S3Error = class extends Error {};\n",
+  );
   for (const group of ["libs", "services"]) {
     for (const name of await readdir(join(folder, group)))
       await symlink(join("../..", group, name), join(to, own, name));
