@@ -231,10 +231,7 @@ describe("a snapshot on its way", () => {
 
   it.each<[string, (chunk: Uint8Array) => Uint8Array]>([
     ["a changed row", (chunk) => changed(chunk, (rows) => void (rows[rows.length - 1]! ^= 1))],
-    [
-      "a changed value of which nothing else tells",
-      (chunk) => inFirstChunk(chunk, (rows) => void (rows[rows.length - 1]! ^= 1)),
-    ],
+    ["a changed value of which nothing else tells", (chunk) => changed(chunk, changeValue)],
     ["a chunk that is cut", (chunk) => chunk.subarray(0, chunk.length - 3)],
     ["another effect hash", (chunk) => withSummary(chunk, { effectHash: 1 })],
     ["another count of rows", (chunk) => withSummary(chunk, { rows: 1 })],
@@ -310,9 +307,10 @@ function changed(bytes: Uint8Array, change: (rows: Uint8Array) => void): Uint8Ar
   return encodeSnapshotChunk({ ...chunk, rows });
 }
 
-function inFirstChunk(bytes: Uint8Array, change: (rows: Uint8Array) => void): Uint8Array {
-  const chunk = decodeSnapshotChunk(bytes);
-  return chunk === "gone" || chunk.sequence > 0 ? bytes : changed(bytes, change);
+/** Changes a letter of a user's value. The receiver reads the rows about the state itself, but none of these. */
+function changeValue(rows: Uint8Array): void {
+  const at = Buffer.from(rows).indexOf("vvvv");
+  if (at !== -1) rows[at]! ^= 1;
 }
 
 function withSummary(bytes: Uint8Array, change: object): Uint8Array {
