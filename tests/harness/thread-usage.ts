@@ -3,9 +3,13 @@ import { readdirSync, readFileSync } from "node:fs";
 export interface ThreadUsage {
   /** Processor time since the thread's start. */
   readonly cpuMs: number;
+  /** Time in which it was ready to run, but had no core. */
+  readonly waitMs: number;
   /** How often it has slept, and was woken by a timer or a message. */
   readonly wakeUps: number;
 }
+
+const UNUSED: ThreadUsage = { cpuMs: 0, waitMs: 0, wakeUps: 0 };
 
 /** The use of processors by each thread of some processes, by thread id and name. Empty on other systems than Linux. */
 export function threadUsage(pids: readonly number[]): ReadonlyMap<string, ThreadUsage> {
@@ -13,14 +17,35 @@ export function threadUsage(pids: readonly number[]): ReadonlyMap<string, Thread
   for (const pid of pids) {
     for (const thread of namesIn(`/proc/${pid}/task`)) {
       const folder = `/proc/${pid}/task/${thread}`;
-      const [nanoseconds = ""] = textOf(`${folder}/schedstat`).split(" ");
+      const [nanoseconds = "", waited] = textOf(`${folder}/schedstat`).split(" ");
       const switches = /^voluntary_ctxt_switches:\s+(\d+)$/m.exec(textOf(`${folder}/status`))?.[1];
       if (nanoseconds === "" || switches === undefined) continue;
       const name = `${thread} ${textOf(`${folder}/comm`).trim()}`;
-      usage.set(name, { cpuMs: Number(nanoseconds) / 1e6, wakeUps: Number(switches) });
+      usage.set(name, {
+        cpuMs: Number(nanoseconds) / 1e6,
+        waitMs: Number(waited) / 1e6,
+        wakeUps: Number(switches),
+      });
     }
   }
   return usage;
+}
+
+/**
+ * How many times longer than on a free core the busiest thread has needed since `before`, because it waited for one. 1 if that is
+ * unknown.
+ */
+export function slowdownSince(
+  before: ReadonlyMap<string, ThreadUsage>,
+  now: ReadonlyMap<string, ThreadUsage>,
+): number {
+  let busiest = { cpuMs: 0, waitMs: 0 };
+  for (const [thread, { cpuMs, waitMs }] of now) {
+    const earlier = before.get(thread) ?? UNUSED;
+    if (cpuMs - earlier.cpuMs > busiest.cpuMs)
+      busiest = { cpuMs: cpuMs - earlier.cpuMs, waitMs: waitMs - earlier.waitMs };
+  }
+  return busiest.cpuMs === 0 ? 1 : 1 + busiest.waitMs / busiest.cpuMs;
 }
 
 /** What the threads have used since `before`, added up by their names, and for "all". */
@@ -29,12 +54,13 @@ export function usedSince(
   now: ReadonlyMap<string, ThreadUsage>,
 ): ReadonlyMap<string, ThreadUsage> {
   const sums = new Map<string, ThreadUsage>();
-  for (const [thread, { cpuMs, wakeUps }] of now) {
-    const earlier = before.get(thread) ?? { cpuMs: 0, wakeUps: 0 };
+  for (const [thread, { cpuMs, waitMs, wakeUps }] of now) {
+    const earlier = before.get(thread) ?? UNUSED;
     for (const name of ["all", thread.replace(/^\d+ /, "")]) {
-      const sum = sums.get(name) ?? { cpuMs: 0, wakeUps: 0 };
+      const sum = sums.get(name) ?? UNUSED;
       sums.set(name, {
         cpuMs: sum.cpuMs + cpuMs - earlier.cpuMs,
+        waitMs: sum.waitMs + waitMs - earlier.waitMs,
         wakeUps: sum.wakeUps + wakeUps - earlier.wakeUps,
       });
     }

@@ -4,6 +4,7 @@ import type { KvRequest } from "../compatibility/request-generator";
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";
 import { MemberCluster } from "../harness/member-cluster";
+import { slowdownSince, threadUsage, type ThreadUsage } from "../harness/thread-usage";
 import { FollowingReference, isUnknown, UnknownOutcomeError } from "./following-reference";
 import { differenceInShort, requestInShort } from "./in-short";
 import { OrdinaryLoad } from "./ordinary-load";
@@ -15,8 +16,10 @@ export class LimitsFault extends Error {
   override readonly name = "LimitsFault";
 }
 
-/** An ordinary call takes milliseconds, or a second on a busy machine. A longer wait means that a large request blocks a member. */
+/** An ordinary call takes milliseconds. A longer wait means that a large request blocks a member. */
 const ORDINARY_WAIT_MS_MAX = 5_000;
+/** The processes of a run slow each other down by this factor on two cores. If other programs add to it, the wait may grow as much. */
+const OWN_SLOWDOWN = 2;
 const EVENTS_WITHIN_MS = 30_000;
 const CALL_DEADLINE_MS = 60_000;
 
@@ -106,10 +109,11 @@ export class LimitsRun implements AsyncDisposable {
   }
 
   async #ask(step: Step, learn: (request: KvRequest, answer: Outcome) => void): Promise<void> {
+    const before = this.#threads();
     if (step.kind === "watchers") await this.#askWatched(step, learn);
     else if (step.kind === "at once") await this.#askAtOnce(step.requests, learn);
     else for (const request of step.requests) await this.#askOne(request, learn);
-    await this.#checkLoad(step);
+    await this.#checkLoad(step, before);
     await checkEvents(step, this.#watched, this.#reference.revision);
   }
 
@@ -163,14 +167,19 @@ export class LimitsRun implements AsyncDisposable {
     report(await this.#reference.followAll());
   }
 
-  async #checkLoad(step: Step): Promise<void> {
+  #threads(): ReadonlyMap<string, ThreadUsage> {
+    return threadUsage(this.cluster.founders.flatMap((name) => this.cluster.pidOf(name) ?? []));
+  }
+
+  async #checkLoad(step: Step, before: ReadonlyMap<string, ThreadUsage>): Promise<void> {
     const { calls, unknownOutcomes, slowestMs, failure } = await this.#load.report();
     this.#counts.ordinaryCalls += calls;
     this.#counts.unknownOutcomes += unknownOutcomes;
     this.#counts.slowestOrdinaryMs = Math.max(this.#counts.slowestOrdinaryMs, slowestMs);
     if (failure !== undefined)
       throw new LimitsFault(`${stepInShort(step)}: an ordinary call failed: ${failure}`);
-    if (slowestMs > ORDINARY_WAIT_MS_MAX)
+    const slowdown = (): number => slowdownSince(before, this.#threads()) / OWN_SLOWDOWN;
+    if (slowestMs > ORDINARY_WAIT_MS_MAX && slowestMs > ORDINARY_WAIT_MS_MAX * slowdown())
       throw new LimitsFault(
         `${stepInShort(step)}: an ordinary call took ${slowestMs.toFixed(0)} ms beside it`,
       );
