@@ -18,8 +18,13 @@ const RENEWING = 0.03;
 /** Where the header of a cache has the hash of V8's flags. */
 const FLAGS_HASH = [12, 16];
 
-// The tests keep all cores busy, so the helper threads of a collection only wait for each other.
-if (isMainThread) setFlagsFromString("--no-parallel-scavenge");
+if (isMainThread) {
+  // The tests keep all cores busy, so the helper threads of a collection only wait for each other.
+  setFlagsFromString("--no-parallel-scavenge");
+  // Eight seconds after the start, V8 shrinks every heap by two full collections. Most processes end soon afterwards. The flag comes
+  // late, because it would keep starting threads from using Node's precompiled modules.
+  setTimeout(() => setFlagsFromString("--memory-reducer-gc-count=0"), 6000).unref();
+}
 
 const loadFile = require.extensions[".js"];
 require.extensions[".js"] = (module, file) =>

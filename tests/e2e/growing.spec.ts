@@ -26,7 +26,7 @@ describe("a cluster that grows and shrinks under load", () => {
   beforeAll(async () => {
     scene = await LoadedCluster.start({ members: 1 }, WITHIN_MS);
     ({ cluster, client } = scene);
-    load = scene.load("growing/", 4);
+    load = scene.load("growing/", 4, { pace: "calm" });
     await load.untilAcknowledged(50, 20_000);
   }, 60_000);
 
@@ -85,7 +85,7 @@ describe("a cluster that grows and shrinks under load", () => {
     for (const name of ["n1", "n2"]) await cluster.tell("start", name);
     await settledMemberStates(cluster, 20_000);
     grown = load;
-    load = scene.load("shrinking/", 4);
+    load = scene.load("shrinking/", 4, { pace: "calm" });
   }, 90_000);
 
   it("shrinks to three members, and replaces a dead one", async () => {

@@ -6,6 +6,7 @@ import { EtcdClient, etcdMethods } from "./etcd-client";
 import { eventually } from "./eventually";
 import { KeptProcess } from "./kept-process";
 import { LinkedBrokers, type Route } from "./linked-brokers";
+import { SMALL_BALLAST } from "./member-cluster";
 import { freePorts } from "./ports";
 import type { ClusterProcess, ProcessVerb, RunningCluster } from "./quorate-cluster";
 import { nodeExecutable, serviceMain } from "./repository";
@@ -268,6 +269,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
         "--direct-connections",
         this.options.direct ? `${DIRECT_HOST}:${this.#directPorts.get(name)}` : "off",
       ],
+      ...SMALL_BALLAST,
       ...flags,
       ...(this.options.nodeFlags ?? []),
     ];

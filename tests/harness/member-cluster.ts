@@ -39,6 +39,9 @@ export interface MemberClusterOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
+/** By default each member would write and sync 64 MiB, ten seconds after its start. */
+export const SMALL_BALLAST = ["--ballast-bytes", `${1024 * 1024}`];
+
 const TOKEN = "stacked";
 /** The ports of a member: for clients, for peers, of its broker, and for direct connections. */
 const PORTS = 4;
@@ -141,7 +144,7 @@ export class MemberCluster implements AsyncDisposable {
   /** @param more Flags that override those of the plan. */
   start(name: string, ...more: readonly string[]): void {
     const { flags, environment } = this.planOf(name);
-    const args = [this.#program, "member", ...flags, ...more];
+    const args = [this.#program, "member", ...SMALL_BALLAST, ...flags, ...more];
     const env = { ...process.env, ...this.options.environment, ...environment };
     const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"], env });
     this.#earlierLogs.set(name, `${this.earlierLogOf(name)}${this.logOf(name)}`);

@@ -28,6 +28,8 @@ export const CYCLE_CLASSES: readonly CycleClass[] = [
   })),
 ];
 
+const ALL_KINDS = [...new Set(CYCLE_CLASSES.flatMap(({ kinds }) => kinds))];
+
 export interface Cycle {
   readonly of: CycleClass;
   /** Each starts at the end of the one before; the last one ends at the start of the first. */
@@ -36,6 +38,8 @@ export interface Cycle {
 
 /** Returns the worst cycle of a graph, as short as possible. O(nodes + dependencies) if there is none. */
 export function findCycle(graph: DependencyGraph): Cycle | undefined {
+  // One search settles the usual case, in place of one for each class.
+  if (components(graph, ALL_KINDS).every(({ size }) => size === 1)) return undefined;
   for (const of of CYCLE_CLASSES) {
     const dependencies =
       of.oneOf === undefined ? shortest(graph, of.kinds) : shortestWithOne(graph, of.kinds, of.oneOf);
