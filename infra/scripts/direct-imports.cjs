@@ -68,7 +68,9 @@ function originOf(project, name) {
 
 /** Rewrites the imports of `@quorate/*` in TypeScript source. Lines keep their numbers. */
 function withDirectImports(source) {
-  return source.replace(NAMED_IMPORT, (statement, list, project) => {
+  return source.replace(NAMED_IMPORT, (statement, list, project, at) => {
+    // After an odd number of backticks it stands in a template, such as a program that a spec runs.
+    if (source.slice(0, at).split("`").length % 2 === 0) return statement;
     const imports = specifiersIn(list)
       .filter(({ isType }) => !isType)
       .map(({ name, alias }) => {
