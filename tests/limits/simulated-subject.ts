@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/base";
-import { statusOf } from "../../services/kv-gateway/src/call/status";
+import { statusOf } from "../../services/kv-gateway/src/call/request-failure";
 import type { CallOutcome } from "../../services/kv-gateway/src/call/routed-call";
 import { answerOf, type Outcome, type Subject } from "../compatibility/outcome";
 import type { KvRequest } from "../compatibility/request-generator";

@@ -1,5 +1,5 @@
-import type { SharedMessages } from "./shared-messages";
 import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
+import type { SharedMessages } from "./shared-messages";
 import { framed, PREFIX_BYTES, writePrefix } from "./messages";
 
 /** An HTTP/2 stream, as far as the writer needs it. */

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@quorate/base";
 
 /** Calls all its tasks at the same moments, so that a process wakes once for all of them. */
-export class CommonBeat {
+class CommonBeat {
   readonly #tasks = new Set<() => void>();
   #timer: Timer | undefined;
 

@@ -26,7 +26,7 @@ import type { MemberDirectory } from "./routing/member-directory";
 import type { NodeQueries } from "./routing/node-queries";
 import type { Proposer } from "./routing/proposer";
 import type { Reader } from "./routing/reader";
-import { NODE_ANSWER_MS, Routing, type RoutingOptions } from "./routing/routing";
+import { Routing, type RoutingOptions } from "./routing/routing";
 import { AlarmApi } from "./api/maintenance/alarm-api";
 import { AuthApi } from "./api/auth-api";
 import { AnswerBudget } from "./api/answer-budget";
@@ -106,13 +106,6 @@ export interface GatewayDependencies {
 const TXN_OPS_MAX = 128;
 /** Calls of locks and elections. Most of them wait for other clients. More are answered "too many requests". */
 const RECIPE_CALLS_MAX = 10_000;
-/** The longest time for a hash, and for the physical part of a compaction. etcd has no limit. */
-const MAINTENANCE_LONGEST_MS = 10 * 60_000;
-/** Snapshots that may be built at once. Each needs disk space and about 40 MiB of memory. */
-const SNAPSHOTS_MAX = 2;
-const COMPACTION_ANSWER_MS = 2000;
-/** How often a gateway looks for changes of users and roles by others. */
-const AUTH_REFRESH_MS = 2000;
 
 /** The API and its actors, without servers and process. */
 export class Gateway {
@@ -143,26 +136,22 @@ export class Gateway {
   #tokenUses: Subscription | undefined;
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
-    const { clock, tracer, drawId, drawLeaseId, audit } = dependencies;
-    const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
+    const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
+    const { homeMember, electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     const routing = (this.#routing = new Routing(options, dependencies));
-    const { proposer, tracker, linearizable, serializable, long, leaseReader } = routing;
+    const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const answers = new AnswerBudget({ bytesMax });
     this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, clock);
     const calls = new ApiCalls(
       { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
       { clock, tracker, tracer, answers, listener: this.activity },
     );
-    const view = (this.users = new AuthView(
-      { refreshMs: AUTH_REFRESH_MS, requestTimeoutMs },
-      clock,
-      routing.users.linearizable,
-      routing.users.serializable,
-      tracker,
-    ));
+    const { users } = routing;
+    const view = new AuthView(requestTimeoutMs, clock, users.linearizable, users.serializable, tracker);
+    this.users = view;
     const tokens = (this.#tokens = newTokenProvider(options, {
-      now: dependencies.wallClock,
-      cluster: { ...dependencies, id: () => view.clusterId },
+      now: wallClock,
+      cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
     }));
     const passwords = (this.#passwords = new Passwords({
       thread: join(__dirname, "threads", "password-thread.js"),
@@ -173,55 +162,49 @@ export class Gateway {
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached);
     const attempts = new LoginAttempts(clock);
-    const members = new ClusterVersionWait(routing.members.queries, routing.members.tracker, clock);
+    const members = new ClusterVersionWait(queries, tracker, clock);
     this.auth = new AuthApi({
-      ...{ ...dependencies, calls, proposer, view, tokens, passwords, members },
-      ...{ attempts, limitReached },
+      calls,
+      clock,
+      proposer,
+      view,
+      tokens,
+      passwords,
+      drawTokenKey,
+      members,
+      attempts,
+      limitReached,
     });
-    const timeouts = { requestTimeoutMs, answerMs: NODE_ANSWER_MS };
-    this.cluster = new ClusterApi(
-      { ...options, ...timeouts },
-      routing.members.queries,
-      routing.members.directory,
-      routing.members.tracker,
-      clock,
-    );
-    this.maintenance = new MaintenanceApi(
-      {
-        ...timeouts,
-        homeMember: options.homeMember,
-        longestMs: MAINTENANCE_LONGEST_MS,
-        compactionAnswerMs: COMPACTION_ANSWER_MS,
-      },
-      routing.members.queries,
-      routing.members.directory,
-      routing.members.tracker,
-      clock,
-    );
+    this.cluster = new ClusterApi(options, queries, directory, tracker, clock);
+    const maintenance = (this.maintenance = new MaintenanceApi(options, queries, directory, tracker, clock));
+    const { login } = this;
     this.inspection = new InspectionApi({
-      ...dependencies,
-      ...routing.members,
-      maintenance: this.maintenance,
+      queries,
+      directory,
+      maintenance,
       users: view,
-      login: this.login,
+      login,
+      clock,
+      wallClock,
     });
-    this.snapshots = newSnapshotApi(options, dependencies, routing);
+    const drawTransfer = (): number => Number(drawId() & BigInt(Number.MAX_SAFE_INTEGER));
+    this.snapshots = new SnapshotApi(
+      { homeMember, directory: options.spoolDirectory },
+      { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer },
+    );
     const readers = { linearizable, serializable, long };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps ?? TXN_OPS_MAX },
-      { calls, proposer, readers, answers, maintenance: this.maintenance, clock },
+      { calls, proposer, readers, answers, maintenance, clock },
     );
-    this.lease = new LeaseApi(
-      { electionTimeoutMs },
-      {
-        calls,
-        proposer,
-        leaseReader,
-        serializableReader: serializable,
-        linearizableReader: linearizable,
-        drawLeaseId,
-      },
-    );
+    this.lease = new LeaseApi(electionTimeoutMs, {
+      calls,
+      proposer,
+      leaseReader,
+      serializable,
+      linearizable,
+      drawLeaseId,
+    });
     // A stream may live longer than its caller's permission, so each renewal is checked.
     const guardedKeepAlive = guardedMethod("lease-keys", this.lease.keepAlive, this.login);
     const keepAlive =
@@ -308,22 +291,6 @@ function recipeServices(
     },
     lease: { grant: audit.method("etcdserverpb.Lease/LeaseGrant", lease.grant) },
   };
-}
-
-function newSnapshotApi(
-  { homeMember, spoolDirectory }: GatewayOptions,
-  dependencies: GatewayDependencies,
-  routing: Routing,
-): SnapshotApi {
-  return new SnapshotApi(
-    { homeMember, directory: spoolDirectory, snapshotsMax: SNAPSHOTS_MAX },
-    {
-      ...dependencies,
-      ...routing.members,
-      transport: dependencies.watchTransport,
-      drawTransfer: () => Number(dependencies.drawId() & BigInt(Number.MAX_SAFE_INTEGER)),
-    },
-  );
 }
 
 function newWatchApi(

@@ -20,7 +20,7 @@ import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { GatewayAudit } from "./monitoring/gateway-audit";
 import type { MemberId } from "./routing/leader-view";
 import { apiMethods } from "./operations/methods";
-import { unquotedText, type FailureListener } from "./call/status";
+import { unquotedText, type FailureListener } from "./call/request-failure";
 import { Gateway } from "./gateway";
 import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";

@@ -27,12 +27,7 @@ export class Bench {
   readonly tracker = new LeaderTracker(200, this.transport, this.subjects, this.time);
   readonly timeoutCause = new TimeoutCause(1000, this.tracker, this.transport, this.time);
   readonly queries = new NodeQueries(this.transport, this.subjects);
-  readonly directory = new MemberDirectory(
-    { homeMember: undefined, refreshMs: 5000, answerMs: 500 },
-    this.queries,
-    this.tracker,
-    this.time,
-  );
+  readonly directory = new MemberDirectory(undefined, this.queries, this.tracker, this.time);
 
   /** Returns nodes with the ids 1, 2, … None of them leads yet. */
   nodes(count: number): ScriptedNode[] {

@@ -2,7 +2,7 @@ import { systemClock } from "@quorate/base";
 import { MetricRegistry } from "@quorate/service";
 import type { ApiMethods } from "../src/operations/methods";
 import { GrpcServer, type GrpcServerOptions } from "../src/front/grpc/server";
-import type { FailureListener } from "../src/call/status";
+import type { FailureListener } from "../src/call/request-failure";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 
 /** Returns a gRPC server without a gateway around it. */

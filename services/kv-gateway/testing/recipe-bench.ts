@@ -4,7 +4,7 @@ import { ScriptedFanout } from "../../../libs/client/testing/scripted-fanout";
 import type { CallOutcome } from "../src/call/routed-call";
 import type { Abandonable, ApiMethod, CallContext } from "../src/call/api-method";
 import type { GatewayOptions } from "../src/gateway";
-import { grpcStatusOf } from "../src/call/status";
+import { grpcStatusOf } from "../src/call/request-failure";
 import { SharedStore } from "./shared-store";
 import { testGateway, type TestGateway } from "./test-gateway";
 

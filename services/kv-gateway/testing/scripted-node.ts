@@ -200,6 +200,7 @@ export class ScriptedNode {
         learner: false,
       })),
       version: "0.1.0",
+      clusterVersion: 1,
       incarnation: 1,
       unsafeOptions: this.unsafeOptions,
       statusResponse: this.statusResponse,

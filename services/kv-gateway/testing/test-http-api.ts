@@ -59,7 +59,6 @@ export class TestHttpApi implements AsyncDisposable {
       {
         homeMember: memberId(1),
         messageBytesMax: BYTES_MAX / 2,
-        limits: { bytesMax: BYTES_MAX },
       },
       {
         gateway,

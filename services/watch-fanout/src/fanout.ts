@@ -30,6 +30,7 @@ import {
   type Subjects,
   tryDecode,
 } from "@quorate/wire";
+import { GrpcCode } from "@quorate/grpc";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
 import { FeedFollower } from "./feed/feed-follower";
@@ -133,34 +134,31 @@ export class Fanout {
       { name: "watch-fanout", capacity: MAILBOX_CAPACITY, turnMax: TURN_MAX },
       { actor: this.#actor, scheduler },
     );
-    this.#follower = new FeedFollower(
-      { renewMs: 1000, answerMs: 1000, searchMs: 200, avoidMs: 3000, lostAfterMs: 5000 },
-      { transport: feedTransport, subjects, clock, logger, fanout: this.#mailbox },
-    );
-    this.#history = new HistoryReader(
-      { chunkBytes: options.historyChunkBytes, answerMs: 2000, retryMs: 100 },
-      {
-        transport: feedTransport,
-        subjects,
-        clock,
-        follower: this.#follower,
-        fanout: this.#mailbox,
-        wanted: () => this.#actor.nextHistoryQuery(),
-        trace: () => this.#actor.historyTrace,
-      },
-    );
-    this.#revision = new RevisionReader(
-      { answerMs: 1000, retryMs: 100 },
-      {
-        transport: feedTransport,
-        subjects,
-        clock,
-        leader: () => this.#follower.leader,
-        followed: () => this.#follower.followed,
-        fanout: this.#mailbox,
-        wanted: () => this.#actor.question,
-      },
-    );
+    this.#follower = new FeedFollower({
+      transport: feedTransport,
+      subjects,
+      clock,
+      logger,
+      fanout: this.#mailbox,
+    });
+    this.#history = new HistoryReader(options.historyChunkBytes, {
+      transport: feedTransport,
+      subjects,
+      clock,
+      follower: this.#follower,
+      fanout: this.#mailbox,
+      wanted: () => this.#actor.nextHistoryQuery(),
+      trace: () => this.#actor.historyTrace,
+    });
+    this.#revision = new RevisionReader({
+      transport: feedTransport,
+      subjects,
+      clock,
+      leader: () => this.#follower.leader,
+      followed: () => this.#follower.followed,
+      fanout: this.#mailbox,
+      wanted: () => this.#actor.question,
+    });
     this.#json = new JsonRequests(
       transport,
       subjects,
@@ -290,16 +288,16 @@ export class Fanout {
     const application = isPublic ? applicationOf(message) : undefined;
     if (application !== undefined && this.#json.open(message, reply, application)) return;
     const open = decoded(payload, decodeWatchOpen);
-    if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen", 3);
+    if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen");
     // Only inboxes of clients are allowed. A stream must not deliver to the subject of another service.
     const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
     if (
       isPublic &&
       (isServiceInbox(open.deliver) || !inboxes.some((prefix) => open.deliver.startsWith(prefix)))
     )
-      return this.#refuse(reply, `deliver must begin with ${inboxes.join(" or ")}`, 3);
+      return this.#refuse(reply, `deliver must begin with ${inboxes.join(" or ")}`);
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
-      return this.#refuse(reply, "deliver must be a subject", 3);
+      return this.#refuse(reply, "deliver must be a subject");
     this.#mailbox.tell({
       kind: "open",
       open,
@@ -318,8 +316,7 @@ export class Fanout {
     this.#mailbox.tell({ kind: "control", control, application, reply, trace: this.#traceOf(message) });
   }
 
-  /** @param code A code of gRPC. */
-  #refuse(reply: string, text: string, code: number): void {
+  #refuse(reply: string, text: string, code: number = GrpcCode.INVALID_ARGUMENT): void {
     const headers = serviceErrorHeaders({ code, message: text });
     this.dependencies.transport.publish(reply, EMPTY_BYTES, { headers });
   }

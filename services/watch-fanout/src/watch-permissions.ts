@@ -10,6 +10,7 @@ import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import { ACCESS_STATUS, type AuthStamp, type FeedPosition } from "@quorate/wire";
+import { GrpcCode } from "@quorate/grpc";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {
@@ -25,9 +26,6 @@ export interface ToldUsers {
   readonly isCurrent: boolean;
 }
 
-/** gRPC's code for an error after which a client should ask again. */
-export const UNAVAILABLE = 14;
-
 /** What an application is told. */
 export interface Refusal {
   /** A code of gRPC. */
@@ -36,7 +34,7 @@ export interface Refusal {
 }
 
 const UNKNOWN_USERS: Refusal = {
-  code: UNAVAILABLE,
+  code: GrpcCode.UNAVAILABLE,
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 

@@ -12,13 +12,9 @@ import { ANONYMOUS, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
 import { attempt, failed } from "./transport-failure";
 
-export interface CallBatcherOptions {
-  /** The subject for batches. */
-  readonly subject: string;
-  /** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
-  readonly batchBytesMax: number;
-  readonly batchCallsMax: number;
-}
+/** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
+const BATCH_BYTES_MAX = 512 * 1024;
+const BATCH_CALLS_MAX = 1000;
 
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
@@ -40,7 +36,7 @@ export class CallBatcher {
   #queue: QueuedCall[] = [];
 
   constructor(
-    private readonly options: CallBatcherOptions,
+    private readonly subject: string,
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
     /** `undefined`: the client has no credentials. */
@@ -64,7 +60,7 @@ export class CallBatcher {
         continue;
       }
       const size = queued.request.bytes.length + ENVELOPE_BYTES;
-      const isFull = batch.length >= this.options.batchCallsMax || bytes + size > this.options.batchBytesMax;
+      const isFull = batch.length >= BATCH_CALLS_MAX || bytes + size > BATCH_BYTES_MAX;
       if (isFull && batch.length > 0) {
         this.#send(batch);
         batch = [];
@@ -84,7 +80,7 @@ export class CallBatcher {
     for (const { call } of batch) call.markSent(session);
     const { trace } = batch[0]!;
     const headers = trace ? { ...session.headers, ...trace } : session.headers;
-    const message = { subject: this.options.subject, payload, timeoutMs, headers };
+    const message = { subject: this.subject, payload, timeoutMs, headers };
     attempt(this.transport, message, (result) => settleAll(batch, result));
   }
 }

@@ -28,8 +28,6 @@ export interface CallSenderDependencies {
 
 type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode">;
 
-const BATCH_BYTES_MAX = 512 * 1024;
-const BATCH_CALLS_MAX = 1000;
 /** A W3C trace context whose lowest flag is set. */
 const SAMPLED = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][13579bdf]$/;
 
@@ -43,14 +41,8 @@ export class CallSender {
   constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    const subject = options.subjects.api("kv", "batch");
-    const limits = { batchBytesMax: BATCH_BYTES_MAX, batchCallsMax: BATCH_CALLS_MAX };
-    this.#batcher = new CallBatcher(
-      { subject, ...limits },
-      dependencies.transport,
-      dependencies.scheduler,
-      dependencies.login,
-    );
+    const { transport, scheduler, login } = dependencies;
+    this.#batcher = new CallBatcher(options.subjects.api("kv", "batch"), transport, scheduler, login);
   }
 
   /** Sends a call in the batch of this turn. @param alone Sends it apart, because its answer may be large. */

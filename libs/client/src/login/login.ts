@@ -19,7 +19,7 @@ export type CredentialsSource = Credentials | (() => Credentials | Promise<Crede
 const TOKEN = /^[ -~]+$/;
 
 /** @throws {QuorateError} INVALID_ARGUMENT. The text never contains the secret. */
-export function checkCredentials(given: unknown): asserts given is Credentials {
+function checkCredentials(given: unknown): asserts given is Credentials {
   const { user, password, token } = (given ?? {}) as Readonly<Record<string, unknown>>;
   const isUser = typeof user === "string" && user !== "" && typeof password === "string";
   const isToken = typeof token === "string" && TOKEN.test(token);

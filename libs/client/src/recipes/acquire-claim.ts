@@ -110,7 +110,7 @@ const GRANT_MS = 5000;
  * Gives each claim a lease of its own. So a call whose answer was lost can be repeated: the second attempt finds the key of the
  * first one. A first attempt that arrives after the claim has ended fails, because its lease was revoked.
  */
-export class OwnLeases implements ClaimSource {
+class OwnLeases implements ClaimSource {
   constructor(private readonly dependencies: RecipeDependencies) {}
 
   async start({ ttlSeconds, signal }: ClaimOptions): Promise<ClaimStart> {

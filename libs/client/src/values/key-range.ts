@@ -1,5 +1,5 @@
-import { afterPrefix } from "@quorate/base";
 import { types } from "node:util";
+import { afterPrefix } from "@quorate/base";
 import { bytesOf, described, kept, type Bytes } from "./bytes";
 import { invalidArgument } from "../errors";
 

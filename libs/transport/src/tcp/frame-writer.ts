@@ -1,6 +1,6 @@
+import type { Writable } from "node:stream";
 import { CHUNK_BYTES, ChunkPool } from "@quorate/base";
 import type { Headers } from "../transport";
-import type { Writable } from "node:stream";
 
 /** The length of the rest, and the lengths of subject, reply subject and headers. */
 export const HEAD_BYTES = 4 + 2 + 2 + 4;

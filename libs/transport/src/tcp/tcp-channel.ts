@@ -1,7 +1,7 @@
+import type { Socket } from "node:net";
 import type { Headers } from "../transport";
 import type { LinkReceiver } from "../broker-link";
 import type { PeerChannel } from "../direct/peer-channels";
-import type { Socket } from "node:net";
 import { FrameError, FrameReader } from "./frame-reader";
 import { FrameWriter } from "./frame-writer";
 

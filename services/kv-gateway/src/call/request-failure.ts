@@ -1,9 +1,7 @@
-import type { RequestError } from "@quorate/mvcc";
-import type { Failure } from "@quorate/wire";
+import { ACCESS_STATUS } from "@quorate/wire";
+import { GrpcCode, type GrpcStatus, GO_CODE_NAMES } from "@quorate/grpc";
 
-/**
- * Why a request failed. Only `status.ts` turns the code into the status and text that clients see.
- */
+/** Why a request failed. {@link statusOf} turns the code into the status and text that clients see. */
 export interface RequestFailure {
   readonly code: FailureCode;
   /** True for a write that may still take effect. The gateway never repeats such a write. */
@@ -20,72 +18,6 @@ export interface RequestFailure {
   readonly retryMs?: number;
 }
 
-/** Failures that a raft-node reports after it executed the request. The outcome is known. */
-export type ExecutionFailureCode = Failure["code"];
-
-/** Failures on the way to a raft-node, or on the way back. */
-export type DeliveryFailureCode =
-  /** No answer came in time. The next two codes add the reason, as in etcd. */
-  | "timeout"
-  | "timeout-leader-failed"
-  | "timeout-connection-lost"
-  /** The caller requires a leader, and none is known. */
-  | "no-leader"
-  | "too-many-requests"
-  | "too-large"
-  /** The answer is larger than the gateway may join, or than the caller can receive. */
-  | "answer-too-large"
-  | "stopped"
-  /** The audit log can't be written, and requests are refused until it can. */
-  | "audit-log-behind"
-  /** The caller's own deadline has passed. The caller may still read the answer. */
-  | "deadline-exceeded"
-  /** The home member does not lead, and the request may not go to another member. */
-  | "not-leader"
-  /** The request is about one member, which does not answer. */
-  | "member-unreachable";
-
-/** Faults of the request itself. They are found before anything is sent to a member. */
-export type ValidationFailureCode =
-  | RequestError["code"]
-  /** The request can't be decoded. `detail` says where. */
-  | "malformed"
-  /** The message is larger than the limit. `detail` has both sizes. */
-  | "message-too-large"
-  /** The rest of the message didn't come in time. `detail` says so. */
-  | "late-message"
-  /** The gRPC stream has broken messages, or the wrong number of them. `detail` says which. */
-  | "unreadable-message"
-  /** The health check names a service that this process does not know. */
-  | "unknown-service"
-  /** The URLs of a new member are invalid. */
-  | "bad-member-urls"
-  /** The version for a downgrade is malformed, or no possible target. */
-  | "bad-downgrade-version"
-  | "bad-downgrade-target"
-  | "unimplemented"
-  | "unsupported-content-type";
-
-/** Failures of locks and elections. */
-export type RecipeFailureCode =
-  /** The lock's key does not exist any more: its lease has expired, or a client deleted it. */
-  "session-expired" | "not-elected" | "nobody-elected" | "leader-not-provided";
-
-/** Failures of a login. */
-export type LoginFailureCode =
-  /** The user doesn't exist, or the password is wrong. The caller isn't told which. */
-  | "authentication-failed"
-  | "no-password-user"
-  | "auth-not-enabled"
-  | "check-only-key"
-  /** Some members run an earlier build, which has no users. */
-  | "members-without-users"
-  /** Some members run a build that can't replace the key of tokens. */
-  | "members-with-fixed-key";
-
-export type FailureCode =
-  LoginFailureCode | ExecutionFailureCode | DeliveryFailureCode | ValidationFailureCode | RecipeFailureCode;
-
 /** Returns a failure after which the request has no effect. */
 export function definite(code: FailureCode, detail?: string): RequestFailure {
   return detail === undefined ? { code, unknownOutcome: false } : { code, unknownOutcome: false, detail };
@@ -99,4 +31,185 @@ export function tooManyRequests(retryMs: number): RequestFailure {
 /** Returns a failure after which the gateway can't know whether the request took effect. */
 export function unknownOutcome(code: FailureCode): RequestFailure {
   return { code, unknownOutcome: true };
+}
+
+/** Stands for a text that comes from the failure itself. */
+const DETAIL = Symbol("the failure's detail");
+
+/**
+ * The status and text of each failure. The texts are etcd's, byte for byte: clients recognise errors by comparing them (etcd:
+ * api/v3rpc/rpctypes/error.go), so they are part of the protocol. A failed call gets its text only here.
+ */
+const STATUS = {
+  "key-not-provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key is not provided"],
+  // etcd has no text for an operation without a request, and sends that of another error.
+  "empty-operation": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key not found"],
+  "key-not-found": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key not found"],
+  "value-provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: value is provided"],
+  "lease-provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: lease is provided"],
+  "too-many-operations": [GrpcCode.INVALID_ARGUMENT, "etcdserver: too many operations in txn request"],
+  "duplicate-key": [GrpcCode.INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request"],
+  "invalid-sort-option": [GrpcCode.INVALID_ARGUMENT, "etcdserver: invalid sort option"],
+  "too-large": [GrpcCode.INVALID_ARGUMENT, "etcdserver: request is too large"],
+  compacted: [GrpcCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"],
+  "future-revision": [GrpcCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"],
+  "lease-not-found": [GrpcCode.NOT_FOUND, "etcdserver: requested lease not found"],
+  "lease-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: lease already exists"],
+  "lease-ttl-too-large": [GrpcCode.OUT_OF_RANGE, "etcdserver: too large lease TTL"],
+  "bad-member-urls": [GrpcCode.INVALID_ARGUMENT, "etcdserver: given member URLs are invalid"],
+  "bad-downgrade-version": [GrpcCode.INVALID_ARGUMENT, "etcdserver: wrong downgrade target version format"],
+  "bad-downgrade-target": [GrpcCode.INVALID_ARGUMENT, "etcdserver: invalid downgrade target version"],
+  "member-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: member ID already exist"],
+  "peer-urls-exist": [GrpcCode.FAILED_PRECONDITION, "etcdserver: Peer URLs already exists"],
+  "member-not-found": [GrpcCode.NOT_FOUND, "etcdserver: member not found"],
+  "member-not-learner": [GrpcCode.FAILED_PRECONDITION, "etcdserver: can only promote a learner member"],
+  "learner-not-ready": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: can only promote a learner member which is in sync with leader",
+  ],
+  "too-many-learners": [GrpcCode.FAILED_PRECONDITION, "etcdserver: too many learner members in cluster"],
+  "not-enough-started": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: re-configuration failed due to not enough started members",
+  ],
+  // etcd has no error of its own for the removal of the last voter, and sends this one too.
+  "no-voters-left": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: re-configuration failed due to not enough started members",
+  ],
+  "unhealthy-cluster": [GrpcCode.UNAVAILABLE, "etcdserver: unhealthy cluster"],
+  // etcd has no error for a change while another one is under way: the request waits until it times out.
+  "membership-unsettled": [GrpcCode.UNAVAILABLE, "etcdserver: request timed out"],
+  "bad-transferee": [GrpcCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee"],
+  "transfer-failed": [GrpcCode.UNKNOWN, "etcdserver: request timed out, leader transfer took too long"],
+  "no-space": [GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"],
+  "corrupt-cluster": [GrpcCode.DATA_LOSS, "etcdserver: corrupt cluster"],
+  "no-revision-left": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: the last revision, 9007199254740991, is taken: nothing can be changed any more. Import the keys into a new cluster",
+  ],
+  "root-user-missing": [GrpcCode.FAILED_PRECONDITION, "etcdserver: root user does not exist"],
+  "root-role-missing": [GrpcCode.FAILED_PRECONDITION, "etcdserver: root user does not have root role"],
+  ...ACCESS_STATUS,
+  "user-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: user name already exists"],
+  "role-name-empty": [GrpcCode.INVALID_ARGUMENT, "etcdserver: role name is empty"],
+  "role-exists": [GrpcCode.FAILED_PRECONDITION, "etcdserver: role name already exists"],
+  "role-not-found": [GrpcCode.FAILED_PRECONDITION, "etcdserver: role name not found"],
+  "role-not-granted": [GrpcCode.FAILED_PRECONDITION, "etcdserver: role is not granted to the user"],
+  "permission-not-given": [GrpcCode.INVALID_ARGUMENT, "etcdserver: permission not given"],
+  "permission-not-granted": [
+    GrpcCode.FAILED_PRECONDITION,
+    "etcdserver: permission is not granted to the role",
+  ],
+  "invalid-auth-management": [GrpcCode.INVALID_ARGUMENT, "etcdserver: invalid auth management"],
+  // The user doesn't exist, or the password is wrong. The caller isn't told which.
+  "authentication-failed": [
+    GrpcCode.INVALID_ARGUMENT,
+    "etcdserver: authentication failed, invalid user ID or password",
+  ],
+  "no-password-user": [
+    GrpcCode.UNKNOWN,
+    "auth: authentication failed, password was given for no password user",
+  ],
+  "check-only-key": [GrpcCode.UNKNOWN, "auth: token signing attempted with verify-only key"],
+  "members-without-users": [
+    GrpcCode.FAILED_PRECONDITION,
+    "quorate: some members run an earlier build, which has no users: upgrade them first",
+  ],
+  "members-with-fixed-key": [
+    GrpcCode.FAILED_PRECONDITION,
+    "quorate: some members run an earlier build, which can't replace the key of tokens: upgrade them first",
+  ],
+  "auth-not-enabled": [GrpcCode.FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
+  // etcd doesn't have the next two errors, because it doesn't limit the size of an answer.
+  "range-too-large": [
+    GrpcCode.RESOURCE_EXHAUSTED,
+    "quorate: the answer to a range that is not in key order is limited to 32 MiB: ask with a limit",
+  ],
+  "answer-too-large": [
+    GrpcCode.RESOURCE_EXHAUSTED,
+    "quorate: the answer would be larger than a client can take or this member may hold, and nothing was changed: ask for fewer " +
+      "keys at once, without prev_kv, or for a RangeStream",
+  ],
+  // etcd documents RESOURCE_EXHAUSTED but sends UNKNOWN by mistake. Clients compare the text.
+  "too-many-requests": [GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
+  // The home member does not lead, and the request may not go to another member.
+  "not-leader": [GrpcCode.FAILED_PRECONDITION, "etcdserver: not leader"],
+  // The caller requires a leader, and none is known.
+  "no-leader": [GrpcCode.UNAVAILABLE, "etcdserver: no leader"],
+  // No answer came in time. The next two add the reason, as in etcd.
+  timeout: [GrpcCode.UNAVAILABLE, "etcdserver: request timed out"],
+  "timeout-leader-failed": [
+    GrpcCode.UNAVAILABLE,
+    "etcdserver: request timed out, possibly due to previous leader failure",
+  ],
+  "timeout-connection-lost": [
+    GrpcCode.UNAVAILABLE,
+    "etcdserver: request timed out, possibly due to connection lost",
+  ],
+  stopped: [GrpcCode.UNAVAILABLE, "etcdserver: server stopped"],
+  "audit-log-behind": [
+    GrpcCode.UNAVAILABLE,
+    "quorate: the audit log can't be written, so this member refuses the request",
+  ],
+  // A client of etcd can't connect to a member that is down, and sees UNAVAILABLE. So it retries at another endpoint.
+  "member-unreachable": [GrpcCode.UNAVAILABLE, "etcdserver: server stopped"],
+  malformed: [GrpcCode.INVALID_ARGUMENT, DETAIL],
+  "unsupported-content-type": [GrpcCode.INVALID_ARGUMENT, DETAIL],
+  "message-too-large": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
+  // The rest of the message didn't come in time.
+  "late-message": [GrpcCode.DEADLINE_EXCEEDED, DETAIL],
+  // A gRPC stream has broken messages, or the wrong number of them.
+  "unreadable-message": [GrpcCode.INTERNAL, DETAIL],
+  "unknown-service": [GrpcCode.NOT_FOUND, "unknown service"],
+  unimplemented: [GrpcCode.UNIMPLEMENTED, DETAIL],
+  // The lock's key does not exist any more: its lease has expired, or a client deleted it.
+  "session-expired": [GrpcCode.UNKNOWN, "mutex: session is expired"],
+  "not-elected": [GrpcCode.UNKNOWN, "election: not leader"],
+  "nobody-elected": [GrpcCode.UNKNOWN, "election: no leader"],
+  "leader-not-provided": [GrpcCode.UNKNOWN, '"leader" field must be provided'],
+  // The caller's own deadline has passed. It may still read the answer.
+  "deadline-exceeded": [GrpcCode.DEADLINE_EXCEEDED, "context deadline exceeded"],
+  // etcd sends errors without a status of their own as UNKNOWN, with the internal text.
+  internal: [GrpcCode.UNKNOWN, DETAIL],
+} as const satisfies Record<string, readonly [code: number, text: string | typeof DETAIL]>;
+
+export type FailureCode = keyof typeof STATUS;
+
+/** Returns the status that a client sees for `failure`. */
+export function statusOf(failure: RequestFailure): GrpcStatus {
+  const [code, text] = STATUS[failure.code];
+  const message = text === DETAIL ? (failure.detail ?? failure.code) : text;
+  const status = { code: failure.indirect === true ? GrpcCode.UNKNOWN : code, message };
+  return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
+}
+
+/** The codes that a caller is refused with. */
+const CALLER_REFUSALS: ReadonlySet<number> = new Set([
+  GrpcCode.INVALID_ARGUMENT,
+  GrpcCode.PERMISSION_DENIED,
+  GrpcCode.UNAUTHENTICATED,
+]);
+
+/** Returns the text that a Go program prints for the status of a refused caller. */
+export function goErrorText({ code, message }: GrpcStatus): string {
+  return `rpc error: code = ${CALLER_REFUSALS.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
+}
+
+/** Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls that INTERNAL. */
+export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
+  const status = statusOf(failure);
+  if (failure.code !== "malformed") return status;
+  return { code: GrpcCode.INTERNAL, message: `grpc: error unmarshalling request: ${status.message}` };
+}
+
+/** Called for each call that failed. */
+export type FailureListener = (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
+
+/**
+ * Leaves out what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may
+ * read it, not whoever reads logs or statistics.
+ */
+export function unquotedText(text: string): string {
+  return text.replace(/".*"/s, '"…"');
 }

@@ -2,8 +2,8 @@ import type { Caller } from "@quorate/auth";
 import type { TraceContext } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
-import type { AnswerParts } from "./answer-parts";
 import { EMPTY_BYTES, type Instant } from "@quorate/base";
+import type { AnswerParts } from "./answer-parts";
 import type { JsonText } from "./json-text";
 import type { RequestFailure } from "./request-failure";
 

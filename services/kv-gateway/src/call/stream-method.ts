@@ -1,6 +1,6 @@
+import type { SharedMessages } from "@quorate/grpc";
 import type { CallContext } from "./api-method";
 import type { RequestFailure } from "./request-failure";
-import type { SharedMessages } from "@quorate/grpc";
 
 /**
  * Starts one stream of the API, such as a watch, over gRPC or HTTP. Its messages are encoded protobuf in both cases.

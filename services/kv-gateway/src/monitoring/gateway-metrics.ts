@@ -66,14 +66,15 @@ export class GatewayMetrics {
   }
 
   #registerVersions(): void {
+    const { registry } = this;
     const versions = { server_version: ETCD_COMPATIBLE_VERSION, quorate_version: QUORATE_VERSION };
-    this.registry.observe(
+    registry.observe(
       "gauge",
       "etcd_server_version",
       "The etcd version that clients are told, and the version of Quorate.",
       () => [{ labels: versions, value: 1 }],
     );
-    this.registry.observe(
+    registry.observe(
       "gauge",
       "etcd_cluster_version",
       "The etcd cluster version that clients are told.",
@@ -84,15 +85,13 @@ export class GatewayMetrics {
   }
 
   #registerLeadership(): void {
+    const { registry } = this;
     const { tracker, directory } = this.gateway;
     const flag = (value: boolean): number => (value ? 1 : 0);
-    this.registry.observe(
-      "gauge",
-      "etcd_server_has_leader",
-      "1 if there is a leader that answers, else 0.",
-      () => flag(this.#isLed),
+    registry.observe("gauge", "etcd_server_has_leader", "1 if there is a leader that answers, else 0.", () =>
+      flag(this.#isLed),
     );
-    const changes = this.registry.counter(
+    const changes = registry.counter(
       "etcd_server_leader_changes_seen_total",
       "New leaders that the gateway has seen.",
     );
@@ -108,7 +107,7 @@ export class GatewayMetrics {
       help: string,
       read: (member: MemberId) => number | readonly Sample[],
     ): void =>
-      this.registry.observe("gauge", name, help, () =>
+      registry.observe("gauge", name, help, () =>
         this.#member === undefined ? undefined : read(this.#member),
       );
     ofMember("etcd_server_is_leader", "1 if the home member leads.", (member) =>
@@ -123,24 +122,26 @@ export class GatewayMetrics {
   }
 
   #registerWatches(): void {
-    this.registry.observe("gauge", "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", () => {
-      return this.gateway.watch.streamCount;
-    });
-    this.registry.observe(
+    const { registry } = this;
+    registry.observe(
+      "gauge",
+      "etcd_debugging_mvcc_watch_stream_total",
+      "Open watch streams.",
+      () => this.gateway.watch.streamCount,
+    );
+    registry.observe(
       "gauge",
       "etcd_debugging_mvcc_watcher_total",
       "Watchers on all watch streams.",
-      () => {
-        return this.gateway.watch.watcherCount;
-      },
+      () => this.gateway.watch.watcherCount,
     );
-    this.registry.observe(
+    registry.observe(
       "gauge",
       "etcd_debugging_mvcc_slow_watcher_total",
       "Watchers whose clients don't read their events in time.",
       () => this.gateway.watch.lag.watchers,
     );
-    this.registry.observe(
+    registry.observe(
       "gauge",
       "quorate_watch_lag_revisions",
       "Revisions by which the slowest watch client is behind.",
@@ -149,9 +150,10 @@ export class GatewayMetrics {
   }
 
   #registerBatches(): void {
+    const { registry } = this;
     const { proposer, readers } = this.gateway;
     for (const [step, histogram] of Object.entries(this.gateway.activity.waits))
-      this.registry.show(
+      registry.show(
         "quorate_gateway_wait_seconds",
         "Time that a request waited in the gateway's queue, and for a member's answer.",
         histogram,
@@ -160,28 +162,26 @@ export class GatewayMetrics {
     const senders = Object.entries({ write: proposer, ...readers });
     const samples = (key: "batches" | "calls"): readonly Sample[] =>
       senders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));
-    this.registry.observe(
-      "counter",
-      "quorate_gateway_batches_total",
-      "Batches that were sent to members.",
-      () => samples("batches"),
+    registry.observe("counter", "quorate_gateway_batches_total", "Batches that were sent to members.", () =>
+      samples("batches"),
     );
-    this.registry.observe(
+    registry.observe(
       "counter",
       "quorate_gateway_batched_calls_total",
       "Calls in the batches that were sent to members.",
       () => samples("calls"),
     );
-    this.registry.observe("gauge", "etcd_server_proposals_pending", "Writes that wait for an answer.", () => {
-      return proposer.pending;
-    });
-    this.registry.observe(
+    registry.observe(
+      "gauge",
+      "etcd_server_proposals_pending",
+      "Writes that wait for an answer.",
+      () => proposer.pending,
+    );
+    registry.observe(
       "counter",
       "etcd_server_proposals_failed_total",
       "Writes that got no answer.",
-      () => {
-        return proposer.counters.failed;
-      },
+      () => proposer.counters.failed,
     );
   }
 }

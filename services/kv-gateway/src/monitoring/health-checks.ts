@@ -13,15 +13,10 @@ import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberId } from "../routing/leader-view";
 import type { MemberDirectory } from "../routing/member-directory";
 import type { ApiMethod } from "../call/api-method";
-import { statusOf } from "../call/status";
+import { statusOf } from "../call/request-failure";
 
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
-
-export interface HealthChecksOptions {
-  /** The member that this gateway stands for. */
-  readonly homeMember: MemberId | undefined;
-}
 
 export interface HealthChecksDependencies {
   readonly range: ApiMethod;
@@ -55,7 +50,8 @@ export class HealthChecks {
   readonly readyz: readonly HealthCheck[];
 
   constructor(
-    private readonly options: HealthChecksOptions,
+    /** The member that this gateway stands for. */
+    private readonly homeMember: MemberId | undefined,
     private readonly dependencies: HealthChecksDependencies,
   ) {
     const { alarms, transport, stopNotice } = dependencies;
@@ -100,7 +96,7 @@ export class HealthChecks {
   }
 
   #isLearner(): boolean {
-    const { homeMember } = this.options;
+    const { homeMember } = this;
     return homeMember !== undefined && this.dependencies.directory.isLearner(homeMember);
   }
 }

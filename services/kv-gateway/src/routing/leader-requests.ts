@@ -13,22 +13,12 @@ import type { MemberId } from "./leader-view";
 import { readableAnswer } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 
-export interface LeaderRequestsOptions {
-  /** Requests that may be pending. One more is refused. */
-  readonly requestsMax: number;
-  /** The time for a leader to answer a repeatable request, in milliseconds. */
-  readonly attemptMs: number;
-  /** The delay before a refused request is sent again, in milliseconds. */
-  readonly pauseMs: number;
-}
-
-export interface LeaderRequestsDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly tracker: LeaderTracker;
-  readonly timeoutCause: TimeoutCause;
-}
+/** Requests that may be pending. They are rare, and one more is refused. */
+const REQUESTS_MAX = 64;
+/** The time for a leader to answer a repeatable request. */
+const ATTEMPT_MS = 2000;
+/** The delay before a refused request is sent again. */
+const PAUSE_MS = 100;
 
 /** The limits of a request. */
 export interface RequestLimits {
@@ -68,10 +58,13 @@ export class LeaderRequests {
   #closed = false;
 
   constructor(
-    private readonly options: LeaderRequestsOptions,
-    private readonly dependencies: LeaderRequestsDependencies,
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+    private readonly clock: Clock,
+    tracker: LeaderTracker,
+    private readonly timeoutCause: TimeoutCause,
   ) {
-    this.#target = new LeaderTarget(dependencies.tracker);
+    this.#target = new LeaderTarget(tracker);
   }
 
   get idle(): boolean {
@@ -81,13 +74,13 @@ export class LeaderRequests {
   /** @param done Called exactly once. */
   send(order: MembershipChangeRequest, terms: RequestLimits, done: (outcome: RequestOutcome) => void): void {
     const refused = this.#closed ? "stopped" : "too-many-requests";
-    if (this.#closed || this.#pending.size >= this.options.requestsMax)
+    if (this.#closed || this.#pending.size >= REQUESTS_MAX)
       return done({ kind: "failed", failure: definite(refused) });
     const request: PendingRequest = {
       ...terms,
       payload: encodeMembershipOrder(order),
       repeatable: order.order.kind === "change",
-      startedAt: this.dependencies.clock.now(),
+      startedAt: this.clock.now(),
       done,
       uncertain: false,
       refusedFor: undefined,
@@ -104,7 +97,7 @@ export class LeaderRequests {
   }
 
   #attempt(request: PendingRequest): void {
-    const { transport, subjects, clock, timeoutCause } = this.dependencies;
+    const { transport, subjects, clock, timeoutCause } = this;
     const leftMs = request.deadline - clock.now();
     const leader = this.#target.choose();
     if (request.onlyAt !== undefined && leader !== request.onlyAt)
@@ -113,7 +106,7 @@ export class LeaderRequests {
       return this.#fail(request, definite(request.refusedFor ?? timeoutCause.of(request.startedAt)));
     }
     if (leader === undefined) return this.#later(request, leftMs);
-    const timeoutMs = Math.max(1, request.repeatable ? Math.min(leftMs, this.options.attemptMs) : leftMs);
+    const timeoutMs = Math.max(1, request.repeatable ? Math.min(leftMs, ATTEMPT_MS) : leftMs);
     transport.request(subjects.node(leader, "membership"), request.payload, { timeoutMs }, (result) => {
       if (this.#pending.has(request)) this.#answered(request, leader, result);
     });
@@ -155,12 +148,12 @@ export class LeaderRequests {
   #unanswered(request: PendingRequest): void {
     request.uncertain = true;
     if (request.repeatable) this.#later(request);
-    else this.#fail(request, unknownOutcome(this.dependencies.timeoutCause.of(request.startedAt)));
+    else this.#fail(request, unknownOutcome(this.timeoutCause.of(request.startedAt)));
   }
 
   #later(request: PendingRequest, leftMs = Infinity): void {
-    const waitMs = Math.min(this.options.pauseMs, leftMs);
-    request.pause = this.dependencies.clock.setTimer(waitMs, () => this.#attempt(request));
+    const waitMs = Math.min(PAUSE_MS, leftMs);
+    request.pause = this.clock.setTimer(waitMs, () => this.#attempt(request));
   }
 
   #fail(request: PendingRequest, failure: RequestFailure): void {

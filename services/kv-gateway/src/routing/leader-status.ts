@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { NodeStatus } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
-import type { NodeQueries } from "./node-queries";
+import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
 
 type StatusCallback = (status: NodeStatus | undefined) => void;
 
@@ -11,8 +11,6 @@ type StatusCallback = (status: NodeStatus | undefined) => void;
  */
 export class LeaderStatus {
   constructor(
-    /** The time for a member to return its status before the next one is asked, in milliseconds. */
-    private readonly answerMs: number,
     private readonly queries: NodeQueries,
     private readonly clock: Clock,
   ) {}
@@ -25,7 +23,7 @@ export class LeaderStatus {
     const [member, ...others] = candidates;
     const leftMs = deadline - this.clock.now();
     if (member === undefined || leftMs <= 0) return done(undefined);
-    this.queries.status(member, Math.min(leftMs, this.answerMs), (status) => {
+    this.queries.status(member, Math.min(leftMs, NODE_ANSWER_MS), (status) => {
       if (status === undefined) this.find(others, deadline, done);
       else if (leads(status)) done(status);
       else this.#askAll(others, status, deadline, done);
@@ -35,7 +33,7 @@ export class LeaderStatus {
   /** Answers with the status of the first member that leads, or else with the one of the highest term. */
   #askAll(members: readonly MemberId[], known: NodeStatus, deadline: number, done: StatusCallback): void {
     // Half of the time, so that the caller still gets the known status if a member hangs.
-    const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), this.answerMs);
+    const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_ANSWER_MS);
     if (members.length === 0 || timeoutMs <= 0) return done(known);
     let newest = known;
     let awaited = members.length;

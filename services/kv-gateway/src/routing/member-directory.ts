@@ -1,16 +1,11 @@
 import type { Clock, Timer } from "@quorate/base";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
-import type { NodeQueries } from "./node-queries";
+import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
 
-export interface MemberDirectoryOptions {
-  /** The member that this gateway represents, if any. It is asked first. */
-  readonly homeMember: MemberId | undefined;
-  /** The interval at which the list is refreshed, in milliseconds. */
-  readonly refreshMs: number;
-  /** The time for a node to answer, in milliseconds. */
-  readonly answerMs: number;
-}
+const REFRESH_MS = 5000;
+/** The interval until the first answer. */
+const SEARCH_MS = 200;
 
 /**
  * The members of the cluster, as reported by the nodes. Until the first answer, all members that sent a notice about the
@@ -24,7 +19,8 @@ export class MemberDirectory {
   #closed = false;
 
   constructor(
-    private readonly options: MemberDirectoryOptions,
+    /** The member that this gateway represents, if any. It is asked first. */
+    private readonly homeMember: MemberId | undefined,
     private readonly queries: NodeQueries,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
@@ -61,16 +57,15 @@ export class MemberDirectory {
   }
 
   #refresh(): void {
-    const { refreshMs, answerMs, homeMember } = this.options;
     const known = this.#voters.length > 0;
     // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that aren't in the list,
     // since all of its members may have been replaced.
     const candidates = [...new Set([...this.all, ...this.#announced()])];
-    const target = candidates[this.#turn % Math.max(1, candidates.length)] ?? homeMember;
+    const target = candidates[this.#turn % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#turn += 1;
-    this.#timer = this.clock.setTimer(known ? refreshMs : Math.min(refreshMs, 200), () => this.#refresh());
+    this.#timer = this.clock.setTimer(known ? REFRESH_MS : SEARCH_MS, () => this.#refresh());
     if (target === undefined) return;
-    this.queries.status(target, answerMs, (status) => {
+    this.queries.status(target, NODE_ANSWER_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;
       this.#voters = status.members.filter(({ learner }) => !learner).map(({ id }) => id);
       this.#learners = status.members.filter(({ learner }) => learner).map(({ id }) => id);
@@ -79,7 +74,7 @@ export class MemberDirectory {
 
   #announced(): readonly MemberId[] {
     const announced = [...this.tracker.members];
-    const { homeMember } = this.options;
+    const { homeMember } = this;
     return homeMember === undefined || announced.includes(homeMember)
       ? announced
       : [homeMember, ...announced];

@@ -16,6 +16,9 @@ import {
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
+/** How long one node may take to answer a request that is not batched, before another one is asked. */
+export const NODE_ANSWER_MS = 1000;
+
 /** Sends single requests to one node. */
 export class NodeQueries {
   constructor(

@@ -13,6 +13,7 @@ import { NodeQueries } from "./node-queries";
 import { Proposer } from "./proposer";
 import { LEASE_QUERY, LINEARIZABLE_READ, Reader, SERIALIZABLE_READ } from "./reader";
 import { TimeoutCause } from "./timeout-cause";
+import type { CallQueueOptions } from "./call-queue";
 
 export interface RoutingOptions {
   /** 64 random bits, new at each start. */
@@ -37,15 +38,12 @@ export interface RoutingDependencies {
   readonly tracer: Tracer;
 }
 
-/** How long one node may take to answer a request that is not batched. */
-export const NODE_ANSWER_MS = 1000;
+const ASK_LEADER_MS = 500;
 const BATCH_CALLS_MAX = 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A batch waits for its slowest lease, so several may be in flight. */
 const LEASE_BATCHES_IN_FLIGHT = 16;
 const BACK_OFF = { firstMs: 10, maxMs: 500 };
-/** Membership changes and leadership transfers, which are rare. */
-const LEADER_REQUESTS = { requestsMax: 64, attemptMs: 2000, pauseMs: 100 };
 
 /** Finds the leader and the other members, and sends them the calls in batches. */
 export class Routing {
@@ -68,23 +66,12 @@ export class Routing {
     private readonly options: RoutingOptions,
     private readonly dependencies: RoutingDependencies,
   ) {
-    const { clock } = dependencies;
+    const { transport, subjects, clock } = dependencies;
     const { electionTimeoutMs, homeMember } = options;
-    this.tracker = new LeaderTracker(500, dependencies.transport, dependencies.subjects, dependencies.clock);
-    const withTracker = { ...dependencies, tracker: this.tracker };
-    this.timeoutCause = new TimeoutCause(
-      electionTimeoutMs,
-      withTracker.tracker,
-      withTracker.transport,
-      withTracker.clock,
-    );
-    this.queries = new NodeQueries(dependencies.transport, dependencies.subjects);
-    this.directory = new MemberDirectory(
-      { homeMember, refreshMs: 5000, answerMs: NODE_ANSWER_MS },
-      this.queries,
-      this.tracker,
-      clock,
-    );
+    const tracker = (this.tracker = new LeaderTracker(ASK_LEADER_MS, transport, subjects, clock));
+    this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
+    this.queries = new NodeQueries(transport, subjects);
+    this.directory = new MemberDirectory(homeMember, this.queries, tracker, clock);
     this.proposer = this.#newProposer();
     const { readPreference } = options;
     this.linearizable = this.#newReader(false, readPreference);
@@ -100,20 +87,11 @@ export class Routing {
       serializable: this.#newReader(true, readPreference),
     };
     this.leaseReader = this.#newLeaseReader();
-    this.leaderRequests = new LeaderRequests(LEADER_REQUESTS, {
-      ...withTracker,
-      timeoutCause: this.timeoutCause,
-    });
+    this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
   }
 
   /** The member id in all answers. Clients expect one id from one endpoint, whichever member answers. */
   readonly answerAs = (): AnswerAs => this.options.homeMember ?? this.tracker.leader?.member;
-
-  /** The parts that know the members, and ask one of them directly. */
-  get members(): Pick<Routing, "tracker" | "directory" | "queries"> {
-    const { tracker, directory, queries } = this;
-    return { tracker, directory, queries };
-  }
 
   /** True if no call is running. */
   get idle(): boolean {
@@ -135,7 +113,7 @@ export class Routing {
     return [linearizable, serializable, ...Object.values(long), ...Object.values(users), leaseReader];
   }
 
-  get #queue(): { callsMax: number; bytesMax: number; batchCallsMax: number; batchBytesMax: number } {
+  get #queue(): CallQueueOptions {
     return {
       callsMax: this.options.queueCallsMax,
       bytesMax: this.options.queueBytesMax,

@@ -1,6 +1,6 @@
 import type { Clock, Instant } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
-import type { DeliveryFailureCode } from "../call/request-failure";
+import type { FailureCode } from "../call/request-failure";
 import type { LeaderTracker } from "./leader-tracker";
 
 /** Finds out why a request got no answer, by etcd's rules (server/etcdserver/v3_server.go). */
@@ -26,7 +26,7 @@ export class TimeoutCause {
    * Returns "leader failed" if the request started less than two election timeouts before the current leader was elected. Returns
    * "connection lost" if the connection to the broker was down after the request started. Otherwise it is a plain timeout.
    */
-  of(startedAt: Instant): DeliveryFailureCode {
+  of(startedAt: Instant): FailureCode {
     const elected = this.tracker.newest?.since;
     if (elected !== undefined && startedAt < elected && startedAt > elected - 2 * this.electionTimeoutMs) {
       return "timeout-leader-failed";

@@ -19,18 +19,16 @@ import {
 } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 
-export interface FeedFollowerOptions {
-  /** How often the node is asked for its feed and its position, in milliseconds. */
-  readonly renewMs: number;
-  /** How long an answer may take. After two missing answers in a row another node is followed. */
-  readonly answerMs: number;
-  /** How often to look for nodes while none is followed. */
-  readonly searchMs: number;
-  /** How long a failed node is avoided while there are others, in milliseconds. */
-  readonly avoidMs: number;
-  /** After this long without any feed, "feed-lost" is reported. */
-  readonly lostAfterMs: number;
-}
+/** How often the node is asked for its feed and its position. */
+const RENEW_MS = 1000;
+/** After two missing answers in a row another node is followed. */
+const ANSWER_MS = 1000;
+/** How often to look for nodes while none is followed. */
+const SEARCH_MS = 200;
+/** How long a failed node is avoided while there are others. */
+const AVOID_MS = 3000;
+/** After this long without any feed, "feed-lost" is reported. */
+const LOST_AFTER_MS = 5000;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
@@ -74,10 +72,7 @@ export class FeedFollower {
   #positionAt: number | undefined;
   #closed = false;
 
-  constructor(
-    private readonly options: FeedFollowerOptions,
-    private readonly dependencies: FeedFollowerDependencies,
-  ) {
+  constructor(private readonly dependencies: FeedFollowerDependencies) {
     const { transport, subjects, clock } = dependencies;
     this.#heardAt = clock.now();
     this.#directory = new NodeDirectory(transport, subjects, () => this.#leaderChanged());
@@ -98,7 +93,7 @@ export class FeedFollower {
     return (
       this.#followed !== undefined &&
       this.#positionAt !== undefined &&
-      clock.now() - this.#positionAt < this.options.lostAfterMs
+      clock.now() - this.#positionAt < LOST_AFTER_MS
     );
   }
 
@@ -168,7 +163,7 @@ export class FeedFollower {
 
   #hasNotFailed(member: MemberId): boolean {
     const failedAt = this.#failedAt.get(member);
-    return failedAt === undefined || this.dependencies.clock.now() - failedAt >= this.options.avoidMs;
+    return failedAt === undefined || this.dependencies.clock.now() - failedAt >= AVOID_MS;
   }
 
   #leave(): void {
@@ -181,7 +176,7 @@ export class FeedFollower {
   #search(): void {
     this.#checkLost();
     this.#directory.ask();
-    this.#later(this.options.searchMs);
+    this.#later(SEARCH_MS);
   }
 
   #later(ms: number): void {
@@ -198,15 +193,15 @@ export class FeedFollower {
       return this.#search();
     }
     const { transport, subjects } = this.dependencies;
-    const { renewMs, answerMs } = this.options;
-    this.#later(renewMs);
+
+    this.#later(RENEW_MS);
     this.#asked += 1;
     const asked = this.#asked;
     const request = encodeFeedRequest({
       events: this.#wantsEvents,
       ownSubject: this.#inbox?.subject ?? "",
     });
-    transport.request(subjects.node(followed, "feed"), request, { timeoutMs: answerMs }, (result) => {
+    transport.request(subjects.node(followed, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
       if (!this.#closed && followed === this.#followed) this.#answered(followed, result, asked);
     });
   }
@@ -253,9 +248,7 @@ export class FeedFollower {
     this.#leave();
     // The pause avoids a loop of requests when all nodes are gone.
     this.#missed = 0;
-    this.#later(
-      this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : this.options.searchMs,
-    );
+    this.#later(this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : SEARCH_MS);
   }
 
   readonly #hear = (message: InboundMessage): void => {
@@ -267,7 +260,7 @@ export class FeedFollower {
 
   #checkLost(): void {
     const { clock, fanout } = this.dependencies;
-    if (clock.now() - this.#heardAt < this.options.lostAfterMs) return;
+    if (clock.now() - this.#heardAt < LOST_AFTER_MS) return;
     this.#heardAt = clock.now();
     fanout.tell({ kind: "feed-lost" });
   }

@@ -45,18 +45,15 @@ function read(
     node.publish(reply!, answer(decodeHistoryRequest(payload)));
   });
   const messages: HistoryMessage[] = [];
-  const reader = new HistoryReader(
-    { chunkBytes: 1000, answerMs: 100, retryMs: 100 },
-    {
-      transport: network.connect("fanout"),
-      subjects,
-      clock: time,
-      follower: { checkNode: () => undefined, followed: member } as unknown as FeedFollower,
-      fanout: { tell: (message) => void messages.push(message) },
-      wanted: () => query,
-      trace: () => undefined,
-    },
-  );
+  const reader = new HistoryReader(1000, {
+    transport: network.connect("fanout"),
+    subjects,
+    clock: time,
+    follower: { checkNode: () => undefined, followed: member } as unknown as FeedFollower,
+    fanout: { tell: (message) => void messages.push(message) },
+    wanted: () => query,
+    trace: () => undefined,
+  });
   reader.readNext();
   time.advance(50);
   reader.close();

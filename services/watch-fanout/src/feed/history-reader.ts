@@ -1,25 +1,13 @@
-import type { ActorRef, Clock, Timer } from "@quorate/base";
+import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { traceHeaders, type TraceContext } from "@quorate/service";
-import { lastingPayload, type Transport } from "@quorate/transport";
+import type { Transport } from "@quorate/transport";
 import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
-import {
-  decodeHistoryResponse,
-  encodeHistoryRequest,
-  type AuthStamp,
-  type Subjects,
-  tryDecode,
-} from "@quorate/wire";
+import type { AuthStamp, Subjects } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
+import { HistoryRequests } from "./history-requests";
 
-export interface HistoryReaderOptions {
-  /** Bytes of events that one read asks for. */
-  readonly chunkBytes: number;
-  /** How long a read may take, in milliseconds. */
-  readonly answerMs: number;
-  /** The pause after a failed read, or one without events because the node lags. */
-  readonly retryMs: number;
-}
+const ANSWER_MS = 2000;
 
 export interface HistoryMessage extends AuthStamp {
   readonly kind: "history";
@@ -40,62 +28,48 @@ export interface HistoryReaderDependencies {
 
 /** Reads history from the followed node, one chunk at a time, while a watcher needs it. */
 export class HistoryReader {
-  #isReading = false;
-  #pause: Timer | undefined;
-  #closed = false;
+  readonly #requests: HistoryRequests;
 
   constructor(
-    private readonly options: HistoryReaderOptions,
+    /** Bytes of events that one read asks for. */
+    private readonly chunkBytes: number,
     private readonly dependencies: HistoryReaderDependencies,
-  ) {}
+  ) {
+    const { transport, subjects, clock } = dependencies;
+    this.#requests = new HistoryRequests(transport, subjects, clock, () => this.readNext());
+  }
 
   /** Starts the next read, if history is needed and none is running. */
   readNext(): void {
-    if (this.#isReading || this.#pause !== undefined || this.#closed) return;
+    if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
     if (query === undefined) return;
-    const { transport, subjects, follower } = this.dependencies;
+    const { follower } = this.dependencies;
     const member = follower.followed;
-    if (member === undefined) return this.#later();
-    const { chunkBytes: bytesMax, answerMs: timeoutMs } = this.options;
-    const request = encodeHistoryRequest({ ...query, bytesMax });
-    this.#isReading = true;
-    const headers = traceHeaders(this.dependencies.trace());
-
-    transport.request(subjects.node(member, "history"), request, { timeoutMs, headers }, (result) => {
-      this.#isReading = false;
-      if (this.#closed) return;
-      const response =
-        result.kind === "answer" ? tryDecode(decodeHistoryResponse, lastingPayload(result)) : undefined;
+    if (member === undefined) return this.#requests.pause();
+    const options = { timeoutMs: ANSWER_MS, headers: traceHeaders(this.dependencies.trace()) };
+    this.#requests.send(member, { ...query, bytesMax: this.chunkBytes }, options, (answer) => {
       // An answer from another position would repeat events.
-      if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
+      if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
         follower.checkNode(member);
-        return this.#later();
+        return this.#requests.pause();
       }
       const read =
-        response.kind === "compacted"
-          ? { ...query, compactRevision: response.compactRevision }
-          : { ...query, next: response.next, events: response.events };
-      const authVersion = response.kind === "events" ? response.authVersion : undefined;
+        answer.kind === "compacted"
+          ? { ...query, compactRevision: answer.compactRevision }
+          : { ...query, next: answer.next, events: answer.events };
+      const authVersion = answer.kind === "events" ? answer.authVersion : undefined;
       this.dependencies.fanout.tell({
         kind: "history",
         read,
         ...(authVersion !== undefined && { authVersion }),
       });
-      if ("next" in read && !isBehind(read.next, query.from)) this.#later(); // the node lags
+      if ("next" in read && !isBehind(read.next, query.from)) this.#requests.pause(); // the node lags
     });
   }
 
   close(): void {
-    this.#closed = true;
-    this.#pause?.cancel();
-  }
-
-  #later(): void {
-    this.#pause = this.dependencies.clock.setTimer(this.options.retryMs, () => {
-      this.#pause = undefined;
-      this.readNext();
-    });
+    this.#requests.close();
   }
 }
 

@@ -1,21 +1,12 @@
-import type { ActorRef, Clock, Timer } from "@quorate/base";
+import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { lastingPayload, type RequestResult, type Transport } from "@quorate/transport";
-import {
-  decodeHistoryResponse,
-  encodeHistoryRequest,
-  type HistoryRequest,
-  type Subjects,
-  tryDecode,
-} from "@quorate/wire";
+import type { Transport } from "@quorate/transport";
+import type { HistoryRequest, Subjects } from "@quorate/wire";
 import type { ToldUsers } from "../watch-permissions";
 import type { MemberId } from "./node-directory";
+import { HistoryRequests } from "./history-requests";
 
-export interface RevisionReaderOptions {
-  readonly answerMs: number;
-  /** The pause after a failed read. */
-  readonly retryMs: number;
-}
+const ANSWER_MS = 1000;
 
 /** What a fan-out needs to know from the cluster. */
 export interface RevisionQuestion {
@@ -50,50 +41,37 @@ export interface RevisionReaderDependencies {
  * that are already acknowledged. One question at a time serves all watches that were requested before it.
  */
 export class RevisionReader {
-  #isReading = false;
-  #pause: Timer | undefined;
+  readonly #requests: HistoryRequests;
   #hasLeaderFailed = false;
-  #closed = false;
 
-  constructor(
-    private readonly options: RevisionReaderOptions,
-    private readonly dependencies: RevisionReaderDependencies,
-  ) {}
+  constructor(private readonly dependencies: RevisionReaderDependencies) {
+    const { transport, subjects, clock } = dependencies;
+    this.#requests = new HistoryRequests(transport, subjects, clock, () => this.readNext());
+  }
 
   /** Asks if a watch waits and no question is under way. */
   readNext(): void {
-    if (this.#isReading || this.#pause !== undefined || this.#closed) return;
+    if (!this.#requests.isReady) return;
     const question = this.dependencies.wanted();
     if (question === undefined) return;
     const { requested, linearizable } = question;
-    const { transport, subjects, leader, followed, fanout } = this.dependencies;
+    const { leader, followed, fanout } = this.dependencies;
     const member =
       this.#hasLeaderFailed || !linearizable ? (followed() ?? leader()) : (leader() ?? followed());
-    if (member === undefined) return this.#later();
-    this.#isReading = true;
-    const { answerMs: timeoutMs } = this.options;
-    const request = encodeHistoryRequest(linearizable ? { ...NO_EVENTS, linearizable } : NO_EVENTS);
-    transport.request(subjects.node(member, "history"), request, { timeoutMs }, (result) => {
-      this.#isReading = false;
-      if (this.#closed) return;
-      const state = stateOf(result);
-      this.#hasLeaderFailed = state?.isCurrent !== true && !this.#hasLeaderFailed;
-      if (state?.isCurrent !== true) this.#later();
-      if (state === undefined) return;
-      fanout.tell({ kind: "revision", ...state, isCurrent: linearizable && state.isCurrent, requested });
+    if (member === undefined) return this.#requests.pause();
+    const request: HistoryRequest = linearizable ? { ...NO_EVENTS, linearizable } : NO_EVENTS;
+    this.#requests.send(member, request, { timeoutMs: ANSWER_MS }, (answer) => {
+      const isCurrent = answer?.kind === "events" && answer.isUnconfirmed !== true;
+      this.#hasLeaderFailed = !isCurrent && !this.#hasLeaderFailed;
+      if (!isCurrent) this.#requests.pause();
+      if (answer?.kind !== "events") return;
+      const { revision, users } = answer;
+      fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requested });
     });
   }
 
   close(): void {
-    this.#closed = true;
-    this.#pause?.cancel();
-  }
-
-  #later(): void {
-    this.#pause = this.dependencies.clock.setTimer(this.options.retryMs, () => {
-      this.#pause = undefined;
-      this.readNext();
-    });
+    this.#requests.close();
   }
 }
 
@@ -104,16 +82,6 @@ export class RevisionReader {
 const NO_EVENTS: HistoryRequest = {
   from: { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 },
   bytesMax: 1,
-
   withPrevious: false,
   withUsers: true,
 };
-
-function stateOf(
-  result: RequestResult,
-): Pick<RevisionMessage, "revision" | "users" | "isCurrent"> | undefined {
-  if (result.kind !== "answer") return undefined;
-  const response = tryDecode(decodeHistoryResponse, lastingPayload(result));
-  if (response?.kind !== "events") return undefined;
-  return { revision: response.revision, users: response.users, isCurrent: response.isUnconfirmed !== true };
-}

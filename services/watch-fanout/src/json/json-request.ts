@@ -1,6 +1,6 @@
+import { headerOf, type InboundMessage } from "@quorate/transport";
 import { afterPrefix, textOf } from "@quorate/base";
 import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
-import type { InboundMessage } from "@quorate/transport";
 import type { WatcherSpec } from "@quorate/watch";
 import {
   decodeWatchRequest,
@@ -56,9 +56,8 @@ export type JsonEncoding = "application/json" | "text/json";
 const OPEN_BRACE = 0x7b;
 
 /** Returns the encoding of a request in JSON. `undefined`: it is in protobuf. No WatchOpen begins with a brace. */
-export function jsonEncodingOf({ payload, headers = {} }: InboundMessage): JsonEncoding | undefined {
-  const name = Object.keys(headers).find((given) => given.toLowerCase() === "content-type");
-  const type = name === undefined ? "" : headers[name]!.toLowerCase();
+export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncoding | undefined {
+  const type = headerOf(headers, "content-type")?.toLowerCase() ?? "";
   if (type.startsWith("text/json")) return "text/json";
   return type.startsWith("application/json") || payload[0] === OPEN_BRACE ? "application/json" : undefined;
 }

@@ -8,7 +8,8 @@ import type {
   WatchHub,
 } from "@quorate/watch";
 import type { WatchOrigin } from "@quorate/wire";
-import { UNAVAILABLE, type Application, type Refusal } from "../watch-permissions";
+import { GrpcCode } from "@quorate/grpc";
+import type { Application, Refusal } from "../watch-permissions";
 import type { JsonOpenMessage } from "./json-requests";
 import { JsonWatch } from "./json-watch";
 import type { JsonEncoding } from "./json-request";
@@ -46,8 +47,7 @@ interface Served {
   unheard: number;
 }
 
-const MESSAGE_BYTES = 256 * 1024;
-const WATCH_BYTES = 4 * 1024 * 1024;
+const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1024 };
 const WINDOW_BYTES = 512 * 1024;
 /** Subscribers ask again after a few missing heartbeats. */
 const HEARTBEAT_MS = 2000;
@@ -100,7 +100,7 @@ export class JsonWatches {
   ): { readonly stream: StreamId; readonly create: WatchCommand } {
     this.#opened += 1n;
     const stream = BigInt.asUintN(64, this.source + this.#opened) as StreamId;
-    const watch = new JsonWatch(request, { messageBytes: MESSAGE_BYTES, watchBytes: WATCH_BYTES });
+    const watch = new JsonWatch(request, WATCH_LIMITS);
     this.#watches.set(stream, {
       application,
       watch,
@@ -115,10 +115,10 @@ export class JsonWatches {
     return { stream, create: { kind: "create", watcher: WATCHER, spec, next: from.revision, seen } };
   }
 
-  /** Refuses a watch. @param code With 14, the client should ask again, maybe another fan-out. */
+  /** Refuses a watch. @param code With UNAVAILABLE, the client should ask again, maybe another fan-out. */
   refuse({ inbox, request }: Pick<JsonOpenMessage, "inbox" | "request">, { code, text }: Refusal): void {
-    const watch = new JsonWatch(request, { messageBytes: MESSAGE_BYTES, watchBytes: WATCH_BYTES });
-    const message = code === UNAVAILABLE ? watch.ended(text) : watch.refused(text);
+    const watch = new JsonWatch(request, WATCH_LIMITS);
+    const message = code === GrpcCode.UNAVAILABLE ? watch.ended(text) : watch.refused(text);
     this.#send({ inbox, encoding: request.encoding }, message);
   }
 
@@ -126,7 +126,7 @@ export class JsonWatches {
   cancel(hub: WatchHub, stream: StreamId, { code, text }: Refusal): void {
     const served = this.#watches.get(stream);
     if (served === undefined) return;
-    this.#send(served, code === UNAVAILABLE ? served.watch.ended(text) : served.watch.refused(text));
+    this.#send(served, code === GrpcCode.UNAVAILABLE ? served.watch.ended(text) : served.watch.refused(text));
     this.close(hub, stream);
   }
 

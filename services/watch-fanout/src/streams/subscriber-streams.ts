@@ -10,7 +10,8 @@ import {
   type WatchOpen,
   type WatchOrigin,
 } from "@quorate/wire";
-import { UNAVAILABLE, type Application, type Refusal, type WatchPermissions } from "../watch-permissions";
+import { GrpcCode } from "@quorate/grpc";
+import type { Application, Refusal, WatchPermissions } from "../watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import { JsonWatches, type JsonWatchesDependencies, type JsonWatchesMessage } from "../json/json-watches";
 import { EVENT_STREAM } from "../publishing/event-publisher";
@@ -83,9 +84,18 @@ interface PositionRequest {
   readonly reply: string;
 }
 
-const NO_NODE: Refusal = { code: UNAVAILABLE, text: "no node is followed yet: ask again in a moment" };
-const TAKEN_STREAM: Refusal = { code: UNAVAILABLE, text: "the id of the stream is taken: use another one" };
-const TOO_MANY_STREAMS: Refusal = { code: UNAVAILABLE, text: "too many watches: ask again in a moment" };
+const NO_NODE: Refusal = {
+  code: GrpcCode.UNAVAILABLE,
+  text: "no node is followed yet: ask again in a moment",
+};
+const TAKEN_STREAM: Refusal = {
+  code: GrpcCode.UNAVAILABLE,
+  text: "the id of the stream is taken: use another one",
+};
+const TOO_MANY_STREAMS: Refusal = {
+  code: GrpcCode.UNAVAILABLE,
+  text: "too many watches: ask again in a moment",
+};
 
 /** Limits for the window that a subscriber may ask for. */
 const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };

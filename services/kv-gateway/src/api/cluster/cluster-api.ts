@@ -3,7 +3,7 @@ import { etcdserverpb, wireId, type NodeStatus, type NodeMember } from "@quorate
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
-import type { NodeQueries } from "../../routing/node-queries";
+import { type NodeQueries, NODE_ANSWER_MS } from "../../routing/node-queries";
 import type { CallOutcome } from "../../call/routed-call";
 import { type ApiMethod, fail } from "../../call/api-method";
 import { isReadable, lacksLeader } from "../api-calls";
@@ -16,8 +16,6 @@ export interface ClusterApiOptions extends MemberView {
   readonly homeMember: MemberId | undefined;
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
-  /** The time for one node to answer before the next one is asked, in milliseconds. */
-  readonly answerMs: number;
 }
 
 /** The list of members, as in etcd's `Cluster.MemberList`. */
@@ -50,7 +48,7 @@ export class ClusterApi {
     const leftMs = search.deadline - this.clock.now();
     const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
     if (leftMs <= 0 || member === undefined) return fail(done, "timeout");
-    const timeoutMs = Math.max(1, Math.min(leftMs, this.options.answerMs));
+    const timeoutMs = Math.max(1, Math.min(leftMs, NODE_ANSWER_MS));
     // Pause before the next round, so that immediate refusals don't cause a busy loop.
     const next = { ...search, at: search.at + 1 };
     const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, leftMs) : 0;

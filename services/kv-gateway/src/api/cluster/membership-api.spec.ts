@@ -3,7 +3,7 @@ import { encodeMembershipResult, etcdserverpb, messageToJson, type NodeAnswer } 
 import type { MemberId, Term } from "../../routing/leader-view";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
-import { statusOf } from "../../call/status";
+import { statusOf } from "../../call/request-failure";
 import { memberId } from "../../../testing/bench";
 import { refuse, type ScriptedNode } from "../../../testing/scripted-node";
 import { DRAWN_BEFORE, testGateway, type TestGateway } from "../../../testing/test-gateway";

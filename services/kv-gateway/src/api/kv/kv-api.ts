@@ -8,6 +8,7 @@ import {
   validateTxn,
   type Revision,
   type TxnRequest,
+  type TxnLimits,
 } from "@quorate/mvcc";
 import {
   decodeCompactRequest,
@@ -25,11 +26,6 @@ import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode } from "../../call/request-failure";
 import type { SliceOptions, SliceReader } from "./range-slices";
 import { UnaryRange } from "./unary-range";
-
-export interface KvApiOptions {
-  /** The most operations that a transaction may have, see `TxnLimits`. */
-  readonly txnOpsMax: number;
-}
 
 /** The readers for the two kinds of consistency. */
 export interface ReaderPair {
@@ -58,7 +54,7 @@ export interface KvApiDependencies {
  */
 export class KvApi implements SliceReader {
   constructor(
-    private readonly options: KvApiOptions,
+    private readonly limits: TxnLimits,
     private readonly dependencies: KvApiDependencies,
   ) {}
 
@@ -89,7 +85,7 @@ export class KvApi implements SliceReader {
   readonly txn: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const request = decodeTxnRequest(bytes);
-      const error = validateTxn(request, this.options)?.code;
+      const error = validateTxn(request, this.limits)?.code;
       if (error !== undefined) return error;
       if (!isReadOnlyTxn(request)) return this.#write("txn", firstKeyOf(request), bytes, context, done);
       return this.#readTxn(request, bytes, context, done);

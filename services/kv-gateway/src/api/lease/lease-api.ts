@@ -15,18 +15,13 @@ import type { LeaseQueryCall, LeaseQueryKind, ReadCall, WriteCall, WriteKind } f
 import type { ApiCalls } from "../api-calls";
 import type { AnswerCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
-export interface LeaseApiOptions {
-  /** The nodes' minimum election timeout in milliseconds. The shortest TTL is one and a half times that. */
-  readonly electionTimeoutMs: number;
-}
-
 export interface LeaseApiDependencies {
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
   /** Sends queries to the leader, and repeats them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
-  readonly serializableReader: ActorRef<ReadCall>;
-  readonly linearizableReader: ActorRef<ReadCall>;
+  readonly serializable: ActorRef<ReadCall>;
+  readonly linearizable: ActorRef<ReadCall>;
   /** Random positive 63-bit ids, different in every gateway and at each start. */
   readonly drawLeaseId: () => LeaseId;
 }
@@ -37,7 +32,8 @@ export interface LeaseApiDependencies {
  */
 export class LeaseApi {
   constructor(
-    private readonly options: LeaseApiOptions,
+    /** The nodes' minimum election timeout. The shortest TTL is one and a half times that. */
+    private readonly electionTimeoutMs: number,
     private readonly dependencies: LeaseApiDependencies,
   ) {}
 
@@ -47,7 +43,7 @@ export class LeaseApi {
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
       // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
       const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
-      const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.options.electionTimeoutMs));
+      const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));
       return this.#write("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, done);
     });
 
@@ -78,13 +74,7 @@ export class LeaseApi {
   readonly leases: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       decodeMessage("LeaseLeasesRequest", etcdserverpb.LeaseLeasesRequest, bytes);
-      return this.dependencies.calls.send(
-        this.dependencies.serializableReader,
-        "leases",
-        bytes,
-        context,
-        done,
-      );
+      return this.dependencies.calls.send(this.dependencies.serializable, "leases", bytes, context, done);
     });
 
   /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
@@ -95,8 +85,8 @@ export class LeaseApi {
     next: () => Abandonable,
   ): Abandonable {
     if (context.caller === undefined) return next();
-    const { calls, linearizableReader } = this.dependencies;
-    return calls.send(linearizableReader, "lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
+    const { calls, linearizable } = this.dependencies;
+    return calls.send(linearizable, "lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
       if (outcome.kind === "failed") done(outcome);
       else next();
     });

@@ -21,16 +21,15 @@ import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } f
 export interface MaintenanceApiOptions {
   /** The member that this gateway represents. A gateway of the whole cluster has none and asks the leader. */
   readonly homeMember: MemberId | undefined;
-  /** The longest time for a hash or a compaction, in milliseconds. It is long, because a hash reads the whole store. */
-  readonly longestMs: number;
-  /** The time for a member to finish a compaction before it is asked again, in milliseconds. */
-  readonly compactionAnswerMs: number;
+
   /** The longest time for `Status`, in milliseconds. */
   readonly requestTimeoutMs: number;
-  /** The time for a member to return its status before the next one is asked, in milliseconds. */
-  readonly answerMs: number;
 }
 
+/** The longest time for a hash, which reads the whole store, and for the physical part of a compaction. etcd has no limit. */
+const LONGEST_MS = 10 * 60_000;
+/** The time for a member to finish a compaction before it is asked again. */
+const COMPACTION_ANSWER_MS = 2000;
 const ASK_AGAIN_MS = 100;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
@@ -44,7 +43,7 @@ export class MaintenanceApi {
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
   ) {
-    this.#leaderStatus = new LeaderStatus(options.answerMs, queries, clock);
+    this.#leaderStatus = new LeaderStatus(queries, clock);
   }
 
   /**
@@ -99,7 +98,7 @@ export class MaintenanceApi {
    * @param done Called once, with false after `timeoutMs`.
    */
   whenCompacted(revision: Revision, timeoutMs: number, done: (compacted: boolean) => void): void {
-    this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, this.options.longestMs), done);
+    this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, LONGEST_MS), done);
   }
 
   #awaitCompaction(revision: Revision, deadline: number, done: (compacted: boolean) => void): void {
@@ -112,7 +111,7 @@ export class MaintenanceApi {
     };
     const [member] = this.#candidates();
     if (member === undefined) return again();
-    const timeoutMs = Math.min(leftMs, this.options.compactionAnswerMs);
+    const timeoutMs = Math.min(leftMs, COMPACTION_ANSWER_MS);
     this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (answer) => {
       const isDone = answer !== "absent" && answer?.kind === "results" && answer.results[0]?.ok === true;
       if (isDone) done(true);
@@ -132,7 +131,7 @@ export class MaintenanceApi {
   /** Sends a query that may take long to the home member, or else to the leader. */
   ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback): undefined {
     if (lacksLeader(context, this.tracker, done)) return undefined;
-    const deadline = this.clock.now() + Math.min(context.timeoutMs, this.options.longestMs);
+    const deadline = this.clock.now() + Math.min(context.timeoutMs, LONGEST_MS);
     this.#askInTurn(this.#candidates(), query, deadline, done);
     return undefined;
   }

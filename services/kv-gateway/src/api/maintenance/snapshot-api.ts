@@ -1,33 +1,24 @@
-import type { Clock } from "@quorate/base";
-import type { Transport } from "@quorate/transport";
-import type { Subjects } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
-import type { NodeQueries } from "../../routing/node-queries";
 import { definite } from "../../call/request-failure";
 import type { StreamMethod } from "../../call/stream-method";
-import { SnapshotStream } from "./snapshot-stream";
+import { SnapshotStream, type SnapshotDependencies } from "./snapshot-stream";
 
 export interface SnapshotApiOptions {
   /** The member that this gateway represents. A gateway of the whole cluster has none and asks a follower. */
   readonly homeMember: MemberId | undefined;
   /** The directory for temporary files. */
   readonly directory: string;
-  /** Snapshots that may run at once. Each takes disk space and about 40 MiB of memory. */
-  readonly snapshotsMax: number;
 }
 
-export interface SnapshotApiDependencies {
-  readonly transport: Transport;
-  readonly subjects: Subjects;
-  readonly clock: Clock;
-  readonly queries: NodeQueries;
+export interface SnapshotApiDependencies extends SnapshotDependencies {
   readonly directory: MemberDirectory;
   readonly tracker: LeaderTracker;
-  /** 53 random bits at each call. */
-  readonly drawTransfer: () => number;
 }
+
+/** Snapshots that may run at once. Each takes disk space and about 40 MiB of memory. */
+const SNAPSHOTS_MAX = 2;
 
 /** `Maintenance.Snapshot`: sends the store as an etcd database file, in messages of 32 KiB followed by a SHA-256 digest. */
 export class SnapshotApi {
@@ -45,15 +36,16 @@ export class SnapshotApi {
         if (stream !== undefined) return;
         if (context.requireLeader && this.dependencies.tracker.leader === undefined)
           return sink.end(definite("no-leader"));
-        if (this.#streams.size >= this.options.snapshotsMax) return sink.end(definite("too-many-requests"));
+        if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definite("too-many-requests"));
         const { directory } = this.options;
         const started = new SnapshotStream(
           { directory, candidates: this.#candidates() },
-          { ...this.dependencies, sink, ended: () => void this.#streams.delete(started) },
+          this.dependencies,
+          sink,
         );
         this.#streams.add(started);
         stream = started;
-        started.start();
+        started.start(() => void this.#streams.delete(started));
       },
       endOfRequests: () => undefined,
       drained: () => stream?.drained(),

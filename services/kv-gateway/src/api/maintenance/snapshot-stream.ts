@@ -3,11 +3,11 @@ import type { Clock } from "@quorate/base";
 import { StateChunks, StateLostError } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
 import { etcdserverpb, type Subjects } from "@quorate/wire";
+import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
 import type { MemberId } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { StreamSink } from "../../call/stream-method";
-import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
 
 export interface SnapshotStreamOptions {
   /** The directory for the temporary file. */
@@ -16,16 +16,13 @@ export interface SnapshotStreamOptions {
   readonly candidates: readonly MemberId[];
 }
 
-export interface SnapshotStreamDependencies {
+export interface SnapshotDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly queries: NodeQueries;
   /** 53 random bits at each call. */
   readonly drawTransfer: () => number;
-  readonly sink: StreamSink;
-  /** Called when the temporary file is closed. */
-  readonly ended: () => void;
 }
 
 /** The data in one message, as in etcd. */
@@ -57,13 +54,15 @@ export class SnapshotStream {
 
   constructor(
     private readonly options: SnapshotStreamOptions,
-    private readonly dependencies: SnapshotStreamDependencies,
+    private readonly dependencies: SnapshotDependencies,
+    private readonly sink: StreamSink,
   ) {}
 
-  start(): void {
+  /** @param ended Called when the temporary file is closed. */
+  start(ended: () => void): void {
     void this.#run().then((failure) => {
-      this.dependencies.ended();
-      if (!this.#cancelled) this.dependencies.sink.end(failure);
+      ended();
+      if (!this.#cancelled) this.sink.end(failure);
     });
   }
 
@@ -82,7 +81,7 @@ export class SnapshotStream {
   /** Called when the gateway stops. */
   stop(): void {
     if (this.#cancelled) return;
-    this.dependencies.sink.end(definite("stopped"));
+    this.sink.end(definite("stopped"));
     this.cancel();
   }
 
@@ -155,7 +154,7 @@ export class SnapshotStream {
   async #write(blob: Uint8Array, remainingBytes: number): Promise<void> {
     if (this.#cancelled) return;
     const message = { remainingBytes, blob, version: STORAGE_VERSION };
-    const hasRoom = this.dependencies.sink.send(etcdserverpb.SnapshotResponse.encode(message).finish());
+    const hasRoom = this.sink.send(etcdserverpb.SnapshotResponse.encode(message).finish());
     if (hasRoom) return;
     await new Promise<void>((resolve) => (this.#wake = resolve));
     this.#wake = undefined;

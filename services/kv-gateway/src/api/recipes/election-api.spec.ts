@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import { saturatingNumber, v3electionpb, wireId } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import type { StreamCall } from "../../call/stream-method";
-import { grpcStatusOf } from "../../call/status";
+import { grpcStatusOf } from "../../call/request-failure";
 import { DRAWN_LEASE } from "../../../testing/test-gateway";
 import { RecipeBench, type Asked } from "../../../testing/recipe-bench";
 

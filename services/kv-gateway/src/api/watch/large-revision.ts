@@ -78,7 +78,7 @@ export class LargeRevision {
 /** The most bytes of an answer without its events. */
 const HEAD_BYTES = 128;
 /** The most bytes for the tag and length of an event. */
-export const EVENT_HEAD_BYTES = 6;
+const EVENT_HEAD_BYTES = 6;
 
 /** Splits the events of an answer into parts below `bytesMax`. A single larger event makes a part of its own. */
 export function fragmentsOf(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {

@@ -11,10 +11,15 @@ import {
   type WatchRequest,
 } from "@quorate/wire";
 import { SharedMessages } from "@quorate/grpc";
-import { goErrorText, statusOf } from "../../call/status";
+import {
+  goErrorText,
+  statusOf,
+  definite,
+  type FailureCode,
+  type RequestFailure,
+} from "../../call/request-failure";
 import type { WatchableRanges } from "../../call/api-method";
 import type { LeaderTracker } from "../../routing/leader-tracker";
-import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { AnswerBudget } from "../answer-budget";
 import { fragmentsOf, LargeRevision } from "./large-revision";
 import { WaitingLine, type Wait } from "./waiting-line";

@@ -30,7 +30,7 @@ export interface ProtocolServers {
 }
 
 /** Clients send their first bytes at once. Silent connections must not pile up. */
-export const SNIFF_MS = 10_000;
+const SNIFF_MS = 10_000;
 
 /** The response to `http://` on a TLS port, as Go's servers send it. */
 const NOT_ENCRYPTED =
@@ -174,7 +174,7 @@ const HTTP1_ANSWER = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRet
 const ANSWER_MS = 1000;
 
 /** Tells a client that the gateway has too many connections, and closes its own. A handshake of TLS would cost too much for that. */
-export function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
+function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   socket.on("error", () => socket.destroy());
   if (protocol === "tls") return void socket.destroy();
   const closing = startTimer(ANSWER_MS, () => socket.destroy());

@@ -13,10 +13,14 @@ import {
   firstValue,
 } from "@quorate/grpc";
 import { tokenOf } from "@quorate/tokens";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import {
+  definite,
+  type RequestFailure,
+  grpcStatusOf,
+  type FailureListener,
+} from "../../call/request-failure";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
-import { grpcStatusOf, type FailureListener } from "../../call/status";
 import type { CallContext } from "../../call/api-method";
 
 export interface GrpcCallOptions {

@@ -16,11 +16,15 @@ import {
 } from "@quorate/grpc";
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import {
+  definite,
+  type RequestFailure,
+  grpcStatusOf,
+  type FailureListener,
+} from "../../call/request-failure";
 import type { CallMeter, CallMeters } from "../../middleware/metrics/call-meters";
 import { HEADERS_MS, type IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
-import { grpcStatusOf, type FailureListener } from "../../call/status";
 import { GrpcCall, contextOf } from "./call";
 import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 

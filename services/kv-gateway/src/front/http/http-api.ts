@@ -16,20 +16,20 @@ import { utf8 } from "@quorate/base";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
-import type { FailureListener } from "../../call/status";
+import type { FailureListener } from "../../call/request-failure";
 import { HealthChecks } from "../../monitoring/health-checks";
 import type { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
+import { NODE_ANSWER_MS } from "../../routing/node-queries";
 import { apiHandler, rpcRoutes } from "./rpc-routes";
-import type { BodyLimits } from "./request";
 
 export interface HttpApiOptions {
   readonly homeMember: MemberId | undefined;
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
-  readonly limits?: BodyLimits;
+
   /** Default: true. False: only the pages are served. */
   readonly servesJson?: boolean;
 }
@@ -54,8 +54,6 @@ export interface HttpApiDependencies {
  * the limit holds for each JSON object.
  */
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
-/** How long the metrics and health pages wait for a member's answer. */
-const MEMBER_ANSWER_MS = 1000;
 
 /**
  * Returns the alarms that make a gateway unhealthy. The alarm of a damaged member doesn't, while a majority of sound members is left: that
@@ -85,25 +83,22 @@ export interface HttpApi {
 export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependencies): HttpApi {
   const { gateway, registry, meters, failed, methods, incomplete } = dependencies;
   const { homeMember, messageBytesMax } = options;
-  const bytesMax = BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax;
-  const { limits = { bytesMax } } = options;
-  const checks = new HealthChecks(
-    { homeMember },
-    {
-      ...dependencies,
-      range: gateway.kv.range,
-      tracker: gateway.tracker,
-      directory: gateway.directory,
-      alarms: (tell) => {
-        const member = homeMember ?? gateway.tracker.leader?.member;
-        if (member === undefined) return tell([]);
-        gateway.queries.status(member, MEMBER_ANSWER_MS, (status) => {
-          tell(status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]));
-        });
-      },
+
+  const checks = new HealthChecks(homeMember, {
+    transport: dependencies.transport,
+    stopNotice: dependencies.stopNotice,
+    range: gateway.kv.range,
+    tracker: gateway.tracker,
+    directory: gateway.directory,
+    alarms: (tell) => {
+      const member = homeMember ?? gateway.tracker.leader?.member;
+      if (member === undefined) return tell([]);
+      gateway.queries.status(member, NODE_ANSWER_MS, (status) => {
+        tell(status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]));
+      });
     },
-  );
-  const metrics = new GatewayMetrics({ homeMember, answerMs: MEMBER_ANSWER_MS }, gateway, registry);
+  });
+  const metrics = new GatewayMetrics({ homeMember, answerMs: NODE_ANSWER_MS }, gateway, registry);
   const named = (): string => dependencies.namedMetrics?.text() ?? "";
   const pages = new Map([
     ["/version", versionPage],
@@ -120,7 +115,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
   const rpcs = rpcRoutes(methods, {
     failed,
     meters,
-    limits,
+    bodyBytesMax: BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax,
     messageBytesMax,
     incomplete,
   });
@@ -147,4 +142,4 @@ const VERSIONS = utf8(
 );
 
 /** `/version`: the etcd versions that clients may assume. Each part must be a plain integer, because Patroni parses them. */
-export const versionPage: HttpHandler = (_request, response) => answerJson(response, 200, VERSIONS);
+const versionPage: HttpHandler = (_request, response) => answerJson(response, 200, VERSIONS);

@@ -1,7 +1,7 @@
 import { tokenOf } from "@quorate/tokens";
 import type { HttpRequest } from "@quorate/service";
 import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
-import type { FailureListener } from "../../call/status";
+import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequests, IncompleteRequest } from "../../middleware/limits/incomplete-requests";
 import type { CallContext } from "../../call/api-method";
@@ -11,7 +11,8 @@ import { addressOf } from "../../call/client-origin";
 export interface RouteDependencies {
   readonly failed: FailureListener;
   readonly meters: CallMeters;
-  readonly limits: BodyLimits;
+  /** The largest body, or the largest JSON object of a stream. */
+  readonly bodyBytesMax: number;
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
   readonly incomplete: IncompleteRequests;
@@ -40,11 +41,6 @@ export function contextOf({ headers, clientAddress, socket }: CallHead): CallCon
   return { timeoutMs, requireLeader, client: { protocol: "http", address }, traceparent, token, json };
 }
 
-export interface BodyLimits {
-  /** The largest body, in bytes. */
-  readonly bytesMax: number;
-}
-
 /** The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client has disconnected. */
 export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
 
@@ -57,7 +53,7 @@ const DISCARD_FACTOR = 4;
 /** Reads a whole body. `done` is called once. @param incomplete Limits the bodies that have arrived in part. */
 export function readBody(
   request: HttpRequest,
-  { bytesMax }: BodyLimits,
+  bytesMax: number,
   incomplete: IncompleteRequests,
   done: (result: BodyResult) => void,
 ): void {

@@ -1,9 +1,8 @@
 import { declaredRpcs, type DeclaredRpc } from "@quorate/wire";
 import { type HttpHandler, pageHandler, pathOf, type HttpResponse } from "@quorate/service";
 import { GrpcCode } from "@quorate/grpc";
-import { statusOf } from "../../call/status";
+import { statusOf, definite } from "../../call/request-failure";
 import type { ApiMethods } from "../../operations/methods";
-import { definite } from "../../call/request-failure";
 import { answerError, httpStatusOf } from "./answer";
 import type { RouteDependencies } from "./request";
 import { answerStreamError, streamRoute, type OpenStreams } from "./stream-route";

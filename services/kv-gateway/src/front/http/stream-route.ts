@@ -3,9 +3,8 @@ import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/service";
 import { messageFromJson, messageToJson, parseJson, rpcSchemaOf, type RpcSchema } from "@quorate/wire";
 import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
 import type { CallContext } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definite, type RequestFailure, statusOf } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
-import { statusOf } from "../../call/status";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { beginStream, httpStatusOf } from "./answer";
@@ -28,7 +27,7 @@ export function streamRoute(
   name: string,
   method: StreamMethod,
   openStreams: OpenStreams,
-  { failed, meters, limits, incomplete }: RouteDependencies,
+  { failed, meters, bodyBytesMax, incomplete }: RouteDependencies,
 ): HttpHandler {
   const schema = rpcSchemaOf(name);
   const meter = meters.ofRpc(name);
@@ -40,7 +39,7 @@ export function streamRoute(
     const stream = new HttpStream(request, response, {
       schema,
       meter,
-      bytesMax: limits.bytesMax,
+      bytesMax: bodyBytesMax,
       ended,
       incomplete,
     });

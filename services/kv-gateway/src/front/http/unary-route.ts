@@ -3,9 +3,8 @@ import { rpcSchemaOf } from "@quorate/wire";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definite, type RequestFailure, statusOf, type FailureListener } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
-import { statusOf, type FailureListener } from "../../call/status";
 import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
 import { contextOf, readBody, type RouteDependencies } from "./request";
@@ -18,17 +17,17 @@ import { contextOf, readBody, type RouteDependencies } from "./request";
 export function unaryRoute(
   name: string,
   method: ApiMethod,
-  { failed, meters, limits, messageBytesMax, incomplete }: RouteDependencies,
+  { failed, meters, bodyBytesMax, messageBytesMax, incomplete }: RouteDependencies,
 ): HttpHandler {
   const call = metered(jsonMethod(limited(method, messageBytesMax), rpcSchemaOf(name)), meters.ofRpc(name));
-  const tooLarge = `http: request body larger than max (${limits.bytesMax} bytes)`;
+  const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const refused = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
   return (request, response) => {
     const context = contextOf(request);
-    readBody(request, limits, incomplete, (body) => {
+    readBody(request, bodyBytesMax, incomplete, (body) => {
       const done = (outcome: CallOutcome): void => show(response, name, outcome, failed);
       if (body === "gone") return;
       if (body === "too-late") return answerTooLate(response);

@@ -1,7 +1,7 @@
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/wire";
 import { type ApiMethod, fail } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
-import { statusOf } from "../../call/status";
+import { statusOf } from "../../call/request-failure";
 
 /**
  * Answers `kv.batch`: many independent calls in one message. Each is validated, sent and answered like a single call. The answer to

@@ -15,8 +15,13 @@ import { QUORATE_VERSION } from "@quorate/service";
 import { tokenOf } from "@quorate/tokens";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { inboxOf } from "../../call/client-origin";
-import { definite, type RequestFailure } from "../../call/request-failure";
-import { unquotedText, statusOf, type FailureListener } from "../../call/status";
+import {
+  definite,
+  type RequestFailure,
+  unquotedText,
+  statusOf,
+  type FailureListener,
+} from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { retryAfter } from "../http/answer";
 import { jsonMethod } from "../../call/json-method";
@@ -203,10 +208,10 @@ const CONTENT_TYPES: Readonly<Record<string, ContentType>> = {
 };
 
 /** The supported types, for error texts. */
-export const CONTENT_TYPE_NAMES = Object.keys(CONTENT_TYPES).join(", ");
+const CONTENT_TYPE_NAMES = Object.keys(CONTENT_TYPES).join(", ");
 
 /** Returns the type in the headers. The default is protobuf; `undefined`: the type is not supported. */
-export function contentTypeOf(headers: Headers | undefined): ContentType | undefined {
+function contentTypeOf(headers: Headers | undefined): ContentType | undefined {
   const value = headerOf(headers, "content-type");
   if (value === undefined) return "protobuf";
   return CONTENT_TYPES[value.split(";", 1)[0]!.trim().toLowerCase()];

@@ -4,7 +4,7 @@ import type { AuditEntry } from "./audit-entry";
 import { entryMatcher, linePrefilter, type AuditQuery } from "./audit-query";
 
 /** The largest result of a search, in characters. */
-export const RESULT_CHARACTERS_MAX = 16 * 1024 * 1024;
+const RESULT_CHARACTERS_MAX = 16 * 1024 * 1024;
 const CHUNK_BYTES = 1024 * 1024;
 const LINE_FEED = 0x0a;
 

@@ -1,10 +1,10 @@
 import { DecodeError, headerRevisionOf } from "@quorate/wire";
 import { traceIdsOf } from "@quorate/service";
+import type { KeyRange } from "@quorate/mvcc";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
-import type { KeyRange } from "@quorate/mvcc";
 import type { AuditedRequest, AuditOutcome } from "./audit-entry";
 import type { AuditFilter } from "./audit-filter";
 import type { AuditLog } from "./audit-log";

@@ -5,12 +5,6 @@ import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
-export interface AuthViewOptions {
-  /** How often the users and roles are read. A gateway learns of a change by another gateway within this time. */
-  readonly refreshMs: number;
-  readonly requestTimeoutMs: number;
-}
-
 /** The users and roles at one moment. */
 export interface AuthSnapshot {
   readonly access: AccessControl;
@@ -33,6 +27,8 @@ const RECENT_MS = 250;
 /** How long a watch in a cluster without users waits for a majority. */
 const WITHOUT_USERS_MS = 1000;
 const RETRY_MS = 100;
+/** How often the users and roles are read. A gateway learns of a change by another gateway within this time. */
+const REFRESH_MS = 2000;
 
 /** The users and roles as this gateway knows them. Callers choose how fresh they must be. None of the ways takes "unknown" for "off". */
 export class AuthView {
@@ -48,7 +44,7 @@ export class AuthView {
   clusterId = 0n;
 
   constructor(
-    private readonly options: AuthViewOptions,
+    private readonly requestTimeoutMs: number,
     private readonly clock: Clock,
     private readonly linearizable: ActorRef<ReadCall>,
     private readonly serializable: ActorRef<ReadCall>,
@@ -74,7 +70,7 @@ export class AuthView {
   /** Answers with the last known users and roles, or those of any member. Enough for requests that members check again. */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
-    this.#read("serializable", this.options.requestTimeoutMs, done);
+    this.#read("serializable", this.requestTimeoutMs, done);
   }
 
   /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
@@ -85,7 +81,7 @@ export class AuthView {
 
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
   current(done: AuthCallback): void {
-    this.#read("linearizable", this.options.requestTimeoutMs, done);
+    this.#read("linearizable", this.requestTimeoutMs, done);
   }
 
   /** True if {@link access} has this version or a later one. */
@@ -135,17 +131,13 @@ export class AuthView {
       this.#isAsking = false;
       this.#ask();
     };
-    this.#read(
-      "linearizable",
-      this.#hasNoUsers ? WITHOUT_USERS_MS : this.options.requestTimeoutMs,
-      (result) => {
-        if (this.#isClosed) return;
-        const hasFailed = "code" in result;
-        this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
-        if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, askAgain);
-        else askAgain();
-      },
-    );
+    this.#read("linearizable", this.#hasNoUsers ? WITHOUT_USERS_MS : this.requestTimeoutMs, (result) => {
+      if (this.#isClosed) return;
+      const hasFailed = "code" in result;
+      this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
+      if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, askAgain);
+      else askAgain();
+    });
   }
 
   #release(waiters: readonly Waiter[]): void {
@@ -154,9 +146,9 @@ export class AuthView {
 
   #refreshLater(delayMs: number): void {
     if (this.#isClosed) return;
-    const { refreshMs, requestTimeoutMs } = this.options;
+
     this.#timer = this.clock.setTimer(delayMs, () =>
-      this.#read("serializable", requestTimeoutMs, () => this.#refreshLater(refreshMs)),
+      this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_MS)),
     );
   }
 

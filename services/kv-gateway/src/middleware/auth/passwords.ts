@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { FairQueue } from "./fair-queue";
 import type { User } from "@quorate/auth";
+import { FairQueue } from "./fair-queue";
 
 export interface PasswordTask {
   readonly password: string;

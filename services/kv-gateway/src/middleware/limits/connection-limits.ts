@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
+import { readFileSync } from "node:fs";
 import { systemClock, type Clock, type Instant } from "@quorate/base";
 import type { LimitListener } from "./limit-counters";
-import { readFileSync } from "node:fs";
 
 export interface ConnectionLimitsOptions {
   /** The most connections at once. */

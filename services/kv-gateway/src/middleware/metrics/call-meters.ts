@@ -9,7 +9,7 @@ import { rpcSchemaOf, type RpcSchema } from "@quorate/wire";
 import type { Clock, Instant } from "@quorate/base";
 import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
 import type { ApiMethod } from "../../call/api-method";
-import { statusOf } from "../../call/status";
+import { statusOf } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";
 
 /** The names of go-grpc-prometheus, which etcd's dashboards and alerts use. */

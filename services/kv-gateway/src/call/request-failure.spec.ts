@@ -1,5 +1,4 @@
-import type { FailureCode } from "./request-failure";
-import { grpcStatusOf, statusOf } from "./status";
+import { type FailureCode, grpcStatusOf, statusOf } from "./request-failure";
 
 /** The texts that clients compare, with etcd's codes. */
 const TEXTS: readonly [FailureCode, number, string][] = [

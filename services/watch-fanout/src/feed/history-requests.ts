@@ -1,0 +1,61 @@
+import { type Transport, type RequestOptions, lastingPayload } from "@quorate/transport";
+import type { Timer, Clock } from "@quorate/base";
+import {
+  type Subjects,
+  type HistoryRequest,
+  type HistoryResponse,
+  encodeHistoryRequest,
+  tryDecode,
+  decodeHistoryResponse,
+} from "@quorate/wire";
+import type { MemberId } from "./node-directory";
+
+/** The pause after a failed read, or one without events because the node lags. */
+const RETRY_MS = 100;
+
+/** Reads the history of nodes, one request at a time, with pauses. */
+export class HistoryRequests {
+  #isReading = false;
+  #pause: Timer | undefined;
+  #closed = false;
+
+  constructor(
+    private readonly transport: Transport,
+    private readonly subjects: Subjects,
+    private readonly clock: Clock,
+    /** Called at the end of a pause. */
+    private readonly resume: () => void,
+  ) {}
+
+  get isReady(): boolean {
+    return !this.#isReading && this.#pause === undefined && !this.#closed;
+  }
+
+  /** @param done Gets `undefined` if no readable answer came. It isn't called after {@link close}. */
+  send(
+    member: MemberId,
+    request: HistoryRequest,
+    options: RequestOptions,
+    done: (answer: HistoryResponse | undefined) => void,
+  ): void {
+    this.#isReading = true;
+    const subject = this.subjects.node(member, "history");
+    this.transport.request(subject, encodeHistoryRequest(request), options, (result) => {
+      this.#isReading = false;
+      if (this.#closed) return;
+      done(result.kind === "answer" ? tryDecode(decodeHistoryResponse, lastingPayload(result)) : undefined);
+    });
+  }
+
+  pause(): void {
+    this.#pause = this.clock.setTimer(RETRY_MS, () => {
+      this.#pause = undefined;
+      this.resume();
+    });
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#pause?.cancel();
+  }
+}
