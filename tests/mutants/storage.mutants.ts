@@ -53,7 +53,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: "snapshot-switch-not-atomic",
     breaks: "a snapshot replaces the state only if the log begins after it",
-    file: "libs/storage/src/memory-snapshot-storage.ts",
+    file: "libs/storage/testing/memory-snapshot-storage.ts",
     find: "if (place.sealed?.index === compacted) place.disk = place.sealed.disk;",
     replace: "if (place.sealed !== undefined) place.disk = place.sealed.disk;",
     suites: ["simulation", "unit:storage"],
@@ -61,7 +61,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: "snapshot-switch-forgotten",
     breaks: "a snapshot becomes the state once the log begins after it, also after a crash in between",
-    file: "libs/storage/src/memory-snapshot-storage.ts",
+    file: "libs/storage/testing/memory-snapshot-storage.ts",
     find: "if (place.sealed?.index === compacted) place.disk = place.sealed.disk;",
     replace: "",
     suites: ["simulation", "unit:storage"],

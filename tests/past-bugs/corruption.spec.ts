@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { Command, CommittedEntry } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import {
   decodeMaintenanceRequest,
   encodeNodeAnswer,

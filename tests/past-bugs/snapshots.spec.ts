@@ -1,6 +1,6 @@
 import type { Configuration, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import { MemorySnapshotStorage, MemoryStatePlace } from "@quorate/storage";
+import { MemorySnapshotStorage, MemoryStatePlace } from "../../libs/storage/testing/memory-snapshot-storage";
 import { logOf } from "../../libs/raft/testing/log-fixtures";
 import { at, LoneMember, member, term } from "../../libs/raft/testing/lone-member";
 import { linesWith, RaftScene } from "./raft-scene";

@@ -1,15 +1,9 @@
 import { copyOf, VirtualTime } from "@quorate/base";
 import type { Configuration, Entry, LogIndex, MemberId } from "@quorate/raft";
 import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
-import {
-  MemoryAnchorDisk,
-  MemoryKeyValueStore,
-  MemoryLogDisk,
-  MemoryLogStorage,
-  StorageWriteError,
-  type LogStorage,
-  SlottedAnchor,
-} from "@quorate/storage";
+import { MemoryAnchorDisk } from "../../libs/storage/testing/memory-anchor";
+import { MemoryKeyValueStore, StorageWriteError, type LogStorage, SlottedAnchor } from "@quorate/storage";
+import { MemoryLogDisk, MemoryLogStorage } from "../../libs/storage/testing/memory-log-storage";
 import { logOf } from "../../libs/raft/testing/log-fixtures";
 import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
 import type { LogWriterReport } from "../../services/raft-node/src/messages/log-writer-messages";

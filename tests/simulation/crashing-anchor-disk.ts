@@ -1,4 +1,5 @@
-import { MemoryAnchorDisk, SlottedAnchor } from "@quorate/storage";
+import { MemoryAnchorDisk } from "../../libs/storage/testing/memory-anchor";
+import { SlottedAnchor } from "@quorate/storage";
 import type { Boundary } from "./schedule";
 
 /** The disk of an anchor. The process may end before a write, or in the middle of it. */

@@ -1,5 +1,6 @@
 import { randomPick } from "@quorate/base";
-import type { MemoryNetworkOptions, NetworkFaults } from "@quorate/transport";
+import type { MemoryNetworkOptions } from "../../libs/transport/testing/memory-network";
+import type { NetworkFaults } from "../../libs/transport/testing/network-faults";
 import { hasOneReceiver, isReplySubject } from "@quorate/wire";
 import { streamOf } from "./streams";
 

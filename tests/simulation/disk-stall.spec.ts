@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { isOk, mayChange } from "../checkers/history";
 import { SimulatedClient } from "./simulated-client";

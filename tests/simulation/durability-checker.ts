@@ -1,6 +1,6 @@
 import type { ActorRef } from "@quorate/base";
 import type { Entry, EntryId, HardState, LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import type { MemoryLogDisk } from "@quorate/storage";
+import type { MemoryLogDisk } from "../../libs/storage/testing/memory-log-storage";
 import { decodePeerEnvelope } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";

@@ -1,6 +1,6 @@
 import { randomInteger, seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { checkDurable } from "../checkers/durability";
 import type { Version } from "../checkers/history";

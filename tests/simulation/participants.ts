@@ -1,5 +1,5 @@
 import type { Prng, VirtualTime } from "@quorate/base";
-import type { MemoryNetwork } from "@quorate/transport";
+import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import { foreignClusterOf } from "./faults/foreign-cluster";

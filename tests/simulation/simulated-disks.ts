@@ -1,15 +1,9 @@
 import { randomInteger, type Prng } from "@quorate/base";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import {
-  MemoryDisk,
-  MemoryLogDisk,
-  MemoryLogStorage,
-  MemorySnapshotStorage,
-  MemoryStatePlace,
-  type LogStorage,
-  SlottedAnchor,
-} from "@quorate/storage";
+import { MemoryDisk, type LogStorage, SlottedAnchor } from "@quorate/storage";
+import { MemoryLogDisk, MemoryLogStorage } from "../../libs/storage/testing/memory-log-storage";
+import { MemorySnapshotStorage, MemoryStatePlace } from "../../libs/storage/testing/memory-snapshot-storage";
 import type { Boundary, Disk } from "./schedule";
 import { MemoryHoldMarks } from "../../services/raft-node/src/apply/hold-mark";
 import type { SimulatedMemberOptions } from "./simulated-member-options";

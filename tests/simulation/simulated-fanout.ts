@@ -1,7 +1,7 @@
 import type { Prng, VirtualTime } from "@quorate/base";
 import { newTokenProvider } from "@quorate/tokens";
 import { NO_TRACER } from "@quorate/service";
-import type { MemoryNetwork } from "@quorate/transport";
+import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { SourceId } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 import { Fanout } from "../../services/watch-fanout/src/fanout";

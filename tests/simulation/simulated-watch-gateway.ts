@@ -1,7 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
 import type { Prng, VirtualTime } from "@quorate/base";
 import { NO_TRACER } from "@quorate/service";
-import type { MemoryNetwork } from "@quorate/transport";
+import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../services/kv-gateway/src/routing/leader-tracker";
 import { NodeQueries } from "../../services/kv-gateway/src/routing/node-queries";

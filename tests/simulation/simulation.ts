@@ -1,6 +1,6 @@
 import { maxOf, type Prng, randomInteger, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { etcdserverpb } from "@quorate/wire";
 import { isOk, mayChange, type Operation } from "../checkers/history";
 import { checkLeases, type LeaseFacts } from "../checkers/leases";

@@ -1,6 +1,6 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { etcdserverpb, parseClusterName, Subjects, type RawCommand } from "@quorate/wire";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import { SimulatedGateway } from "./simulated-gateway";

@@ -1,5 +1,6 @@
 import { copyOf, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
-import { MemoryNetwork, type InboundMessage, type Transport } from "@quorate/transport";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
+import type { InboundMessage, Transport } from "@quorate/transport";
 import {
   decodeBatchRequest,
   decodeMessage,

@@ -1,5 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import type { Informer, InformerOptions } from "../src/informer/informer";
 import type { InformerEvent } from "../src/informer/informer-event";

@@ -1,5 +1,5 @@
 import { type Clock, seededPrng, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { QuorateClient } from "../src/quorate-client";
 import { MemoryCluster } from "./memory-cluster";

@@ -1,6 +1,7 @@
 import { binaryString, copyOf, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { InboundMessage, MemoryNetwork } from "@quorate/transport";
+import type { InboundMessage } from "@quorate/transport";
+import type { MemoryNetwork } from "../../transport/testing/memory-network";
 import type { HistoryChunk, HistoryQuery, WatchEvent as HubEvent } from "@quorate/watch";
 import {
   decodeBatchRequest,

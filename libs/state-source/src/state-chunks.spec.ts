@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
 import {
   chainChunk,
   decodeBackupRequest,

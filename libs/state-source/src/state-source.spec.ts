@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
 import {
   chainChunk,
   decodeBackupRequest,

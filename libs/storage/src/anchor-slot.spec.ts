@@ -1,7 +1,7 @@
 import { copyOf, crc32c, writeUint32 } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { ANCHOR_SLOT_BYTES, decodeAnchorSlot, encodeAnchorSlot } from "./anchor-slot";
-import { MemoryAnchorDisk } from "./memory-anchor";
+import { MemoryAnchorDisk } from "../testing/memory-anchor";
 import { SlottedAnchor } from "./slotted-anchor";
 
 const record = {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NO_AUTH } from "@quorate/auth";
 import { seededPrng, textOf, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { createSigner } from "fast-jwt";
 import { JwtTokens, jwtSettingsOf } from "./jwt-tokens";

@@ -1,5 +1,5 @@
 import { VirtualTime, seededPrng } from "@quorate/base";
-import { MemoryNetwork } from "./memory/memory-network";
+import { MemoryNetwork } from "../testing/memory-network";
 import { TAKES_PARTS, takesParts } from "./headers";
 
 const ID = "Z7UB2V5ZSRN2CMWHD1NJ0X";

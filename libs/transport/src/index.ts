@@ -7,8 +7,6 @@ export type * from "./direct/peer-channels";
 export * from "./errors";
 export * from "./core/fragment";
 export { headerOf, serviceErrorHeaders, serviceErrorOf, TAKES_PARTS, takesParts } from "./headers";
-export * from "./memory/memory-network";
-export * from "./memory/network-faults";
 export * from "./process-exchange";
 export * from "./core/reassembler";
 export * from "./subject";

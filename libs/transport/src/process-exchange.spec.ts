@@ -1,7 +1,7 @@
 import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
 import { transportContract } from "../testing/transport.contract";
 import { lastingPayload, type RequestResult, type Transport } from "./transport";
-import { MemoryNetwork } from "./memory/memory-network";
+import { MemoryNetwork } from "../testing/memory-network";
 import { ProcessExchange } from "./process-exchange";
 
 transportContract("the in-memory network, all clients in one process", () => {

@@ -3,7 +3,7 @@ import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quor
 import { BackupRepository, BlobStoreError, type Manifest } from "@quorate/backup";
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
 import { MetricRegistry, SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";
 import { BackupAgent, type AgentOptions } from "./agent";
 import type { AgentStatus, BackupNotice } from "./agent-status";

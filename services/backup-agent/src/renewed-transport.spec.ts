@@ -1,7 +1,8 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork, NotConnectedError, type RequestResult, type Transport } from "@quorate/transport";
+import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import { NotConnectedError, type RequestResult, type Transport } from "@quorate/transport";
 import { RenewedTransport } from "./renewed-transport";
 
 const RECONNECT_MS = 3000;

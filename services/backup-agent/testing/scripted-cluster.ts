@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, utf8, writeUint64, type Clock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import type { MemoryNetwork, Transport } from "@quorate/transport";
+import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import type { Transport } from "@quorate/transport";
 import {
   chainChunk,
   decodeBackupRequest,

@@ -1,5 +1,6 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
-import { MemoryNetwork, type Transport } from "@quorate/transport";
+import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import type { Transport } from "@quorate/transport";
 import { etcdserverpb, parseClusterName, Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../src/routing/leader-tracker";
 import type { MemberId } from "../src/routing/leader-view";

@@ -14,16 +14,12 @@ import {
   type StateColumn,
   type StateMachineOptions,
 } from "@quorate/state-machine";
+import { LOG_COLUMNS, LOG_FORMAT, MemoryKeyValueStore, type MemoryDisk } from "@quorate/storage";
+import { MemoryLogDisk, MemoryLogStorage } from "../../../libs/storage/testing/memory-log-storage";
 import {
-  LOG_COLUMNS,
-  LOG_FORMAT,
-  MemoryKeyValueStore,
-  MemoryLogDisk,
-  MemoryLogStorage,
   MemorySnapshotStorage,
   MemoryStatePlace,
-  type MemoryDisk,
-} from "@quorate/storage";
+} from "../../../libs/storage/testing/memory-snapshot-storage";
 import { decodeSnapshotChunk, decodeSnapshotRows } from "@quorate/wire";
 import { FORMATS } from "./formats";
 import { AppliedState } from "./disk/applied-state";

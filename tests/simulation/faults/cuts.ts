@@ -1,4 +1,4 @@
-import type { FaultPlan } from "@quorate/transport";
+import type { FaultPlan } from "../../../libs/transport/testing/network-faults";
 
 /** Cuts either the messages in one direction, or the broker's knowledge of subscriptions there. */
 export type CutPlan = Pick<FaultPlan, "cutOneWay" | "mendOneWay">;

@@ -1,5 +1,5 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { between, Cuts } from "./cuts";
 import { SimulatedBrokers } from "./simulated-brokers";
 

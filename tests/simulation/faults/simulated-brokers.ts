@@ -1,5 +1,5 @@
 import type { VirtualTime } from "@quorate/base";
-import type { MemoryNetwork } from "@quorate/transport";
+import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { between, Cuts, type Direction } from "./cuts";
 
 const BROKERS = 3;

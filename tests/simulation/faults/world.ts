@@ -1,5 +1,5 @@
 import type { VirtualTime } from "@quorate/base";
-import type { MemoryNetwork } from "@quorate/transport";
+import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { FaultKind, FaultOf, Victim } from "../schedule";
 import type { SimulatedMember } from "../simulated-member";
 import type { SimulatedOperator } from "../simulated-operator";

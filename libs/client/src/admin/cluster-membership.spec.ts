@@ -1,5 +1,5 @@
 import { copyOf, seededPrng, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { etcdserverpb, parseClusterName, Subjects, type ApiService } from "@quorate/wire";
 import { QuorateClient } from "../quorate-client";
 

@@ -1,6 +1,6 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import type { StreamId } from "@quorate/watch";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { KeySpace } from "../kv/key-space";

@@ -1,5 +1,6 @@
 import { copyOf, seededPrng, VirtualTime } from "@quorate/base";
-import { MemoryNetwork, type InboundMessage } from "@quorate/transport";
+import { MemoryNetwork } from "../../../transport/testing/memory-network";
+import type { InboundMessage } from "@quorate/transport";
 import {
   decodeBatchRequest,
   encodeBatchResponse,

@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";

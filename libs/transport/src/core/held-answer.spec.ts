@@ -1,7 +1,7 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { MessageTooLargeError } from "../errors";
-import { MemoryNetwork } from "../memory/memory-network";
-import type { NetworkFaults } from "../memory/network-faults";
+import { MemoryNetwork } from "../../testing/memory-network";
+import type { NetworkFaults } from "../../testing/network-faults";
 import type { RequestResult } from "../transport";
 
 const MESSAGE_BYTES_MAX = 10_000;

@@ -1,10 +1,10 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { LinkMessage } from "../broker-link";
-import { LentBuffer } from "../memory/lane";
-import { MemoryNetwork } from "../memory/memory-network";
-import { FaultPlan } from "../memory/network-faults";
+import { LentBuffer } from "../../testing/lane";
+import { MemoryNetwork } from "../../testing/memory-network";
+import { FaultPlan } from "../../testing/network-faults";
 import type { RequestResult, Transport } from "../transport";
-import { MemoryChannels } from "../memory/memory-channels";
+import { MemoryChannels } from "../../testing/memory-channels";
 import { DirectConnections } from "./direct-connections";
 import { GREETING_HEADER } from "./greeting";
 

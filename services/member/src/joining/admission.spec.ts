@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Member } from "@quorate/client";
 import { Founders } from "@quorate/raft-node";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { admitFounder, admitJoining, type Admission } from "./admission";
 import { foundedClusterId, foundersOf } from "../folder/member-ids";

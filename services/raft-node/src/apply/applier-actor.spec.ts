@@ -5,11 +5,13 @@ import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
   type MemoryDisk,
   MemoryKeyValueStore,
-  MemorySnapshotStorage,
-  MemoryStatePlace,
   StorageCorruptionError,
   type KeyValueStore,
 } from "@quorate/storage";
+import {
+  MemorySnapshotStorage,
+  MemoryStatePlace,
+} from "../../../../libs/storage/testing/memory-snapshot-storage";
 import {
   decodeFeedBatch,
   decodeHistoryResponse,

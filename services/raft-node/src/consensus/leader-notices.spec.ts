@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeLeaderNotice,
   parseClusterName,

@@ -1,7 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   encodePeerEnvelope,
   parseClusterName,

@@ -9,7 +9,9 @@ import {
   type Term,
 } from "@quorate/raft";
 import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
-import { MemoryAnchorDisk, MemoryLogDisk, MemoryLogStorage, SlottedAnchor } from "@quorate/storage";
+import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
+import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
+import { SlottedAnchor } from "@quorate/storage";
 import { decodeCommandBatch, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
 import { AnchorKeeper } from "../log/anchor-keeper";
 import { LogWriterActor } from "../log/log-writer-actor";

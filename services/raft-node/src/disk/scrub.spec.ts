@@ -1,13 +1,8 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { crcChainHash, type Entry, type LogIndex, type MemberId, type Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import {
-  MemoryKeyValueStore,
-  MemoryLogDisk,
-  MemoryLogStorage,
-  StorageCorruptionError,
-  type LogStorage,
-} from "@quorate/storage";
+import { MemoryKeyValueStore, StorageCorruptionError, type LogStorage } from "@quorate/storage";
+import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { LogPass, Scrub, type ScrubPass, StatePass } from "./scrub";
 import type { ScrubReport } from "../messages/log-writer-messages";
 

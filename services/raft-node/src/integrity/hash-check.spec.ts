@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId, Role } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeMaintenanceRequest,
   encodeNodeAnswer,

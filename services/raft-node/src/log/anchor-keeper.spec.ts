@@ -1,13 +1,8 @@
 import { VirtualTime } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
-import {
-  MemoryAnchorDisk,
-  MemoryLogDisk,
-  MemoryLogStorage,
-  type AnchorRecord,
-  type LogWrite,
-  SlottedAnchor,
-} from "@quorate/storage";
+import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
+import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
+import { type AnchorRecord, type LogWrite, SlottedAnchor } from "@quorate/storage";
 import { AnchorKeeper } from "./anchor-keeper";
 
 const SELF = 0xa1n as MemberId;

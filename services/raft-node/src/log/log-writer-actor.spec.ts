@@ -1,14 +1,8 @@
 import { VirtualTime } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
-import {
-  MemoryAnchorDisk,
-  MemoryLogDisk,
-  MemoryLogStorage,
-  StorageWriteError,
-  type LogStorage,
-  type LogWrite,
-  SlottedAnchor,
-} from "@quorate/storage";
+import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
+import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
+import { StorageWriteError, type LogStorage, type LogWrite, SlottedAnchor } from "@quorate/storage";
 import { AnchorKeeper } from "./anchor-keeper";
 import { LogWriterActor } from "./log-writer-actor";
 import type { LogWriterBegun, LogWriterReport } from "../messages/log-writer-messages";

@@ -1,7 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { UNFOUNDED, type Membership } from "@quorate/state-machine";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeMembershipOrder,
   parseClusterName,

@@ -1,7 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { RoundTrips } from "./round-trips";
 

@@ -1,7 +1,7 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeNodeAnswer,
   encodeCommandBatch,

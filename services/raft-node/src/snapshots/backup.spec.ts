@@ -2,8 +2,11 @@ import type { AuthCommand } from "@quorate/auth";
 import { readUint64, seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import { MemorySnapshotStorage, MemoryStatePlace } from "@quorate/storage";
-import { MemoryNetwork } from "@quorate/transport";
+import {
+  MemorySnapshotStorage,
+  MemoryStatePlace,
+} from "../../../../libs/storage/testing/memory-snapshot-storage";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeCommandBatch,
   decodeSnapshotChunk,

@@ -1,9 +1,12 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
-import { MemorySnapshotStorage, MemoryStatePlace } from "@quorate/storage";
+import {
+  MemorySnapshotStorage,
+  MemoryStatePlace,
+} from "../../../../libs/storage/testing/memory-snapshot-storage";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeSnapshotChunk,
   encodeSnapshotChunk,

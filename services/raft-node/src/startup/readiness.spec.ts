@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { encodeNodeStatus, parseClusterName, Subjects, type NodeStatus } from "@quorate/wire";
 import { nodeReadiness } from "./readiness";
 

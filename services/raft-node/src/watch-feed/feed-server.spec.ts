@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
 import type { MemberId, Term } from "@quorate/raft";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeFeedBatch,
   decodeHistoryResponse,

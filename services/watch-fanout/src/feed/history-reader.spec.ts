@@ -1,6 +1,6 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE, type Event, type Revision } from "@quorate/mvcc";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { EventPosition, HistoryQuery } from "@quorate/watch";
 import {
   decodeHistoryRequest,

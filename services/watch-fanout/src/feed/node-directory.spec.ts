@@ -1,5 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { encodeLeaderNotice, parseClusterName, Subjects, type LeaderNotice } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 

@@ -1,6 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { SourceId } from "@quorate/watch";
 import { encodePublisherElectionAnswer, parseClusterName, Subjects } from "@quorate/wire";
 import type { PublisherElectionMessage } from "./event-publisher";

@@ -1,6 +1,7 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { AuditMessage } from "@quorate/kv-gateway";
-import { MemoryNetwork, type Transport } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../../libs/transport/testing/memory-network";
+import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import type { FoundEntries } from "./sources";
 import { gatewaySource } from "./gateway-source";

@@ -1,6 +1,7 @@
 import { crcChainHash, Raft, RAFT_DEFAULTS, type LogIndex, type MemberId, type Term } from "@quorate/raft";
 import type { AppliedPosition } from "@quorate/state-machine";
-import { MemoryLogDisk, MemoryLogStorage, type LogIdentity } from "@quorate/storage";
+import { MemoryLogDisk, MemoryLogStorage } from "../../../../../libs/storage/testing/memory-log-storage";
+import type { LogIdentity } from "@quorate/storage";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { seededPrng } from "@quorate/base";
 import { survivorEntries } from "../../../testing/survivor-entries";

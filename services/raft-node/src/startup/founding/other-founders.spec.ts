@@ -5,7 +5,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import { UNFOUNDED } from "@quorate/state-machine";
 import { SILENT_LOGGER, type Logger } from "@quorate/service";
-import { MemoryNetwork } from "@quorate/transport";
+import { MemoryNetwork } from "../../../../../libs/transport/testing/memory-network";
 import { encodeLeaderNotice, parseClusterName, Subjects, type NodeStatus } from "@quorate/wire";
 import { encodeAnswer } from "./founder-answer";
 import { OtherFounders, type FoundData } from "./other-founders";

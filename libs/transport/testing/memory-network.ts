@@ -7,10 +7,10 @@ import {
   type Prng,
   type Scheduler,
 } from "@quorate/base";
-import type { BrokerLink, ShortWay } from "../broker-link";
-import { DirectLink, type DirectLinkOptions } from "../direct/direct-link";
-import type { Transport } from "../transport";
-import { TransportCore, type TransportCoreOptions } from "../core/transport-core";
+import type { BrokerLink, ShortWay } from "../src/broker-link";
+import { DirectLink, type DirectLinkOptions } from "../src/direct/direct-link";
+import type { Transport } from "../src/transport";
+import { TransportCore, type TransportCoreOptions } from "../src/core/transport-core";
 import { Lane, LentBuffer } from "./lane";
 import { MemoryLink, type RoutedMessage, type MemoryBroker } from "./memory-link";
 import { MemoryChannels } from "./memory-channels";

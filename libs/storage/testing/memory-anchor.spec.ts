@@ -1,6 +1,6 @@
 import { anchorContract } from "../testing/anchor.contract";
-import { MemoryAnchorDisk } from "./memory-anchor";
-import { SlottedAnchor } from "./slotted-anchor";
+import { MemoryAnchorDisk } from "../testing/memory-anchor";
+import { SlottedAnchor } from "../src/slotted-anchor";
 
 anchorContract("MemoryAnchor", async () => {
   const disk = new MemoryAnchorDisk();

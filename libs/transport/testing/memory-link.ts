@@ -1,7 +1,7 @@
 import { copyOf, type Clock, type Scheduler } from "@quorate/base";
-import type { BrokerLink, LinkReceiver, LinkServiceDefinition, LinkServiceHandle } from "../broker-link";
-import { NotConnectedError, TransportClosedError } from "../errors";
-import type { Headers, Subscription, TransportStatus } from "../transport";
+import type { BrokerLink, LinkReceiver, LinkServiceDefinition, LinkServiceHandle } from "../src/broker-link";
+import { NotConnectedError, TransportClosedError } from "../src/errors";
+import type { Headers, Subscription, TransportStatus } from "../src/transport";
 import type { SubscriptionTable, TableEntry } from "./subscription-table";
 
 export interface RoutedMessage {

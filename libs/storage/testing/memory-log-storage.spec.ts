@@ -1,10 +1,10 @@
 import { utf8 } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
-import { ENTRY_COLUMNS } from "./entry-columns";
-import { identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "./log-rows";
+import { ENTRY_COLUMNS } from "../src/entry-columns";
+import { identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
 import { logStorageContract } from "../testing/log-storage.contract";
-import { MemoryKeyValueStore } from "./memory-key-value-store";
-import { MemoryLogDisk, MemoryLogStorage } from "./memory-log-storage";
+import { MemoryKeyValueStore } from "../src/memory-key-value-store";
+import { MemoryLogDisk, MemoryLogStorage } from "../testing/memory-log-storage";
 
 const foundation = {
   identity: { clusterId: 1n, clusterName: "c", memberId: 1n as MemberId, memberName: "m", directoryId: "d" },

@@ -1,6 +1,6 @@
 import { copyOf } from "@quorate/base";
-import type { AnchorMedium } from "./slotted-anchor";
-import { ANCHOR_SLOT_BYTES } from "./anchor-slot";
+import type { AnchorMedium } from "../src/slotted-anchor";
+import { ANCHOR_SLOT_BYTES } from "../src/anchor-slot";
 
 /** The slots of an anchor in memory. They survive every crash. */
 export class MemoryAnchorDisk implements AnchorMedium {

@@ -5,8 +5,8 @@ import {
   type KeyValueLogStorageOptions,
   type LogExpectation,
   type LogFoundation,
-} from "./key-value-log-storage";
-import { ENTRY_COLUMNS } from "./entry-columns";
+} from "../src/key-value-log-storage";
+import { ENTRY_COLUMNS } from "../src/entry-columns";
 import {
   entryKey,
   entryOf,
@@ -15,10 +15,10 @@ import {
   META_KEYS,
   numbersOf,
   type LogColumn,
-} from "./log-rows";
-import type { LogStorage } from "./log-storage";
-import { MemoryDisk, type MemoryDiskOptions } from "./memory-disk";
-import { MemoryKeyValueStore } from "./memory-key-value-store";
+} from "../src/log-rows";
+import type { LogStorage } from "../src/log-storage";
+import { MemoryDisk, type MemoryDiskOptions } from "../src/memory-disk";
+import { MemoryKeyValueStore } from "../src/memory-key-value-store";
 
 /** The disk of a {@link MemoryLogStorage}. Open it again to restart the member. */
 export class MemoryLogDisk extends MemoryDisk<LogColumn> {

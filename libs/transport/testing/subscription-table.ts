@@ -1,6 +1,6 @@
 import { randomPick, type Prng } from "@quorate/base";
-import type { LinkReceiver } from "../broker-link";
-import { hasWildcard, subjectMatches } from "../subject";
+import type { LinkReceiver } from "../src/broker-link";
+import { hasWildcard, subjectMatches } from "../src/subject";
 
 export interface TableEntry<C> {
   readonly client: C;

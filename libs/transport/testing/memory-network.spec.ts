@@ -1,7 +1,7 @@
 import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork, type MemoryNetworkOptions } from "./memory-network";
-import type { RequestResult } from "../transport";
-import { transportContract } from "../../testing/transport.contract";
+import type { RequestResult } from "../src/transport";
+import { transportContract } from "./transport.contract";
 
 for (const faults of [{}, { delayMs: { min: 0, max: 2 } }]) {
   transportContract(`the in-memory network with faults ${JSON.stringify(faults)}`, () => {

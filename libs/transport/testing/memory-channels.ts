@@ -1,7 +1,7 @@
 import { copyOf, randomChance, randomInteger, type Clock, type Prng, type Scheduler } from "@quorate/base";
-import type { LinkReceiver } from "../broker-link";
-import type { Headers } from "../transport";
-import type { ChannelSecret, PeerChannel, PeerChannels } from "../direct/peer-channels";
+import type { LinkReceiver } from "../src/broker-link";
+import type { Headers } from "../src/transport";
+import type { ChannelSecret, PeerChannel, PeerChannels } from "../src/direct/peer-channels";
 import { Lane, type LentBuffer } from "./lane";
 import type { FaultPlan } from "./network-faults";
 

@@ -1,8 +1,8 @@
 import { invariant } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
-import { MemoryDisk } from "./memory-disk";
-import { MemoryKeyValueStore } from "./memory-key-value-store";
-import type { SnapshotStorage } from "./snapshot-storage";
+import { MemoryDisk } from "../src/memory-disk";
+import { MemoryKeyValueStore } from "../src/memory-key-value-store";
+import type { SnapshotStorage } from "../src/snapshot-storage";
 
 /** The durable data of a {@link MemorySnapshotStorage}. Open it again to restart the member. */
 export class MemoryStatePlace<Column extends string> {

@@ -1,4 +1,4 @@
-import { MemorySnapshotStorage, MemoryStatePlace } from "./memory-snapshot-storage";
+import { MemorySnapshotStorage, MemoryStatePlace } from "../testing/memory-snapshot-storage";
 import { snapshotStorageContract } from "../testing/snapshot-storage.contract";
 
 snapshotStorageContract("MemorySnapshotStorage", async () => {
