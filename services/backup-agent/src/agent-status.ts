@@ -1,4 +1,5 @@
 import type { BackupKind, BackupRecord } from "@quorate/backup";
+import type { AgentAnnouncement } from "./actors/agent-election";
 
 /** A backup as messages and the command line show it. */
 export interface BackupSummary {
@@ -14,8 +15,8 @@ export interface BackupSummary {
 
 /** The answer to `quorate.<cluster>.backup.status`. Times are milliseconds since 1970. */
 export interface AgentStatus {
-  readonly active: { readonly id: string; readonly name: string; readonly startedAt: number };
-  readonly standby: readonly { readonly id: string; readonly name: string; readonly startedAt: number }[];
+  readonly active: AgentAnnouncement;
+  readonly standby: readonly AgentAnnouncement[];
   /** The store of the backups, without credentials. */
   readonly target: string;
   readonly running: string | undefined;
@@ -23,11 +24,7 @@ export interface AgentStatus {
   readonly lastSuccessAt: number | undefined;
   readonly lastFailure: { readonly at: number; readonly reason: string } | undefined;
   readonly last: BackupSummary | undefined;
-  readonly next: {
-    readonly full: number | undefined;
-    readonly incremental: number | undefined;
-    readonly verify: number | undefined;
-  };
+  readonly next: Readonly<Record<BackupKind | "verify", number | undefined>>;
 }
 
 /** The messages that answer `quorate.<cluster>.backup.now`: any number of `progress`, then one of the others. */

@@ -7,8 +7,7 @@ import {
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer } from "@quorate/base";
 import type { BackupFacts } from "@quorate/inspection";
-import { QUORATE_VERSION, type Logger, type MetricRegistry } from "@quorate/service";
-import { StateSource } from "@quorate/state-source";
+import type { Logger, MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeStatusRequest, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
@@ -57,9 +56,6 @@ const MARK_MS = 1000;
 const STANDSTILL_MS = 60 * 60 * 1000;
 const RETRY_MS = 60_000;
 const STORE_RETRY_MS = 10_000;
-const ATTEMPTS_MAX = 3;
-/** Two days of incremental backups, at one every five minutes. */
-const CHAIN_MAX = 600;
 
 /** Backs up a cluster while it is the active agent. */
 export class BackupAgent {
@@ -88,20 +84,12 @@ export class BackupAgent {
     const self = { id: drawHex(8), name: options.name, startedAt: this.#startedAt };
     this.#self = self;
     this.#election = new AgentElection({ self, intervalMs: ANNOUNCE_MS }, dependencies);
-    this.#source = new MemberSource({
-      states: new StateSource({ clusterId: undefined, bytesPerSecondMax }, dependencies),
-    });
+    this.#source = new MemberSource(bytesPerSecondMax, dependencies);
     const repository = new BackupRepository({ cluster, key }, { store });
     const catalog = new BackupCatalog({ repository });
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
     const run = new BackupRun(
-      {
-        cluster,
-        keyId: key?.id,
-        version: QUORATE_VERSION,
-        attemptsMax: ATTEMPTS_MAX,
-        chainMax: CHAIN_MAX,
-      },
+      { cluster, keyId: key?.id },
       {
         ...{ repository, catalog, clock, wall, logger, source: this.#source },
         drawName: () => drawHex(4),

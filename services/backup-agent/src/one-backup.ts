@@ -8,8 +8,7 @@ import {
   type BlobStore,
   type RepositoryProgress,
 } from "@quorate/backup";
-import { StateSource } from "@quorate/state-source";
-import { QUORATE_VERSION, type Logger } from "@quorate/service";
+import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";
@@ -35,16 +34,11 @@ export async function makeBackup(
   const subjects = new Subjects(parseClusterName(cluster));
   const repository = new BackupRepository({ cluster, key }, { store });
   const run = new BackupRun(
-    { cluster, keyId: key?.id, version: QUORATE_VERSION, attemptsMax: 3, chainMax: 600 },
+    { cluster, keyId: key?.id },
     {
       repository,
       catalog: new BackupCatalog({ repository }),
-      source: new MemberSource({
-        states: new StateSource(
-          { clusterId: undefined, bytesPerSecondMax },
-          { transport, subjects, clock: systemClock, drawTransfer },
-        ),
-      }),
+      source: new MemberSource(bytesPerSecondMax, { transport, subjects, clock: systemClock, drawTransfer }),
       clock: systemClock,
       wall: systemWallClock,
       logger,

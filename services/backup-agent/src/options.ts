@@ -15,6 +15,11 @@ const KEPT_MAX = 100_000;
 export const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 const pattern = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
 const kept = () => integer(0, KEPT_MAX);
+const keptFor = (period: string, count: number) => ({
+  schema: kept(),
+  description: `Number of ${period}s for which the last backup of the ${period} is kept`,
+  default: count,
+});
 
 /** Reads the agent's options from flags and `QUORATE_*` variables. */
 export const parseAgentOptions = defineOptions({
@@ -56,26 +61,10 @@ export const parseAgentOptions = defineOptions({
       description: "Number of newest backups that are kept, whatever their age",
       default: 300,
     },
-    keepHourly: {
-      schema: kept(),
-      description: "Number of hours for which the last backup of the hour is kept",
-      default: 48,
-    },
-    keepDaily: {
-      schema: kept(),
-      description: "Number of days for which the last backup of the day is kept",
-      default: 14,
-    },
-    keepWeekly: {
-      schema: kept(),
-      description: "Number of weeks for which the last backup of the week is kept",
-      default: 8,
-    },
-    keepMonthly: {
-      schema: kept(),
-      description: "Number of months for which the last backup of the month is kept",
-      default: 12,
-    },
+    keepHourly: keptFor("hour", 48),
+    keepDaily: keptFor("day", 14),
+    keepWeekly: keptFor("week", 8),
+    keepMonthly: keptFor("month", 12),
     encryptionKeyFile: {
       schema: text().optional(),
       description:

@@ -31,9 +31,7 @@ export interface RenewedTransportDependencies {
 }
 
 /** A subscription or a service, which is attached to each new connection. */
-interface Attachment {
-  attach(transport: Transport): void;
-}
+type Attachment = (transport: Transport) => void;
 
 /**
  * A transport that replaces a connection that doesn't come back. The broker of a `quorate member` has new credentials after each
@@ -80,13 +78,10 @@ export class RenewedTransport implements Transport {
   ): Subscription {
     this.#mustBeOpen(`subscribe to ${subject}`);
     let live: Subscription | undefined;
-    const attachment: Attachment = {
-      attach: (transport) => (live = transport.subscribe(subject, handler, options)),
-    };
-    this.#add(attachment);
+    const detach = this.#attach((transport) => (live = transport.subscribe(subject, handler, options)));
     return {
       unsubscribe: () => {
-        this.#attachments.delete(attachment);
+        detach();
         live?.unsubscribe();
       },
     };
@@ -95,15 +90,14 @@ export class RenewedTransport implements Transport {
   openInbox(handler: (message: InboundMessage) => void): Inbox {
     this.#mustBeOpen("open an inbox");
     let live: Inbox | undefined;
-    const attachment: Attachment = { attach: (transport) => (live = transport.openInbox(handler)) };
-    this.#add(attachment);
+    const detach = this.#attach((transport) => (live = transport.openInbox(handler)));
     return {
       // Another one with each connection.
       get subject() {
         return live?.subject ?? "";
       },
       unsubscribe: () => {
-        this.#attachments.delete(attachment);
+        detach();
         live?.unsubscribe();
       },
     };
@@ -122,17 +116,14 @@ export class RenewedTransport implements Transport {
   serve(definition: ServiceDefinition): Promise<ServiceHandle> {
     this.#mustBeOpen(`serve ${definition.name}`);
     let live: Promise<ServiceHandle | undefined> = Promise.resolve(undefined);
-    const attachment: Attachment = {
-      attach: (transport) => {
-        live = transport.serve(definition).catch((error: unknown) => {
-          this.dependencies.logger.warn("cannot serve", { name: definition.name, error });
-          return undefined; // the next connection serves it again
-        });
-      },
-    };
-    this.#add(attachment);
+    const detach = this.#attach((transport) => {
+      live = transport.serve(definition).catch((error: unknown) => {
+        this.dependencies.logger.warn("cannot serve", { name: definition.name, error });
+        return undefined; // the next connection serves it again
+      });
+    });
     const stop = async (): Promise<void> => {
-      this.#attachments.delete(attachment);
+      detach();
       await (await live)?.stop();
     };
     return live.then(() => ({ stop }));
@@ -156,9 +147,11 @@ export class RenewedTransport implements Transport {
     if (this.#status === "closed") throw new TransportClosedError(operation);
   }
 
-  #add(attachment: Attachment): void {
-    this.#attachments.add(attachment);
-    if (this.#current !== undefined) attachment.attach(this.#current);
+  /** @returns Keeps it from later connections. */
+  #attach(attach: Attachment): () => void {
+    this.#attachments.add(attach);
+    if (this.#current !== undefined) attach(this.#current);
+    return () => void this.#attachments.delete(attach);
   }
 
   #use(transport: Transport): void {
@@ -166,7 +159,7 @@ export class RenewedTransport implements Transport {
     transport.onStatus((status) => {
       if (this.#current === transport) this.#changed(status);
     });
-    for (const attachment of this.#attachments) attachment.attach(transport);
+    for (const attach of this.#attachments) attach(transport);
     this.#changed(transport.status);
   }
 

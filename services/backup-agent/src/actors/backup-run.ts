@@ -13,33 +13,23 @@ import {
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { stateDigest } from "@quorate/state-source";
-import type { Logger } from "@quorate/service";
-import {
-  SourceError,
-  type ClusterView,
-  type MemberHash,
-  type StateReading,
-  type BackupSource,
-} from "../source/backup-source";
+import { type Logger, QUORATE_VERSION } from "@quorate/service";
+import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
 import type { WallClock } from "../wall-clock";
+import { MemberSource } from "../source/member-source";
+import { MemberReading } from "../source/member-reading";
 
 export interface BackupRunOptions {
   readonly cluster: string;
   /** Id of the encryption key; `undefined` for unencrypted backups. */
   readonly keyId: string | undefined;
-  /** Version of this program, for the manifest. */
-  readonly version: string;
-  /** Largest number of attempts, each with another member. */
-  readonly attemptsMax: number;
-  /** Largest number of incremental backups on a full one. It limits the time that a restore takes. */
-  readonly chainMax: number;
 }
 
 export interface BackupRunDependencies {
   readonly repository: BackupRepository;
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
-  readonly source: BackupSource;
+  readonly source: MemberSource;
   readonly clock: Clock;
   readonly wall: WallClock;
   readonly logger: Logger;
@@ -53,6 +43,10 @@ export type BackupOutcome =
   /** The cluster has not changed since the backup `since`. */
   | { readonly kind: "nothing-new"; readonly since: BackupRecord };
 
+/** Largest number of attempts, each with another member. */
+const ATTEMPTS_MAX = 3;
+/** Largest number of incremental backups on a full one: two days, at one every five minutes. It limits the time that a restore takes. */
+const CHAIN_MAX = 600;
 /** Longest wait for the member's hash after its state was read, in milliseconds. The hash of a large state takes minutes. */
 const HASH_WAIT_MS = 300_000;
 
@@ -110,7 +104,7 @@ export class BackupRun {
         catalog.add(manifest);
         return { kind: "made", manifest };
       } catch (error) {
-        if (!(error instanceof SourceError) || attempt >= this.options.attemptsMax) throw error;
+        if (!(error instanceof SourceError) || attempt >= ATTEMPTS_MAX) throw error;
         if (error.kind === "whole-only") isFullWanted = true;
         logger.warn("backup starts again", { attempt, reason: error.message });
       }
@@ -135,7 +129,7 @@ export class BackupRun {
       return this.#makeFullInstead("the last backup has another encryption key");
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
-    if (link.length > this.options.chainMax)
+    if (link.length > CHAIN_MAX)
       return this.#makeFullInstead("the last full backup has too many incremental ones");
     return parent;
   }
@@ -187,13 +181,13 @@ export class BackupRun {
 
   async #write(
     view: ClusterView,
-    reading: StateReading,
+    reading: MemberReading,
     parent: BackupRecord | undefined,
     signal: AbortSignal,
     progress: (progress: RepositoryProgress) => void,
   ): Promise<Manifest> {
     const { repository, source, wall, drawName, marksUpTo } = this.dependencies;
-    const { cluster, version } = this.options;
+    const { cluster } = this.options;
     const kind: BackupKind = parent === undefined ? "full" : "incremental";
     const createdAt = wall.wallNow();
     const id = backupId(kind, createdAt, reading.revision, drawName());
@@ -212,7 +206,7 @@ export class BackupRun {
       };
     };
     const head = {
-      ...{ id, kind, cluster, version, createdAt },
+      ...{ id, kind, cluster, version: QUORATE_VERSION, createdAt },
       formatVersion: formatOf(reading.revision, parent),
       parent: parent && { id: parent.id, sha256: parent.data.sha256 },
       clusterId: view.clusterId,

@@ -34,13 +34,15 @@ export class DueRuns {
 
   done(run: DueRun, at: number): void {
     if (this.#failed?.run === run || run !== "verify") this.#failed = undefined;
-    if (run === "verify") this.#verifiedAt = at;
-    else this.#backupAt = at;
-    if (run === "full") this.#fullAt = at;
+    this.#ran(run, at);
   }
 
   failed(run: DueRun, at: number): void {
     this.#failed = { run, at };
+    this.#ran(run, at);
+  }
+
+  #ran(run: DueRun, at: number): void {
     if (run === "verify") this.#verifiedAt = at;
     else this.#backupAt = at;
     if (run === "full") this.#fullAt = at;

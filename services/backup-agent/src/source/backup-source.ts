@@ -1,4 +1,4 @@
-import type { MemberId } from "@quorate/raft";
+import { NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
 import type { NodeStatus } from "@quorate/wire";
 
 /** The state of a cluster according to its members. */
@@ -9,19 +9,6 @@ export interface ClusterView {
   readonly revision: number;
   /** The last log entry that a member has applied. */
   readonly appliedIndex: number;
-}
-
-/** A member's state while it is read. Must be disposed of. */
-export interface StateReading extends Disposable {
-  readonly member: MemberId;
-  readonly revision: number;
-  readonly compactRevision: number;
-  /** Returns the encoded rows as the member sent them. @throws {SourceError} The member stopped sending. */
-  chunks(): AsyncIterable<Uint8Array>;
-  /** Available after the last chunk. */
-  readonly total: StateTotal;
-  /** Reads all rows in place of `chunks`, and returns their `stateDigest`. */
-  digest(): Promise<string>;
 }
 
 export interface StateTotal {
@@ -40,22 +27,6 @@ export interface MemberHash {
   readonly compactRevision: number;
 }
 
-/** Reads the state of a cluster for backups. It never writes to the cluster, and needs no quorum. */
-export interface BackupSource {
-  /** Asks the members for their status. @throws {SourceError} No member answered. */
-  survey(): Promise<ClusterView>;
-  /**
-   * Starts to read a member's state, if possible a follower's.
-   *
-   * @param since Reads only changes after this revision; 0: everything.
-   * @param appliedIndex A member that has applied this entry is preferred.
-   * @throws {SourceError} No member can be read from.
-   */
-  open(since: number, appliedIndex: number): Promise<StateReading>;
-  /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
-  hashKv(member: MemberId, revision: number): Promise<MemberHash | undefined>;
-}
-
 /**
  * The state can't be read. "none": no member can be read from. "lost": the member stopped sending. "whole-only": the member runs an older
  * version, which has no incremental backups.
@@ -70,5 +41,17 @@ export class SourceError extends Error {
     cause?: unknown,
   ) {
     super(message, { cause });
+  }
+}
+
+/** Turns the errors of reading a member's state into a {@link SourceError}. */
+export async function translated<T>(work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof StateLostError) throw new SourceError("lost", error.message, error);
+    if (error instanceof NoSourceError || error instanceof TwoClustersError)
+      throw new SourceError("none", error.message, error);
+    throw error;
   }
 }

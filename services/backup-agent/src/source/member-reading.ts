@@ -3,15 +3,14 @@ import type { MemberId } from "@quorate/raft";
 import {
   INCREMENTAL_BACKUP_COLUMNS,
   stateDigest,
-  StateLostError,
   StatePosition,
   type StateChunk,
   type StateChunks,
 } from "@quorate/state-source";
-import { SourceError, type StateReading, type StateTotal } from "./backup-source";
+import { SourceError, type StateTotal, translated } from "./backup-source";
 
 /** Reads a member's state. The first chunk is read at once, because it has the revision of the state. */
-export class MemberReading implements StateReading {
+export class MemberReading implements Disposable {
   readonly revision: number;
   readonly compactRevision: number;
   #keys = 0;
@@ -43,6 +42,7 @@ export class MemberReading implements StateReading {
     }
   }
 
+  /** Returns the encoded rows as the member sent them. @throws {SourceError} The member stopped sending. */
   async *chunks(): AsyncGenerator<Uint8Array> {
     for (
       let chunk: IteratorResult<StateChunk> = { done: false, value: this.first };
@@ -54,6 +54,7 @@ export class MemberReading implements StateReading {
     }
   }
 
+  /** Reads all rows in place of `chunks`, and returns their `stateDigest`. */
   async digest(): Promise<string> {
     const digest = await stateDigest(this.chunks());
     // The last chunk has the totals.
@@ -61,6 +62,7 @@ export class MemberReading implements StateReading {
     return digest;
   }
 
+  /** Available after the last chunk. */
   get total(): StateTotal {
     const { summary } = this.source;
     if (summary === undefined) throw new SourceError("lost", "The state was not read to its end");
@@ -79,14 +81,5 @@ export class MemberReading implements StateReading {
         throw new SourceError("whole-only", `Member ${hexId(this.member)} knows no incremental backups`);
       if (column === "latest") this.#keys += keys.length;
     }
-  }
-}
-
-async function translated<T>(promise: Promise<T>): Promise<T> {
-  try {
-    return await promise;
-  } catch (error) {
-    if (error instanceof StateLostError) throw new SourceError("lost", error.message, error);
-    throw error;
   }
 }

@@ -1,45 +1,42 @@
+import { StateSource } from "@quorate/state-source";
 import { maxOf } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { NoSourceError, TwoClustersError, type StateSource as MemberStates } from "@quorate/state-source";
 import { MemberReading } from "./member-reading";
-import {
-  SourceError,
-  type ClusterView,
-  type MemberHash,
-  type StateReading,
-  type BackupSource,
-} from "./backup-source";
+import { type ClusterView, type MemberHash, translated } from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
 const HASH_MS = 6 * 60 * 60 * 1000;
 
-/** Reads backups from the members of a running cluster. */
-export class MemberSource implements BackupSource {
-  constructor(private readonly dependencies: { readonly states: MemberStates }) {}
+/** Reads the state of a cluster for backups. It never writes to the cluster, and needs no quorum. */
+export class MemberSource {
+  readonly #states: StateSource;
 
+  constructor(bytesPerSecondMax: number, dependencies: ConstructorParameters<typeof StateSource>[1]) {
+    this.#states = new StateSource({ clusterId: undefined, bytesPerSecondMax }, dependencies);
+  }
+
+  /** Asks the members for their status. @throws {SourceError} No member answered. */
   async survey(): Promise<ClusterView> {
-    const statuses = await translated(() => this.dependencies.states.survey());
+    const statuses = await translated(this.#states.survey());
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
     const { clusterId, members, appliedIndex } = newest;
     return { clusterId, members, appliedIndex, revision: maxOf(statuses.map(({ revision }) => revision)) };
   }
 
-  async open(since: number, appliedIndex: number): Promise<StateReading> {
-    const { member, chunks } = await translated(() => this.dependencies.states.open(since, appliedIndex));
+  /**
+   * Starts to read a member's state, if possible a follower's.
+   *
+   * @param since Reads only changes after this revision; 0: everything.
+   * @param appliedIndex A member that has applied this entry is preferred.
+   * @throws {SourceError} No member can be read from.
+   */
+  async open(since: number, appliedIndex: number): Promise<MemberReading> {
+    const { member, chunks } = await translated(this.#states.open(since, appliedIndex));
     return await MemberReading.begin(chunks, member.memberId, since);
   }
 
+  /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
   hashKv(member: MemberId, revision: number): Promise<MemberHash | undefined> {
-    return this.dependencies.states.hashKv(member, revision, HASH_MS);
-  }
-}
-
-async function translated<T>(work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    if (error instanceof NoSourceError || error instanceof TwoClustersError)
-      throw new SourceError("none", error.message, error);
-    throw error;
+    return this.#states.hashKv(member, revision, HASH_MS);
   }
 }
