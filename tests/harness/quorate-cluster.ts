@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import {
   requestSupervisor,
   type ControlRequest,
-  type ControlResponse,
+  type ControlAnswer,
 } from "../../services/quorate/src/dev/control";
 import { isRunning, run, type Finished } from "./child-process";
 import { eventually } from "./eventually";
@@ -247,7 +247,7 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   /** Sends a request as `quorate dev kill` and others do. Starting that command takes half a second of processor time. */
-  #ask(request: ControlRequest): Promise<ControlResponse> {
+  #ask(request: ControlRequest): Promise<ControlAnswer> {
     const { supervisor } = this.#description();
     if (supervisor === undefined) throw new Error("The cluster was stopped");
     return requestSupervisor(supervisor.control, request);

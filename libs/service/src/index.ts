@@ -14,6 +14,7 @@ export {
 } from "./options/configuration-error";
 export {
   defineOptions,
+  flagName,
   optionsOfProcess,
   valuesOf,
   type Environment,

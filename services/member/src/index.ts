@@ -1,12 +1,12 @@
 export { localNatsUrl, NATS_PORTS } from "./broker/nats-port";
 export { validityFinding } from "./check/certificates";
-export { planOfFanout, planOfGateway, planOfMember, planOfNode, type CheckPlan } from "./check/check-plan";
+export { planOfGateway, planOfMember, planOfNode, planOfService, type CheckPlan } from "./check/check-plan";
 export { checkClocks } from "./check/clocks";
 export { ok, warning, type Finding, failure } from "./check/finding";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { writeMember } from "./folder/member-file";
-export { foundedClusterId, founderId, parseInitialCluster } from "./folder/member-ids";
+export { foundedClusterId, founderId, foundersOf, parseInitialCluster } from "./folder/member-ids";
 export { localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";

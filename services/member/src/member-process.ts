@@ -53,7 +53,7 @@ export class MemberProcess {
   ) {
     this.#logger = dependencies.logger;
     this.#settings = memberSettingsOf(options);
-    this.#identification = new MemberIdentification(options, this.#settings, { logger: this.#logger });
+    this.#identification = new MemberIdentification(options, this.#settings, this.#logger);
   }
 
   /**

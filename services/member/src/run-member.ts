@@ -53,10 +53,5 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
 function refuseStart(reason: unknown, logger: Logger): never {
   const error = reason instanceof Error ? reason : new Error(String(reason));
   logger.error(`cannot start: ${error.message}`, { code: (error as { code?: string }).code });
-  process.exit(exitCodeOf(error));
-}
-
-function exitCodeOf(error: Error): number {
-  if (error instanceof StoredMemberError) return EXIT.dataDirectory;
-  return startExitCode(error);
+  process.exit(error instanceof StoredMemberError ? EXIT.dataDirectory : startExitCode(error));
 }

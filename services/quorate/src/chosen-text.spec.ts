@@ -5,8 +5,8 @@ import {
   type RangeResult,
   type ResponseHeader,
 } from "@quorate/client";
-import { renderFindings } from "./admin/check/check-output";
 import { warning } from "@quorate/member";
+import { renderFindings } from "./admin/check/check-output";
 import { CommandError } from "./terminal/command-error";
 import { renderLogLine } from "./dev/log-line";
 import { renderHistory } from "./client/history-command";
@@ -46,8 +46,14 @@ const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | st
     ),
   undelete: (format) => renderDeleted([{ key: bytes, revision: 3, previous: keyValue }], format),
   "lease timetolive": (format) =>
-    renderTimeToLive(1n, { id: 1n, remainingSeconds: 1, grantedSeconds: 1, keys: [bytes] }, true, format),
-  "member list": (format) => renderMembers([member], format),
+    renderTimeToLive(
+      1n,
+      { id: 1n, remainingSeconds: 1, grantedSeconds: 1, keys: [bytes] },
+      true,
+      format,
+      header,
+    ),
+  "member list": (format) => renderMembers([member], format, header),
   "member add": (format) => renderAddition(CHOSEN, { header, member, members: [member] }, format),
   status: (format) => renderStatus(status, format),
   "user add": (format) => renderDone(`User ${CHOSEN} created`, format, header),

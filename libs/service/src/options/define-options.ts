@@ -128,8 +128,13 @@ interface Given {
   readonly value: unknown;
 }
 
+/** Returns the name of an option's flag, without the dashes: `data-dir` for `dataDir`. */
+export function flagName(name: string): string {
+  return name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
+}
+
 function settingOf(name: string, option: OptionDefinition): Setting {
-  const words = name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
+  const words = flagName(name);
   return {
     name,
     flag: option.flag ?? words,

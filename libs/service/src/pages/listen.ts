@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { lookup } from "node:dns/promises";
 import { lstat, unlink } from "node:fs/promises";
 import { connect, createServer, isIP, type AddressInfo, type ListenOptions, type Server } from "node:net";
@@ -56,14 +57,8 @@ async function listenOnSocket(server: Server, path: string): Promise<void> {
   }
 }
 
-function listening(server: Server, options: ListenOptions): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(options, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
+async function listening(server: Server, options: ListenOptions): Promise<void> {
+  await once(server.listen(options), "listening");
 }
 
 /** True for a socket file on which nobody listens. @throws {Error} It is another file, which is never deleted. */

@@ -3,6 +3,11 @@ import { traceIdsOf, type TraceContext } from "./trace-context";
 /** Decides once for each request whether its spans are recorded. */
 export type Sampler = (parent: TraceContext | undefined) => boolean;
 
+const FIXED = new Map<string, Sampler>([
+  ["always_on", () => true],
+  ["always_off", () => false],
+]);
+
 /** A variable of OpenTelemetry has an invalid value. */
 export class TracingConfigurationError extends Error {
   override readonly name = "TracingConfigurationError";
@@ -25,26 +30,14 @@ export class TracingConfigurationError extends Error {
  */
 export function samplerFor(env: Readonly<Record<string, string | undefined>>, random: () => number): Sampler {
   const name = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
-  switch (name) {
-    case "always_on":
-      return () => true;
-    case "always_off":
-      return () => false;
-    case "traceidratio":
-      return byRatio(ratioOf(env), random);
-    case "parentbased_always_on":
-      return followingParent(() => true);
-    case "parentbased_always_off":
-      return followingParent(() => false);
-    case "parentbased_traceidratio":
-      return followingParent(byRatio(ratioOf(env), random));
-    default:
-      throw new TracingConfigurationError(
-        "OTEL_TRACES_SAMPLER",
-        name,
-        "always_on, always_off or traceidratio, or one of these after parentbased_",
-      );
-  }
+  const own = name.replace(/^parentbased_/, "");
+  const root = own === "traceidratio" ? byRatio(ratioOf(env), random) : FIXED.get(own);
+  if (root !== undefined) return own === name ? root : followingParent(root);
+  throw new TracingConfigurationError(
+    "OTEL_TRACES_SAMPLER",
+    name,
+    "always_on, always_off or traceidratio, or one of these after parentbased_",
+  );
 }
 
 function followingParent(root: Sampler): Sampler {

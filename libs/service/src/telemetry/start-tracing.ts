@@ -54,7 +54,7 @@ export function startTracing(
     warn(
       `spans can't be sent by ${protocol} (OTEL_EXPORTER_OTLP_PROTOCOL), only by http/protobuf: they go to ${endpoint}, which must be the collector's port for HTTP, usually 4318`,
     );
-  const sampler = possibleSampler(env, { random, warn });
+  const sampler = possibleSampler(env, random, warn);
   const provider = new TracerProvider({
     resource: resourceOf(options, env),
     // SdkTracer decides before it makes a span.
@@ -92,16 +92,13 @@ function tracesEndpoint(env: Environment, warn: (text: string) => void): string 
 }
 
 /** Returns the sampler that the variables choose. One with an invalid value counts as unset. */
-function possibleSampler(
-  env: Environment,
-  { random, warn }: { readonly random: () => number; readonly warn: (text: string) => void },
-): Sampler {
+function possibleSampler(env: Environment, random: () => number, warn: (text: string) => void): Sampler {
   try {
     return samplerFor(env, random);
   } catch (error) {
     if (!(error instanceof TracingConfigurationError)) throw error;
     warn(`${error.message}; it counts as unset`);
-    return possibleSampler({ ...env, [error.variable]: undefined }, { random, warn });
+    return possibleSampler({ ...env, [error.variable]: undefined }, random, warn);
   }
 }
 

@@ -15,7 +15,8 @@ import {
   NatsEntrance,
 } from "@quorate/broker";
 import { writeBrokerConfig } from "../folder/broker-files";
-import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
+import { advertisedPeerUrls } from "../options/founder-check";
+import type { MemberOptions } from "../options/member-options";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
 import { StoredMemberError } from "../folder/stored-member-error";
 
@@ -34,15 +35,16 @@ export interface MemberBrokerDependencies {
 /** Starts this member's own broker. */
 export async function startMemberBroker(
   options: MemberOptions,
-  { settings, peers, logger, revoked }: MemberBrokerDependencies,
+  dependencies: MemberBrokerDependencies,
 ): Promise<MemberBroker> {
+  const { settings, logger } = dependencies;
   const program = findNatsServer();
   if (program === undefined)
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
     );
-  const routes = await routesOf(options, { settings, peers, logger, revoked });
-  const entrance = natsEntranceOf(options, { settings, logger, revoked });
+  const routes = await routesOf(options, dependencies);
+  const entrance = natsEntranceOf(options, dependencies);
   const config = writeBrokerConfig(
     settings.dataDir,
     {
@@ -91,7 +93,7 @@ export async function startMemberBroker(
 /** @throws {TlsFilesError} The certificate can't be used. */
 function natsEntranceOf(
   options: MemberOptions,
-  { settings, logger, revoked }: Pick<MemberBrokerDependencies, "settings" | "logger" | "revoked">,
+  { settings, logger, revoked }: MemberBrokerDependencies,
 ): NatsEntrance | undefined {
   const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;

@@ -3,8 +3,6 @@ import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/servi
 import type { AllowedNames, TlsFiles } from "@quorate/tls";
 import { storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
-import { applicationUrls } from "../options/nats-access";
-import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
 import {
   usesGeneratedCertificates,
   encryptsPlainUrls,
@@ -12,6 +10,9 @@ import {
   PEER_CLIENT_FLAGS,
   PEER_FLAGS,
 } from "@quorate/broker";
+import { applicationUrls } from "../options/nats-access";
+import { advertisedPeerUrls } from "../options/founder-check";
+import type { MemberOptions } from "../options/member-options";
 import type { PlannedPeers } from "./peers";
 import type { FolderOptions } from "../takeover/judge-folder";
 import { givenDirectory } from "../folder/member-directory";
@@ -107,23 +108,17 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       ...(startsBroker ? peerCertificates(options) : []),
     ],
     open: [
-      ...openTo("clients", "--listen-client-urls", openAddresses(listenClientUrls, options)),
-      ...openTo(
-        "clients",
-        "--listen-client-http-urls",
-        openAddresses(options.listenClientHttpUrls ?? [], options),
-      ),
-      ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
-      ...(startsBroker
-        ? [
-            ...openTo(
-              "clients",
-              "--listen-nats-url",
-              openAddresses(options.natsAdmits === "anybody" ? natsUrls : [], options),
-            ),
-            ...openTo("members", "--listen-peer-urls", openPeerUrls(options)),
-          ]
+      ...openToClients("--listen-client-urls", listenClientUrls, options),
+      ...openToClients("--listen-client-http-urls", options.listenClientHttpUrls, options),
+      ...openToClients("--listen-page-urls", options.listenPageUrls, options),
+      ...(startsBroker && options.natsAdmits === "anybody"
+        ? openToClients("--listen-nats-url", natsUrls, options)
         : []),
+      ...(startsBroker ? openPeerUrls(options) : []).map((url): OpenAddress => ({
+        flag: "--listen-peer-urls",
+        url,
+        isFor: "members",
+      })),
     ],
     brokers: natsUrl ?? [],
     peers: startsBroker
@@ -141,25 +136,17 @@ export function planOfMember(options: MemberOptions): CheckPlan {
 }
 
 export function planOfNode(options: NodeOptions): CheckPlan {
-  const { dataDir, quotaBytes, listenMetricsUrl, initialCluster } = options;
+  const { dataDir, quotaBytes, initialCluster } = options;
   return {
-    service: "raft-node",
+    ...planOfService("raft-node", options),
     data: { dir: dataDir, nodeDir: dataDir, quotaBytes, member: undefined },
-    listens: addresses("--listen-metrics-url", listenMetricsUrl),
-    certificates: certificates(options, [], [options.listenMetricsUrl]),
-    open: [],
-    brokers: options.natsUrl,
-    peers: undefined,
-    startsBroker: false,
     voters: initialCluster.length > 0 ? initialCluster.length : undefined,
-    cluster: { name: options.cluster, natsUrl: options.natsUrl },
   };
 }
 
 export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
   return {
-    service: "kv-gateway",
-    data: undefined,
+    ...planOfService("kv-gateway", options),
     listens: [
       ...addresses("--listen-client-url", options.listenClientUrl),
       ...addresses("--listen-page-urls", options.listenPageUrls),
@@ -172,20 +159,19 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
       options.listenMetricsUrl,
     ]),
     open: [
-      ...openTo("clients", "--listen-client-url", openAddresses(options.listenClientUrl, options)),
-      ...openTo("clients", "--listen-page-urls", openAddresses(options.listenPageUrls ?? [], options)),
+      ...openToClients("--listen-client-url", options.listenClientUrl, options),
+      ...openToClients("--listen-page-urls", options.listenPageUrls, options),
     ],
-    brokers: options.natsUrl,
-    peers: undefined,
-    startsBroker: false,
-    voters: undefined,
-    cluster: { name: options.cluster, natsUrl: options.natsUrl },
   };
 }
 
-export function planOfFanout(options: FanoutProcessOptions): CheckPlan {
+/** Returns the plan of a service that serves only health and metrics pages, and stores nothing. */
+export function planOfService(
+  service: CheckPlan["service"],
+  options: TlsSettings & Pick<FanoutProcessOptions, "cluster" | "natsUrl" | "listenMetricsUrl">,
+): CheckPlan {
   return {
-    service: "watch-fanout",
+    service,
     data: undefined,
     listens: addresses("--listen-metrics-url", options.listenMetricsUrl),
     certificates: certificates(options, [], [options.listenMetricsUrl]),
@@ -198,8 +184,8 @@ export function planOfFanout(options: FanoutProcessOptions): CheckPlan {
   };
 }
 
-function openTo(isFor: OpenAddress["isFor"], flag: string, urls: readonly string[]): OpenAddress[] {
-  return urls.map((url) => ({ flag, url, isFor }));
+function openToClients(flag: string, urls: readonly string[] | undefined, tls: TlsSettings): OpenAddress[] {
+  return openAddresses(urls ?? [], tls).map((url) => ({ flag, url, isFor: "clients" }));
 }
 
 function addresses(flag: string, urls: readonly string[] | undefined): PlannedAddress[] {

@@ -12,13 +12,12 @@ import { checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./pr
 import { runningMembers } from "./running-cluster";
 import { checkSyncLatency } from "./sync-latency";
 
-export interface CheckOptions {
-  /** Time for measuring the sync latency, in milliseconds; 0: no measurement. */
-  readonly syncMs: number;
-}
-
-/** Runs all checks for a process. They leave nothing changed. */
-export async function runChecks(plan: CheckPlan, { syncMs }: CheckOptions): Promise<Finding[]> {
+/**
+ * Runs all checks for a process. They leave nothing changed.
+ *
+ * @param syncMs Time for measuring the sync latency; 0: no measurement.
+ */
+export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Finding[]> {
   const { data, startsBroker } = plan;
   const directory = data === undefined ? [] : checkDataDirectory(data);
   const isUsable = directory.every(({ state }) => state !== "error");

@@ -6,15 +6,8 @@ const ANSWER_MS = 2000;
 
 /** Returns the members of the process's cluster; an empty list if the cluster doesn't run or doesn't answer. */
 export async function runningMembers({ cluster }: Pick<CheckPlan, "cluster">): Promise<readonly Member[]> {
-  const answers = await Promise.all(
-    cluster.natsUrl.map((url) =>
-      askBroker(url, ANSWER_MS).then(
-        () => url,
-        () => undefined,
-      ),
-    ),
-  );
-  const servers = answers.filter((url) => url !== undefined);
+  const answers = await Promise.allSettled(cluster.natsUrl.map((url) => askBroker(url, ANSWER_MS)));
+  const servers = cluster.natsUrl.filter((_, at) => answers[at]!.status === "fulfilled");
   if (servers.length === 0) return [];
   try {
     await using client = await QuorateClient.connect({

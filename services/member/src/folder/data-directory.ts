@@ -3,11 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hasBegun } from "@quorate/raft-node";
 import { readMember, type MemberIdentity } from "./member-file";
-
-interface DirectoryOptions {
-  readonly name: string;
-  readonly dataDir?: string | undefined;
-}
+import type { DirectoryOptions } from "./member-directory";
 
 /** Returns the data directory if it is not `NAME.quorate`: the one that was given, or `NAME.etcd` if only that exists. */
 export function dataDirOf({ name, dataDir }: DirectoryOptions): string | undefined {

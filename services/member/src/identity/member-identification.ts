@@ -13,7 +13,8 @@ import { Takeover } from "../takeover/takeover";
 import { clusterViewOf } from "../joining/cluster-view";
 import { readMember, writeMember, type MemberIdentity } from "../folder/member-file";
 import { foundedClusterId, founderId } from "../folder/member-ids";
-import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
+import { advertisedPeerUrls } from "../options/founder-check";
+import type { MemberOptions } from "../options/member-options";
 import type { MemberSettings } from "../settings/service-options";
 import { StoredMemberError } from "../folder/stored-member-error";
 
@@ -32,16 +33,14 @@ export class MemberIdentification implements AsyncDisposable {
   readonly #subjects: Subjects;
   readonly #untilStarted = new AsyncDisposableStack();
   readonly #startedAt = performance.now();
-  readonly #logger: Logger;
   /** The data that etcd has left, until this member has data of its own. */
   #etcd: EtcdFolder | undefined;
 
   constructor(
     private readonly options: MemberOptions,
     private readonly settings: MemberSettings,
-    { logger }: { readonly logger: Logger },
+    private readonly logger: Logger,
   ) {
-    this.#logger = logger;
     this.#cluster = parseClusterName(options.cluster);
     this.#subjects = new Subjects(this.#cluster);
   }
@@ -85,7 +84,7 @@ export class MemberIdentification implements AsyncDisposable {
     if (folder === undefined) return undefined;
     if (stored !== undefined && (stored.hasRun || hasBegun(nodeDir))) return undefined;
     const etcd = readEtcdFolder({ folder, walDir });
-    tryToMark(folder, { logger: this.#logger });
+    tryToMark(folder, { logger: this.logger });
     this.#etcd = etcd;
     const { memberId, clusterId, members } = etcd;
     const peers = members.all.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
@@ -99,7 +98,7 @@ export class MemberIdentification implements AsyncDisposable {
       { name, cluster, folder, dataDir, nodeDir, electionTimeoutMs },
       {
         clock: systemClock,
-        logger: this.#logger,
+        logger: this.logger,
         connect: async () => {
           const transport = this.#untilStarted.use(await this.#connect(`quorate member ${name} takeover`));
           return { transport, subjects: this.#subjects, cluster: clusterViewOf(this.#cluster, transport) };
@@ -114,26 +113,23 @@ export class MemberIdentification implements AsyncDisposable {
 
   async #admit(): Promise<Admission> {
     const { name, initialClusterState } = this.options;
-    const logger = this.#logger;
+    const logger = this.logger;
     const peerUrls = advertisedPeerUrls(this.options);
     const transport = this.#untilStarted.use(await this.#connect(`quorate member ${name} admission`));
     const cluster = clusterViewOf(this.#cluster, transport);
     if (initialClusterState !== "new")
       return admitJoining({ name, peerUrls }, { cluster, clock: systemClock, logger });
-    return this.#found(peerUrls, { cluster, transport });
+    return this.#found(peerUrls, cluster, transport);
   }
 
   /** Takes part in the founding of the cluster. Answers the other founders until the raft-node does. */
   async #found(
     peerUrls: readonly string[],
-    {
-      cluster,
-      transport,
-    }: { readonly cluster: AdmissionDependencies["cluster"]; readonly transport: Transport },
+    cluster: AdmissionDependencies["cluster"],
+    transport: Transport,
   ): Promise<Admission> {
     const { name, initialClusterWithout: without = [] } = this.options;
-    const { nodeDir } = this.settings;
-    const { founders } = this.settings;
+    const { nodeDir, founders } = this.settings;
     const memberId = founders.find((founder) => founder.name === name)!.id;
     const record = prepareFounding(nodeDir);
     const { directoryId } = record;
@@ -159,7 +155,7 @@ export class MemberIdentification implements AsyncDisposable {
       await pause(Math.max(0, ROUTES_MS - (performance.now() - this.#startedAt)));
     const admission = await admitFounder(
       { name, peerUrls, memberId, directoryId, founders, without },
-      { cluster, otherFounders, clock: systemClock, logger: this.#logger },
+      { cluster, otherFounders, clock: systemClock, logger: this.logger },
     );
     agreement = admission.agreement;
     if (agreement !== undefined) {
@@ -179,7 +175,7 @@ export class MemberIdentification implements AsyncDisposable {
     });
     return connectWithRetry(
       { ...access, inboxPrefix, acceptsReply, name },
-      { waitMs: this.options.brokerWaitMs, logger: this.#logger },
+      { waitMs: this.options.brokerWaitMs, logger: this.logger },
       { clock: systemClock },
     );
   }

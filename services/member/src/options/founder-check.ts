@@ -1,13 +1,9 @@
+import type { OptionsOf } from "@quorate/service";
 import { parseInitialCluster } from "../folder/member-ids";
+import { MEMBER_OPTIONS } from "./member-option-definitions";
 
-interface FounderOptions {
-  readonly name: string;
-  readonly listenPeerUrls: readonly string[];
-  readonly initialAdvertisePeerUrls?: readonly string[] | undefined;
-  readonly initialCluster?: string | undefined;
-  readonly discoverySrv?: string | undefined;
-  readonly initialClusterWithout?: readonly string[] | undefined;
-}
+type FounderOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<GivenOptions>;
+type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 
 /**
  * Checks the flags that describe the founding members.

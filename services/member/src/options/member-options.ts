@@ -5,6 +5,9 @@ import {
   isEncryptedUrl,
   parseDurationMs,
   type Environment,
+  valuesOf,
+  BROKER_OPTIONS,
+  flagName,
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
 import { checkNodeSettings } from "@quorate/raft-node";
@@ -32,16 +35,12 @@ const parse = defineOptions({
   version: ETCD_COMPATIBLE_VERSION,
   options: MEMBER_OPTIONS,
   check: (options) => {
-    const { natsUrl, electionTimeout, heartbeatInterval } = options;
+    const { natsUrl, listenNatsUrl = "off", electionTimeout, heartbeatInterval } = options;
     const problems = checkGatewaySettings(options, [
       ...options.listenClientUrls,
       ...(options.listenClientHttpUrls ?? []),
       ...(options.listenMetricsUrls ?? []),
-      ...(options.natsUrl === undefined &&
-      options.listenNatsUrl !== undefined &&
-      options.listenNatsUrl !== "off"
-        ? [options.listenNatsUrl]
-        : []),
+      ...(natsUrl === undefined && listenNatsUrl !== "off" ? [listenNatsUrl] : []),
     ]);
     const both = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
     if (both.length > 0)
@@ -53,12 +52,7 @@ const parse = defineOptions({
       problems.push(
         `--election-timeout must be at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval`,
       );
-    const login = [
-      options.brokerCredentials,
-      options.brokerTrustedCaFile,
-      options.brokerCertFile,
-      options.brokerKeyFile,
-    ];
+    const login = Object.values(valuesOf(BROKER_OPTIONS, options));
     if (natsUrl === undefined && login.some((given) => given !== undefined))
       problems.push(
         "--broker-credentials and the other --broker-* flags need --nats-url: a member creates the login for its own broker itself",
@@ -87,13 +81,12 @@ export interface ParsedMemberOptions {
   readonly choosesNatsPort: boolean;
 }
 
-const flagOf = (option: string): string => option.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
-const OWN_FLAGS = new Set(Object.keys(MEMBER_OPTIONS).map(flagOf));
+const OWN_FLAGS = new Set(Object.keys(MEMBER_OPTIONS).map(flagName));
 /** Flags without a value. */
 const SWITCHES = new Set(
   Object.entries(MEMBER_OPTIONS)
     .filter(([, option]) => "default" in option && typeof option.default === "boolean")
-    .map(([name]) => flagOf(name)),
+    .map(([name]) => flagName(name)),
 );
 
 function isFlag(name: string): boolean {
@@ -133,7 +126,7 @@ export function parseMemberOptions(argv: readonly string[], environment: Environ
     pushAll(warnings, unused);
     if (variables.unknown.length > 0)
       warnings.push(`no flag belongs to ${variables.unknown.join(", ")}, so these variables have no effect`);
-    return finish([...weaker, ...ofLine], { rest: line.rest, env, warnings });
+    return finish([...weaker, ...ofLine], line.rest, env, warnings);
   }
   const { given, unknown } = flagsOfFile(file, isFlag);
   if (unknown.length > 0)
@@ -143,16 +136,14 @@ export function parseMemberOptions(argv: readonly string[], environment: Environ
     warnings.push(
       `only the configuration file ${file} counts, so these have no effect: ${overridden.join(", ")}`,
     );
-  return finish(given, { rest: line.rest, env: {}, warnings });
+  return finish(given, line.rest, {}, warnings);
 }
 
 function finish(
   given: readonly GivenFlag[],
-  {
-    rest,
-    env,
-    warnings,
-  }: { readonly rest: readonly string[]; readonly env: Environment; readonly warnings: readonly string[] },
+  rest: readonly string[],
+  env: Environment,
+  warnings: readonly string[],
 ): ParsedMemberOptions {
   const valueOf = (name: string): string | undefined => given.findLast((flag) => flag.name === name)?.value;
   const name = valueOf("name") || env["QUORATE_NAME"];
@@ -212,8 +203,6 @@ function ownVariables(env: Environment): GivenFlag[] {
     return value && name !== undefined && OWN_FLAGS.has(name) ? [{ source, name, value }] : [];
   });
 }
-
-export { advertisedPeerUrls } from "./founder-check";
 
 /** @param given A duration that the schema has accepted. */
 export function durationMs(given: string): number {

@@ -20,11 +20,10 @@ export interface NatsAccess {
   readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
 }
 
-export function needsClientCertificates({
-  trustedCaFile,
-  clientCertAuth,
-}: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">): boolean {
-  return clientCertAuth || trustedCaFile !== undefined;
+export function needsClientCertificates(
+  settings: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
+): boolean {
+  return settings.clientCertAuth || settings.trustedCaFile !== undefined;
 }
 
 /** The broker is as closed as the client port, unless the operator has named a plain address for it. */
@@ -45,12 +44,8 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
 }
 
 /** Returns the address for applications, unless it is `off`. */
-export function applicationUrls({
-  listenNatsUrl,
-  natsEntranceUrl,
-  natsAdmits,
-}: NatsAccess): readonly string[] {
-  return natsAdmits === "off" ? [] : [natsEntranceUrl ?? listenNatsUrl];
+export function applicationUrls(access: NatsAccess): readonly string[] {
+  return access.natsAdmits === "off" ? [] : [access.natsEntranceUrl ?? access.listenNatsUrl];
 }
 
 /** A choice of the operator that makes the broker weaker than the client port. */

@@ -1,6 +1,7 @@
 import { isEncryptedUrl, parseListenUrl, socketPathOf, type DirectHosts } from "@quorate/service";
 import { encryptsPlainUrls } from "@quorate/broker";
-import { advertisedPeerUrls, type MemberOptions } from "../options/member-options";
+import { advertisedPeerUrls } from "../options/founder-check";
+import type { MemberOptions } from "../options/member-options";
 
 /** Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without such a host. */
 export function directHosts(options: MemberOptions): DirectHosts | undefined {

@@ -10,7 +10,8 @@ import { memberDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { MemberIdentity } from "../folder/member-file";
 import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";
-import { advertisedPeerUrls, durationMs, type MemberOptions } from "../options/member-options";
+import { advertisedPeerUrls } from "../options/founder-check";
+import { durationMs, type MemberOptions } from "../options/member-options";
 
 /** Settings of a member that follow from its options. */
 export interface MemberSettings {

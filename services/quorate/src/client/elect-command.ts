@@ -1,14 +1,13 @@
 import { messageOf } from "@quorate/base";
-import { exactly, type QuorateClient, type RangeResult } from "@quorate/client";
+import { type QuorateClient, Election } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
 import { clusterCommand, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
-import { anyAborted, interruptible } from "../terminal/interruption";
-import { renderRange } from "../output/kv-output";
+import { interruptible } from "../terminal/interruption";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
-import { shownBy } from "../output/simple-text";
+import { hold, printKeys } from "./lock-command";
 
 interface ElectFlags extends OutputFlags {
   readonly listen?: boolean;
@@ -33,7 +32,7 @@ export function electCommand(): Command {
         interruptible((signal) =>
           value === undefined
             ? listen(client, name, format, signal)
-            : campaign(client, { name, value, ttlSeconds }, format, signal),
+            : campaign(client, client.election(name, { ttlSeconds }), value, format, signal),
         ),
       );
     });
@@ -41,17 +40,13 @@ export function electCommand(): Command {
 
 async function campaign(
   client: QuorateClient,
-  {
-    name,
-    value,
-    ttlSeconds,
-  }: { readonly name: Uint8Array; readonly value: Uint8Array; readonly ttlSeconds: number },
+  election: Election,
+  value: Uint8Array,
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<number> {
-  await using leadership = await client.election(name, { ttlSeconds }).campaign(value, { signal });
-  printLeader(await client.range(exactly(leadership.key), { signal }), format);
-  await anyAborted(signal, leadership.lost);
+  await using leadership = await election.campaign(value, { signal });
+  await hold(client, leadership, format, signal);
   if (leadership.lost.aborted) throw new CommandError(messageOf(leadership.lost.reason));
   return 0;
 }
@@ -65,11 +60,7 @@ async function listen(
   for await (const leader of client.election(name).observe({ signal })) {
     const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
     const result = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
-    printLeader(result, format);
+    printKeys(result, format);
   }
   return 0;
-}
-
-function printLeader(result: RangeResult, format: OutputFormat): void {
-  process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
 }

@@ -2,7 +2,7 @@ import type { KeyHistory, KeyVersion } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
-import type { OutputFlags } from "../connection/cluster-command";
+import { type OutputFlags, clusterCommand } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { keyValueFields } from "../output/kv-fields";
 import { keyValueJson } from "../output/kv-json";
@@ -22,9 +22,8 @@ interface HistoryFlags extends OutputFlags, HexFlags {
   readonly limit?: string;
 }
 
-/** `quorate history`. @param command Has the flags of all commands for a cluster. */
-export function historyCommand(command: Command): Command {
-  return hexOption(command)
+export function historyCommand(): Command {
+  return hexOption(clusterCommand("history"))
     .description("print the versions of a key that are still kept, newest first")
     .argument("<key>", "", wordBytes)
     .option("--limit <count>", "largest number of versions (1000)")

@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
 import { usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
-import { clusterCommand, keyOptions, type OutputFlags } from "../connection/cluster-command";
+import { clusterCommand, keyOptions, type OutputFlags, rangeArguments } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
 import { parseOutputFormat } from "../output/output-format";
@@ -11,7 +11,10 @@ import { hexOption, shownBy, valueLines, type HexFlags } from "../output/simple-
 import { readTransaction, readValue } from "./standard-input";
 import { parseTransaction } from "./txn-text";
 
-type KvFlags = OutputFlags & HexFlags;
+interface KvFlags extends OutputFlags, HexFlags {
+  readonly prevKv?: boolean;
+  readonly printValueOnly?: boolean;
+}
 
 export function putCommand(): Command {
   return hexOption(clusterCommand("put"))
@@ -32,12 +35,8 @@ export function putCommand(): Command {
 }
 
 export function getCommand(): Command {
-  return keyOptions(
-    hexOption(clusterCommand("get"))
-      .description("read a key or a range of keys")
-      .argument("<key>", "", wordBytes)
-      .argument("[range-end]", "", wordBytes),
-  )
+  return rangeArguments(hexOption(clusterCommand("get")), keyOptions)
+    .description("read a key or a range of keys")
     .option("--rev <revision>", "read the state at this revision")
     .option("--limit <count>", "largest number of keys")
     .option("--keys-only", "leave out the values")
@@ -46,50 +45,34 @@ export function getCommand(): Command {
     .option("--sort-by <target>", "CREATE, KEY, MODIFY, VALUE or VERSION")
     .option("--order <order>", "ASCEND or DESCEND")
     .option("--consistency <mode>", "l: linearizable; s: serializable, faster and possibly stale", "l")
-    .action(
-      async (
-        key: Uint8Array,
-        end: Uint8Array | undefined,
-        flags: GetFlags & KvFlags & { readonly printValueOnly?: boolean },
-      ) => {
-        const format = parseOutputFormat(flags.writeOut);
-        const onlyValues = flags.printValueOnly ?? false;
-        if (onlyValues && format !== "simple") throw usageError("--print-value-only is only for -w simple.");
-        if (onlyValues && flags.countOnly === true)
-          throw usageError("--print-value-only and --count-only exclude one another.");
-        const range = keyRange(key, withEnd(flags, end));
-        const options = rangeOptions(flags);
-        const result = await withClient(flags, (client) => client.range(range, options));
-        const shown = shownBy(flags, format)(result);
-        process.stdout.write(
-          onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true),
-        );
-      },
-    );
+    .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: GetFlags & KvFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const onlyValues = flags.printValueOnly ?? false;
+      if (onlyValues && format !== "simple") throw usageError("--print-value-only is only for -w simple.");
+      if (onlyValues && flags.countOnly === true)
+        throw usageError("--print-value-only and --count-only exclude one another.");
+      const range = keyRange(key, flags, end);
+      const options = rangeOptions(flags);
+      const result = await withClient(flags, (client) => client.range(range, options));
+      const shown = shownBy(flags, format)(result);
+      process.stdout.write(
+        onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true),
+      );
+    });
 }
 
 export function delCommand(): Command {
-  return keyOptions(
-    hexOption(clusterCommand("del"))
-      .description("delete a key or a range of keys")
-      .argument("<key>", "", wordBytes)
-      .argument("[range-end]", "", wordBytes),
-  )
+  return rangeArguments(hexOption(clusterCommand("del")), keyOptions)
+    .description("delete a key or a range of keys")
     .option("--prev-kv", "also print the deleted keys and values")
-    .action(
-      async (
-        key: Uint8Array,
-        end: Uint8Array | undefined,
-        flags: KeyFlags & KvFlags & { prevKv?: boolean },
-      ) => {
-        const format = parseOutputFormat(flags.writeOut);
-        const range = keyRange(key, withEnd(flags, end));
-        const result = await withClient(flags, (client) =>
-          client.deleteRange(range, { previous: flags.prevKv ?? false }),
-        );
-        process.stdout.write(renderDelete(shownBy(flags, format)(result), format));
-      },
-    );
+    .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: KeyFlags & KvFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const range = keyRange(key, flags, end);
+      const result = await withClient(flags, (client) =>
+        client.deleteRange(range, { previous: flags.prevKv ?? false }),
+      );
+      process.stdout.write(renderDelete(shownBy(flags, format)(result), format));
+    });
 }
 
 export function txnCommand(): Command {
@@ -125,10 +108,4 @@ export function compactCommand(): Command {
       await withClient(flags, (client) => client.compact(revision, { physical: flags.physical ?? false }));
       process.stdout.write(`compacted revision ${revision}\n`);
     });
-}
-
-function withEnd<T extends KeyFlags>(flags: T, end: Uint8Array | undefined): T {
-  if (end === undefined) return flags;
-  if (flags.rangeEnd !== undefined) throw usageError("The end of the range is given twice.");
-  return { ...flags, rangeEnd: end };
 }

@@ -1,5 +1,4 @@
 import { pause } from "@quorate/base";
-import type { ResponseHeader } from "@quorate/client";
 import { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 import { clusterCommand, leaseIdOf, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
@@ -12,6 +11,7 @@ import {
   renderTimeToLive,
 } from "../output/lease-output";
 import { parseOutputFormat } from "../output/output-format";
+import { printCall, withHeader } from "../connection/printed-call";
 
 /** `quorate lease …`, with the commands of `etcdctl lease`. */
 export function leaseCommand(): Command {
@@ -28,13 +28,9 @@ function grantCommand(): Command {
   return clusterCommand("grant")
     .description("grant a lease; it expires unless it is renewed")
     .argument("<ttl>", "seconds")
-    .action(async (ttl: string, flags: OutputFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      let header: ResponseHeader | undefined;
-      const onHeader = (received: ResponseHeader): void => void (header = received);
+    .action((ttl: string, flags: OutputFlags) => {
       const seconds = ttlSecondsOf("TTL", ttl);
-      const granted = await withClient(flags, (client) => client.grantLease(seconds, { onHeader }));
-      process.stdout.write(renderGrant(granted, format, header));
+      return printCall(flags, (client, options) => client.grantLease(seconds, options), renderGrant);
     });
 }
 
@@ -50,21 +46,18 @@ function revokeCommand(): Command {
 }
 
 function keepAliveCommand(): Command {
-  interface Flags extends OutputFlags {
-    readonly once?: boolean;
-  }
   return clusterCommand("keep-alive")
     .description("renew a lease until it expires or until Ctrl-C")
     .argument("<lease>", "its id in hexadecimal")
     .option("--once", "renew the lease only once")
-    .action(async (lease: string, flags: Flags) => {
+    .action(async (lease: string, flags: OutputFlags & { readonly once?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
-      let header: ResponseHeader | undefined;
-      const onHeader = (received: ResponseHeader): void => void (header = received);
       const id = leaseIdOf("lease", lease);
       await withClient(flags, async (client) => {
         for (;;) {
-          const renewed = await client.keepAliveOnce(id, { onHeader });
+          const { result: renewed, header } = await withHeader((options) =>
+            client.keepAliveOnce(id, options),
+          );
           if (renewed.ttlSeconds <= 0) break;
           process.stdout.write(renderRenewal(renewed, format, header));
           if (flags.once === true) return;
@@ -77,32 +70,25 @@ function keepAliveCommand(): Command {
 }
 
 function timeToLiveCommand(): Command {
-  interface Flags extends OutputFlags {
-    readonly keys?: boolean;
-  }
   return clusterCommand("timetolive")
     .description("show the remaining time of a lease")
     .argument("<lease>", "its id in hexadecimal")
     .option("--keys", "also show the keys attached to the lease")
-    .action(async (lease: string, flags: Flags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      let header: ResponseHeader | undefined;
-      const onHeader = (received: ResponseHeader): void => void (header = received);
+    .action(async (lease: string, flags: OutputFlags & { readonly keys?: boolean }) => {
       const id = leaseIdOf("lease", lease);
       const keys = flags.keys ?? false;
-      const left = await withClient(flags, (client) => client.timeToLive(id, { keys, onHeader }));
-      process.stdout.write(renderTimeToLive(id, left, keys, format, header));
+      await printCall(
+        flags,
+        (client, options) => client.timeToLive(id, { ...options, keys }),
+        (left, format, header) => renderTimeToLive(id, left, keys, format, header),
+      );
     });
 }
 
 function listCommand(): Command {
   return clusterCommand("list")
     .description("list the ids of all leases")
-    .action(async (flags: OutputFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      let header: ResponseHeader | undefined;
-      const onHeader = (received: ResponseHeader): void => void (header = received);
-      const ids = await withClient(flags, (client) => client.leases({ onHeader }));
-      process.stdout.write(renderLeases(ids, format, header));
-    });
+    .action((flags: OutputFlags) =>
+      printCall(flags, (client, options) => client.leases(options), renderLeases),
+    );
 }

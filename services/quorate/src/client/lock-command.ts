@@ -1,12 +1,13 @@
+import { once } from "node:events";
 import { messageOf } from "@quorate/base";
-import { exactly, type HeldLock, type QuorateClient } from "@quorate/client";
+import { exactly, type HeldLock, type QuorateClient, type RangeResult } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
 import { clusterCommand, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { runCommand } from "./run-command";
-import { anyAborted, interruptible } from "../terminal/interruption";
+import { interruptible } from "../terminal/interruption";
 import { renderRange } from "../output/kv-output";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { shownBy } from "../output/simple-text";
@@ -38,15 +39,20 @@ export function lockCommand(): Command {
     });
 }
 
-async function hold(
+/** Prints the key of a lock or a leadership, and waits until it is lost or `signal` is aborted. */
+export async function hold(
   client: QuorateClient,
-  lock: HeldLock,
+  { key, lost }: Pick<HeldLock, "key" | "lost">,
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<void> {
-  const result = await client.range(exactly(lock.key), { signal });
+  printKeys(await client.range(exactly(key), { signal }), format);
+  const end = AbortSignal.any([signal, lost]);
+  if (!end.aborted) await once(end, "abort");
+}
+
+export function printKeys(result: RangeResult, format: OutputFormat): void {
   process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
-  await anyAborted(signal, lock.lost);
 }
 
 /** Sets etcdctl's variables for the command. The fencing token is additional: the command can pass it on to protect other systems. */

@@ -34,15 +34,18 @@ const SORT_TARGETS: Readonly<Record<string, SortTarget>> = {
   VERSION: "version",
 };
 
-/** @throws {CommandError} The flags contradict each other, or the key is empty. */
-export function keyRange(key: Bytes, flags: KeyFlags): KeyRange {
-  const ways = [flags.prefix === true, flags.fromKey === true, flags.rangeEnd !== undefined].filter(Boolean);
+/** @param end The argument after the key. @throws {CommandError} It and the flags contradict each other, or the key is empty. */
+export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
+  if (end !== undefined && flags.rangeEnd !== undefined)
+    throw usageError("The end of the range is given twice.");
+  const rangeEnd = end ?? flags.rangeEnd;
+  const ways = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(Boolean);
   if (ways.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
   if (flags.prefix === true) return prefix(key);
   if (flags.fromKey === true) return startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.");
   // An empty end is no end, as in etcdctl. To the cluster it would mean all keys from this one on.
-  return flags.rangeEnd?.length ? between(key, flags.rangeEnd) : exactly(key);
+  return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);
 }
 
 /** @throws {CommandError} A flag has an invalid value. */
@@ -67,16 +70,10 @@ export function rangeOptions(flags: GetFlags): RangeOptions {
 }
 
 function orderOf(text: string | undefined): RangeOptions["order"] {
-  switch (text?.toUpperCase()) {
-    case undefined:
-      return undefined;
-    case "ASCEND":
-      return "ascending";
-    case "DESCEND":
-      return "descending";
-    default:
-      throw usageError(`--order "${text ?? ""}" is neither ASCEND nor DESCEND.`);
-  }
+  if (text === undefined) return undefined;
+  if (text.toUpperCase() === "ASCEND") return "ascending";
+  if (text.toUpperCase() === "DESCEND") return "descending";
+  throw usageError(`--order "${text}" is neither ASCEND nor DESCEND.`);
 }
 
 function isSerializable(consistency = "l"): boolean {

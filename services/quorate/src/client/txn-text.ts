@@ -130,7 +130,7 @@ function parseOperation(line: string): Operation {
   // A misspelt flag must not become the start of a range.
   if (second !== undefined && dashed !== undefined)
     throw usageError(`${dashed} is not a flag. If it is a key, write -- before it.`);
-  const range = keyRange(key, second === undefined ? flags : { ...flags, rangeEnd: second });
+  const range = keyRange(key, flags, second);
   if (verb === "del") return operation.deleteRange(range, { previous: flags.prevKv ?? false });
   return operation.range(range, rangeOptions(flags));
 }

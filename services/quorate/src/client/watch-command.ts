@@ -1,7 +1,7 @@
 import { WatchCompactedError, type WatchEvent } from "@quorate/client";
 import { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
-import type { OutputFlags } from "../connection/cluster-command";
+import { type OutputFlags, rangeArguments, clusterCommand, keyOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { keyValueFields } from "../output/kv-fields";
 import { keyValueJson } from "../output/kv-json";
@@ -23,18 +23,15 @@ interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
   readonly prevKv?: boolean;
 }
 
-/** `quorate watch`. @param command Has the flags of all commands for a cluster. */
-export function watchCommand(command: Command): Command {
-  return hexOption(command)
+export function watchCommand(): Command {
+  return hexOption(rangeArguments(clusterCommand("watch"), keyOptions))
     .description("print changes of a key or a range of keys as they happen, until Ctrl-C")
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")
     .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
-      if (end !== undefined && flags.rangeEnd !== undefined)
-        throw usageError("The end of the range is given twice.");
       const format = parseOutputFormat(flags.writeOut);
       const shown = shownBy(flags, format);
-      const range = keyRange(key, end === undefined ? flags : { ...flags, rangeEnd: end });
+      const range = keyRange(key, flags, end);
       const fromRevision = revisionOf(flags.rev);
       await withClient(flags, async (client) => {
         try {
@@ -52,7 +49,7 @@ export function watchCommand(command: Command): Command {
 
 /**
  * Writes an event like etcdctl: its type, the previous key and value if requested, and the new ones. In JSON and fields, each
- * event is a response of its own, with only a revision in the header.
+ * event is a WatchResponse of its own, with only a revision in the header.
  */
 export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array {
   const { type, revision, keyValue, previous } = event;

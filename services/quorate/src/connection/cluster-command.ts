@@ -45,10 +45,18 @@ export function brokerOptions(of: Command): Command {
 
 /** Adds the flags that select a range of keys. */
 export function keyOptions(of: Command): Command {
+  return rangeSwitches(of).option("--range-end <key>", "up to, but without, this key", wordBytes);
+}
+
+/** Adds a key and the end of its range as arguments, and the flags that stand in place of the end. */
+export function rangeArguments(of: Command, withFlags = rangeSwitches): Command {
+  return withFlags(of.argument("<key>", "", wordBytes).argument("[range-end]", "", wordBytes));
+}
+
+function rangeSwitches(of: Command): Command {
   return of
     .option("--prefix", "all keys that begin with <key>")
-    .option("--from-key", "<key> and all keys after it")
-    .option("--range-end <key>", "up to, but without, this key", wordBytes);
+    .option("--from-key", "<key> and all keys after it");
 }
 
 /** @throws {CommandError} */

@@ -12,6 +12,7 @@ import { credentialsOf } from "./credentials";
 import { DeniedRequest } from "./denied-request";
 import { clusterAt, localCluster, type FoundCluster } from "./local-cluster";
 import { brokerError } from "./unreachable-broker";
+import { flagOf } from "../terminal/command-name";
 
 export interface ReachedCluster {
   /** The brokers' addresses. None if the cluster was reached at a client address. */
@@ -84,8 +85,7 @@ export function endpointFlagsOf(
     (flag) => given[flag] !== undefined,
   );
   if (lonely === undefined) return undefined;
-  const name = lonely.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  throw usageError(`--${name} is for a client address. Give --endpoints, too.`);
+  throw usageError(`${flagOf(lonely)} is for a client address. Give --endpoints, too.`);
 }
 
 /**

@@ -1,7 +1,7 @@
-import type { CallOptions, ClusterAuth, ResponseHeader } from "@quorate/client";
-import type { OutputFlags } from "../../connection/cluster-command";
-import { withClient } from "../../connection/connection";
-import { parseOutputFormat, type OutputFormat } from "../../output/output-format";
+import type { CallOptions, QuorateClient, ResponseHeader } from "@quorate/client";
+import { parseOutputFormat, type OutputFormat } from "../output/output-format";
+import type { OutputFlags } from "./cluster-command";
+import { withClient } from "./connection";
 
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
@@ -14,15 +14,15 @@ export async function withHeader<T>(
   return { result, header };
 }
 
-/** Calls the cluster, and prints the result. */
-export async function printAuthCall<T>(
+/** Calls the cluster, and prints the result in the format of `-w`. `render` gets a header if `call` passes the options on. */
+export async function printCall<T>(
   flags: OutputFlags,
-  call: (auth: ClusterAuth, options: CallOptions) => Promise<T>,
+  call: (client: QuorateClient, options: CallOptions) => Promise<T>,
   render: (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const { result, header } = await withClient(flags, ({ auth }) =>
-    withHeader((options) => call(auth, options)),
+  const { result, header } = await withClient(flags, (client) =>
+    withHeader((options) => call(client, options)),
   );
   process.stdout.write(render(result, format, header));
 }

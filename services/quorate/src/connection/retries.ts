@@ -1,5 +1,5 @@
 import { pause } from "@quorate/base";
-import { QuorateError } from "@quorate/client";
+import { QuorateError, type CallOptions } from "@quorate/client";
 
 /** Time limit for each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
@@ -23,11 +23,11 @@ export async function forEachConcurrently<T>(
   await Promise.all(Array.from({ length: CONCURRENCY }, worker));
 }
 
-/** Repeats a call after a temporary error. Only for calls that may be repeated. */
-export async function withRetries<T>(call: () => Promise<T>): Promise<T> {
+/** Repeats a call after a temporary error. Only for calls that may be repeated. The options have the time limit. */
+export async function withRetries<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await call();
+      return await call({ timeoutMs: CALL_TIMEOUT_MS });
     } catch (error) {
       if (!(error instanceof QuorateError) || !TEMPORARY.includes(error.code) || attempt === ATTEMPTS)
         throw error;

@@ -19,12 +19,12 @@ export async function controlCommand(dataDir: string, request: ControlRequest): 
       `No development cluster runs in ${dataDir}. Start one with \`${commandFor(dataDir, "dev")}\`, or give the --data-dir of the one that runs.`,
     );
   }
-  const response = await withProgress(
+  const answer = await withProgress(
     (seconds) => tellTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
     requestSupervisor(path, request),
   );
-  if (!response.ok) throw new CommandError(response.message.split("\n"));
-  return response.message;
+  if (!answer.ok) throw new CommandError(answer.message.split("\n"));
+  return answer.message;
 }
 
 /** Returns a table of the processes. @throws {CommandError} No supervisor runs. */

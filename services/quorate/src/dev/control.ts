@@ -21,7 +21,7 @@ export interface ControlRequest {
 /** Returns the text to print, or throws why the request failed. */
 type Handler = (request: ControlRequest) => Promise<string>;
 
-export interface ControlResponse {
+export interface ControlAnswer {
   readonly ok: boolean;
   /** Text for the user. */
   readonly message: string;
@@ -48,7 +48,7 @@ export function controlPath(dataDir: string): string {
 export async function serveControl(path: string, handle: Handler): Promise<AsyncDisposable> {
   // A killed supervisor leaves its socket behind. Only a running one accepts connections.
   if (!(await isSupervisorRunning(path))) rmSync(path, { force: true });
-  const server = createServer((socket) => answer(socket, handle));
+  const server = createServer((socket) => serve(socket, handle));
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
       const taken = "code" in cause && cause.code === "EADDRINUSE";
@@ -76,7 +76,7 @@ export function isSupervisorRunning(path: string): Promise<boolean> {
 }
 
 /** @throws {CommandError} No supervisor listens, or it closed the connection without an answer. */
-export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlResponse> {
+export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlAnswer> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => socket.write(`${JSON.stringify(request)}\n`));
     let text = "";
@@ -89,7 +89,7 @@ export function requestSupervisor(path: string, request: ControlRequest): Promis
     );
     socket.once("close", () => {
       try {
-        resolve(JSON.parse(text) as ControlResponse);
+        resolve(JSON.parse(text) as ControlAnswer);
       } catch (cause) {
         reject(new CommandError("The supervisor ended before it answered.", 1, { cause }));
       }
@@ -97,7 +97,7 @@ export function requestSupervisor(path: string, request: ControlRequest): Promis
   });
 }
 
-function answer(socket: Socket, handle: Handler): void {
+function serve(socket: Socket, handle: Handler): void {
   let text = "";
   socket.setEncoding("utf8");
   socket.on("error", () => socket.destroy());
@@ -105,11 +105,11 @@ function answer(socket: Socket, handle: Handler): void {
     text += chunk;
     if (text.length > REQUEST_CHARACTERS_MAX) socket.destroy();
     if (!text.endsWith("\n")) return;
-    void respond(text, handle).then((response) => socket.end(`${JSON.stringify(response)}\n`));
+    void answerTo(text, handle).then((answer) => socket.end(`${JSON.stringify(answer)}\n`));
   });
 }
 
-async function respond(text: string, handle: Handler): Promise<ControlResponse> {
+async function answerTo(text: string, handle: Handler): Promise<ControlAnswer> {
   try {
     return { ok: true, message: await handle(JSON.parse(text) as ControlRequest) };
   } catch (error) {

@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { namesIn, systemReason } from "@quorate/service";
@@ -35,7 +34,7 @@ export function openDataDirectory(options: DataDirectoryOptions): Topology {
       return topology;
     }
     checkUnused(dataDir);
-    const topology = newTopology(options, randomId);
+    const topology = newTopology(options);
     writeTopology(dataDir, topology);
     return topology;
   } catch (error) {
@@ -81,11 +80,6 @@ function checkUnused(dataDir: string): void {
   if (namesIn(dataDir).some((name) => name !== "logs")) {
     throw new CommandError(`${dataDir} holds files that are not a cluster's. Choose another --data-dir.`);
   }
-}
-
-function randomId(): bigint {
-  // The id 0 means "none".
-  return randomBytes(8).readBigUInt64BE() || randomId();
 }
 
 function topologyPath(dataDir: string): string {

@@ -21,26 +21,21 @@ export interface StartReport {
 export async function runDetached(options: DevOptions): Promise<string> {
   const logPath = join(options.dataDir, "logs", "supervisor.log");
   const log = openSync(logPath, "a");
-  const flags = [
-    "--data-dir",
-    options.dataDir,
-    "--client-urls",
-    options.clientUrls.join(","),
-    "--fanouts",
-    String(options.fanouts),
-    "--event-subjects",
-    options.eventSubjects,
-    "--supervised",
-  ];
-  for (const [flag, value] of Object.entries(options.nodeFlags)) flags.push(`--${flag}`, value);
-  if (options.backups !== undefined) {
-    const { target, schedule } = options.backups;
-    flags.push("--backup-target", target);
-    if (schedule !== undefined) flags.push("--backup-schedule", schedule);
-  }
-  if (options.natsUrl !== undefined) flags.push("--nats-url", options.natsUrl);
-  if (options.brokerPort !== undefined) flags.push("--broker-port", String(options.brokerPort));
-  if (options.openBroker) flags.push("--open-broker");
+  const given = {
+    "data-dir": options.dataDir,
+    "client-urls": options.clientUrls.join(","),
+    fanouts: options.fanouts,
+    "event-subjects": options.eventSubjects,
+    ...options.nodeFlags,
+    "backup-target": options.backups?.target,
+    "backup-schedule": options.backups?.schedule,
+    "nats-url": options.natsUrl,
+    "broker-port": options.brokerPort,
+  };
+  const flags = Object.entries(given).flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}`, `${value}`],
+  );
+  flags.push("--supervised", ...(options.openBroker ? ["--open-broker"] : []));
   const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", ...flags], {
     detached: true,
     stdio: ["ignore", log, log, "ipc"],

@@ -29,12 +29,8 @@ export interface DevBroker extends Disposable {
  *
  * @throws {CommandError} The address can't be used.
  */
-export async function prepareDevBroker({
-  cluster,
-  dataDir,
-  url,
-  isOpen,
-}: DevBrokerOptions): Promise<DevBroker> {
+export async function prepareDevBroker(options: DevBrokerOptions): Promise<DevBroker> {
+  const { cluster, dataDir, url, isOpen } = options;
   if (isOpen) {
     writeConfig(dataDir, url);
     return { url, [Symbol.dispose]: () => undefined };

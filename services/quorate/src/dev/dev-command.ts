@@ -24,25 +24,17 @@ import { renderLogLine } from "./log-line";
 import { planProcesses, type ProcessPlan } from "./process-plan";
 import { summary } from "./summary";
 import { Supervisor } from "./supervisor";
-import { presentMembers, type Topology } from "./topology";
+import { presentMembers } from "./topology";
 
-const READY_TIMEOUT_MS = 60_000;
 const NATS_PROBE_MS = 3_000;
 /** One Ctrl-C comes twice under `npm start`: from the terminal, and forwarded by npm. */
 const REPEATED_SIGNAL_MS = 1000;
 
-export interface DevInvocation {
-  readonly flags: DevFlags;
-  /** This process is the background supervisor that `--detach` started. */
-  readonly supervised: boolean;
-}
-
 /** Runs a development cluster until it is stopped. With `--detach` it returns as soon as the cluster works. @throws {CommandError} */
-export async function devCommand({ flags, supervised }: DevInvocation): Promise<void> {
+export async function devCommand(flags: DevFlags): Promise<void> {
   const options = parseDevOptions(flags);
   await checkSchedule(options.backups?.schedule);
-  const control = controlPath(options.dataDir);
-  if (await isSupervisorRunning(control)) {
+  if (await isSupervisorRunning(controlPath(options.dataDir))) {
     throw new CommandError(
       `A development cluster already runs in ${options.dataDir}. Stop it with \`${commandFor(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
     );
@@ -52,11 +44,8 @@ export async function devCommand({ flags, supervised }: DevInvocation): Promise<
   await checkClientUrls(options.clientUrls);
   const natsServer = await checkBroker(options.natsUrl);
   const topology = openDataDirectory(options);
-  if (options.detach) {
-    console.log(await runDetached(options));
-    return;
-  }
-  await supervise(options, { topology, natsServer, control, supervised });
+  if (options.detach) console.log(await runDetached(options));
+  else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
 }
 
 /** @throws {CommandError} An address for a gateway is in use. */
@@ -103,39 +92,23 @@ async function checkBroker(natsUrl: string | undefined): Promise<string | undefi
   );
 }
 
-interface Prepared {
-  readonly topology: Topology;
-  readonly natsServer: string | undefined;
-  readonly control: string;
-  readonly supervised: boolean;
-}
-
-async function supervise(options: DevOptions, prepared: Prepared): Promise<void> {
-  const { dataDir, clientUrls, fanouts, nodeFlags, eventSubjects, backups } = options;
-  const { topology, natsServer, control, supervised } = prepared;
+async function supervise(
+  options: DevOptions & { readonly cluster: string },
+  natsServer: string | undefined,
+  supervised: boolean,
+): Promise<void> {
+  const { cluster, dataDir, clientUrls, openBroker: isOpen } = options;
   using ports = new HeldPorts();
   await checkClientUrls(clientUrls, (host, port) => ports.take(host, port));
   const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;
   using ownBroker =
-    natsServer === undefined
-      ? undefined
-      : await prepareDevBroker({
-          cluster: topology.cluster,
-          dataDir,
-          url: natsUrl,
-          isOpen: options.openBroker,
-        });
+    natsServer === undefined ? undefined : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen });
   const broker = ownBroker ?? { url: natsUrl };
   const plan = (): ProcessPlan[] =>
     planProcesses({
+      ...options,
       topology: readTopology(dataDir),
-      dataDir,
-      clientUrls,
-      fanouts,
-      nodeFlags,
-      eventSubjects,
-      backups,
       natsUrl,
       broker,
       natsServer,
@@ -147,16 +120,7 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
   const color = process.stdout.isTTY === true && process.env.NO_COLOR === undefined;
 
   const supervisor = new Supervisor(
-    {
-      cluster: topology.cluster,
-      dataDir,
-      natsUrl,
-      brokerUrl: broker.url,
-      clientUrls,
-      controlPath: control,
-      plan,
-      readyTimeoutMs: READY_TIMEOUT_MS,
-    },
+    { cluster, dataDir, natsUrl, brokerUrl: broker.url, clientUrls, plan },
     {
       showLine: (name, line) => {
         if (!options.logs) return; // the line is in the log file of its process
@@ -166,23 +130,16 @@ async function supervise(options: DevOptions, prepared: Prepared): Promise<void>
       report: (message) => console.log(`quorate: ${message}`),
       ready: (processes) => {
         ports[Symbol.dispose]();
-        const text = summary({
-          cluster: topology.cluster,
-          dataDir,
-          clientUrls,
-          processes,
-          detached: supervised,
-          hasEtcdctl: findProgram("etcdctl") !== undefined,
-        });
+        const hasEtcdctl = findProgram("etcdctl") !== undefined;
+        const text = summary({ cluster, dataDir, clientUrls, processes, detached: supervised, hasEtcdctl });
         if (supervised) reportStart({ kind: "ready", text });
         else console.log(`\n${text}\n`);
       },
     },
   );
   stopOnSignals(supervisor, supervised);
-  console.log(
-    `Starting cluster "${topology.cluster}" with ${presentMembers(topology).length} members in ${dataDir} ...`,
-  );
+  const size = presentMembers(readTopology(dataDir)).length;
+  console.log(`Starting cluster "${cluster}" with ${size} members in ${dataDir} ...`);
   try {
     await supervisor.run();
     console.log("Stopped.");

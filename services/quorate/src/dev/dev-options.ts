@@ -28,6 +28,8 @@ export interface DevFlags {
   readonly fresh?: boolean;
   readonly detach?: boolean;
   readonly logs?: boolean;
+  /** This process is the background supervisor that `--detach` started. */
+  readonly supervised?: boolean;
 }
 
 export type EventSubjects = "on" | "off";

@@ -1,10 +1,11 @@
 import { resolve } from "node:path";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { credentialsOf } from "../connection/credentials";
 import { controlCommand, devStatusCommand } from "./control-commands";
 import { devCommand } from "./dev-command";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import type { DevFlags } from "./dev-options";
+import type { ControlRequest } from "./control";
 
 const ACTIONS = {
   kill: "kill a process, like a crash; it is not restarted",
@@ -60,44 +61,44 @@ export function devProgram(): Command {
     .option("--fresh", "delete the contents of the data directory first")
     .option("--detach", "run the cluster in the background, and return once it works")
     // --detach starts the background supervisor with this flag.
-    .option("--supervised", undefined, false)
-    .action(async (flags: DevFlags & { supervised: boolean }) => {
-      await devCommand({ flags, supervised: flags.supervised });
-    });
-  hideOption(dev, "--supervised");
+    .addOption(new Option("--supervised").hideHelp())
+    .action(devCommand);
 
   for (const [name, description] of Object.entries(ACTIONS)) {
-    withDataDir(
-      dev.command(name).description(description).argument("<name>", "n1, gateway1, broker1, ..."),
-    ).action(async (target: string, flags: DevFlags) => {
-      console.log(
-        await controlCommand(dataDirOf(flags), { command: name as keyof typeof ACTIONS, name: target }),
+    subcommand(dev, name, description)
+      .argument("<name>", "n1, gateway1, broker1, ...")
+      .action((target: string, flags: DevFlags) =>
+        send(flags, { command: name as keyof typeof ACTIONS, name: target }),
       );
-    });
   }
-  withDataDir(
-    dev
-      .command("add")
-      .description("add a member; it starts as a learner and votes once it has caught up")
-      .option("--learner", "don't promote the learner"),
-  ).action(async (flags: DevFlags & { learner?: boolean }) => {
+  const add = dev
+    .command("add")
+    .description("add a member; it starts as a learner and votes once it has caught up")
+    .option("--learner", "don't promote the learner");
+  withDataDir(add).action(async (flags: DevFlags & { learner?: boolean }) => {
     const credentials = await credentialsOf({}, process.env);
-    const request = { command: "add", learner: flags.learner ?? false, credentials } as const;
-    console.log(await controlCommand(dataDirOf(flags), request));
+    await send(flags, { command: "add", learner: flags.learner ?? false, credentials });
   });
-  withDataDir(
-    dev.command("remove").description("remove a member, and delete its data").argument("<name>", "n1, ..."),
-  ).action(async (name: string, flags: DevFlags) => {
-    const credentials = await credentialsOf({}, process.env);
-    console.log(await controlCommand(dataDirOf(flags), { command: "remove", name, credentials }));
-  });
-  withDataDir(dev.command("stop").description("stop the whole cluster")).action(async (flags: DevFlags) => {
-    console.log(await controlCommand(dataDirOf(flags), { command: "stop" }));
-  });
-  withDataDir(dev.command("status").description("list the processes")).action(async (flags: DevFlags) => {
+  subcommand(dev, "remove", "remove a member, and delete its data")
+    .argument("<name>", "n1, ...")
+    .action(async (name: string, flags: DevFlags) => {
+      await send(flags, { command: "remove", name, credentials: await credentialsOf({}, process.env) });
+    });
+  subcommand(dev, "stop", "stop the whole cluster").action((flags: DevFlags) =>
+    send(flags, { command: "stop" }),
+  );
+  subcommand(dev, "status", "list the processes").action(async (flags: DevFlags) => {
     console.log(await devStatusCommand(dataDirOf(flags)));
   });
   return dev;
+}
+
+function subcommand(dev: Command, name: string, description: string): Command {
+  return withDataDir(dev.command(name).description(description));
+}
+
+async function send(flags: DevFlags, request: ControlRequest): Promise<void> {
+  console.log(await controlCommand(dataDirOf(flags), request));
 }
 
 function withDataDir(command: Command): Command {
@@ -106,8 +107,4 @@ function withDataDir(command: Command): Command {
 
 function dataDirOf(flags: DevFlags): string {
   return resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
-}
-
-function hideOption(command: Command, flag: string): void {
-  for (const option of command.options) if (option.long === flag) option.hidden = true;
 }

@@ -7,14 +7,14 @@ const RECENT_LINES_MAX = 20;
 /** Writes the output of one process to `logs/<name>.log` and to the terminal, and keeps the last lines for error messages. */
 export class ProcessLog {
   readonly path: string;
-  readonly #name: string;
-  readonly #show: (name: string, line: string) => void;
   readonly #recent: string[] = [];
   #file: WriteStream | undefined;
 
-  constructor(dataDir: string, name: string, show: (name: string, line: string) => void) {
-    this.#name = name;
-    this.#show = show;
+  constructor(
+    dataDir: string,
+    private readonly name: string,
+    private readonly show: (name: string, line: string) => void,
+  ) {
     this.path = join(dataDir, "logs", `${name}.log`);
   }
 
@@ -34,7 +34,7 @@ export class ProcessLog {
     this.#file.write(`${line}\n`);
     this.#recent.push(line);
     if (this.#recent.length > RECENT_LINES_MAX) this.#recent.shift();
-    this.#show(this.#name, line);
+    this.show(this.name, line);
   }
 
   /** Opens the file. A large one is renamed to `.log.1` first, which replaces an older one. */

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
-import type { BackupPlan, EventSubjects } from "./dev-options";
+import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
 
 /** The command of one process of a development cluster, and the facts that `cluster.json` shows. */
@@ -14,17 +14,11 @@ export interface ProcessPlan {
   readonly url?: string;
 }
 
-export interface PlanOptions {
+export interface PlanOptions extends Pick<
+  DevOptions,
+  "dataDir" | "clientUrls" | "fanouts" | "nodeFlags" | "eventSubjects" | "backups"
+> {
   readonly topology: Topology;
-  /** Absolute path. */
-  readonly dataDir: string;
-  readonly clientUrls: readonly string[];
-  /** Number of watch-fanouts. */
-  readonly fanouts: number;
-  /** Flags for every raft-node. */
-  readonly nodeFlags: Readonly<Record<string, string>>;
-  readonly eventSubjects: EventSubjects;
-  readonly backups: BackupPlan | undefined;
   /** Address of the broker for applications. */
   readonly natsUrl: string;
   /** How the services reach the broker. */
@@ -78,9 +72,7 @@ function planBroker(options: PlanOptions, natsServer: string): ProcessPlan {
 function planNode(options: PlanOptions, member: TopologyMember, homed: string[]): ProcessPlan {
   const { topology, dataDir } = options;
   const flags: Record<string, string> = {
-    name: member.name,
     "member-id": member.memberId,
-    cluster: topology.cluster,
     "cluster-id": topology.clusterId,
     "data-dir": join(dataDir, member.name),
     ...(member.joined === true
@@ -102,8 +94,6 @@ function planGateway(
   homeMember: string | undefined,
 ): ProcessPlan {
   const flags: Record<string, string> = {
-    name,
-    cluster: options.topology.cluster,
     "listen-client-url": clientUrl,
     "advertise-client-url": clientUrl,
     "shutdown-delay-ms": "0", // there is no load balancer that needs the time
@@ -113,21 +103,12 @@ function planGateway(
 }
 
 function planFanout(options: PlanOptions, name: string): ProcessPlan {
-  return planService(options, "watch-fanout", name, {
-    name,
-    cluster: options.topology.cluster,
-    "event-subjects": options.eventSubjects,
-  });
+  return planService(options, "watch-fanout", name, { "event-subjects": options.eventSubjects });
 }
 
 function planAgent(options: PlanOptions, { target, schedule }: BackupPlan): ProcessPlan {
-  const name = "backups1";
-  return planService(options, "backup-agent", name, {
-    name,
-    cluster: options.topology.cluster,
-    target,
-    ...(schedule === undefined ? {} : { "incremental-schedule": schedule }),
-  });
+  const flags = schedule === undefined ? { target } : { target, "incremental-schedule": schedule };
+  return planService(options, "backup-agent", "backups1", flags);
 }
 
 function planService(
@@ -138,6 +119,8 @@ function planService(
 ): ProcessPlan {
   const { url, credentials } = options.broker;
   const all = {
+    name,
+    cluster: options.topology.cluster,
     ...flags,
     "nats-url": url,
     ...(credentials !== undefined && { "broker-credentials": credentials }),

@@ -7,10 +7,9 @@ export interface ReadinessOptions {
   readonly cluster: string;
   readonly natsUrl: string;
   readonly clientUrls: readonly string[];
-  /** Longest wait in milliseconds. */
-  readonly timeoutMs: number;
 }
 
+const READY_MS = 60_000;
 const RETRY_MS = 100;
 const ATTEMPT_MS = 2_000;
 
@@ -27,7 +26,7 @@ export async function waitUntilReady(
   options: ReadinessOptions,
   failure: (last: string | undefined) => string | undefined,
 ): Promise<void> {
-  const deadline = performance.now() + options.timeoutMs;
+  const deadline = performance.now() + READY_MS;
   let last: string | undefined;
   while (performance.now() < deadline) {
     const reason = failure(last);
@@ -42,7 +41,7 @@ export async function waitUntilReady(
     await pause(RETRY_MS);
   }
   throw new CommandError(
-    `The cluster took no write within ${options.timeoutMs / 1000} s (last: ${last ?? "no attempt was made"}).`,
+    `The cluster took no write within ${READY_MS / 1000} s (last: ${last ?? "no attempt was made"}).`,
   );
 }
 

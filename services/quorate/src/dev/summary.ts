@@ -1,19 +1,16 @@
 import { voterCountAdvice } from "@quorate/service";
-import Table from "cli-table3";
+import { textOf } from "@quorate/base";
 import type { ClusterProcess } from "../connection/cluster-file";
 import { commandFor, shownPath } from "../connection/hints";
+import { table } from "../output/output-format";
 
 /** Returns a table of the processes and their addresses. */
 export function processTable(processes: readonly ClusterProcess[]): string {
-  const table = new Table({
-    head: ["NAME", "SERVICE", "STATUS", "PID", "WHERE"],
-    style: { head: [], border: [], compact: true },
-  });
-  for (const { name, service, status, pid, clientUrl, url, memberId } of processes) {
+  const rows = processes.map(({ name, service, status, pid, clientUrl, url, memberId }) => {
     const where = clientUrl ?? url ?? (memberId === undefined ? "" : `member ${memberId}`);
-    table.push([name, service, status, pid === undefined ? "-" : String(pid), where]);
-  }
-  return table.toString();
+    return [name, service, status, String(pid ?? "-"), where];
+  });
+  return textOf(table(["NAME", "SERVICE", "STATUS", "PID", "WHERE"], rows)).trimEnd();
 }
 
 export interface SummaryOptions {
@@ -27,14 +24,8 @@ export interface SummaryOptions {
 }
 
 /** Returns the text that is printed once the cluster works. */
-export function summary({
-  cluster,
-  dataDir,
-  clientUrls,
-  processes,
-  detached,
-  hasEtcdctl,
-}: SummaryOptions): string {
+export function summary(options: SummaryOptions): string {
+  const { cluster, dataDir, clientUrls, processes, detached, hasEtcdctl } = options;
   const folder = shownPath(dataDir);
   const endpoints = clientUrls.map((url) => new URL(url).host).join(",");
   const advice = voterCountAdvice(processes.filter(({ service }) => service === "raft-node").length);

@@ -2,7 +2,7 @@ import { pause } from "@quorate/base";
 import { CommandError } from "../terminal/command-error";
 import { withProgress } from "../terminal/progress-notice";
 import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
-import { serveControl, type ControlRequest } from "./control";
+import { serveControl, type ControlRequest, controlPath } from "./control";
 import { markInitialized } from "./data-directory";
 import { commandFor } from "../connection/hints";
 import { ManagedProcess } from "./managed-process";
@@ -20,11 +20,8 @@ export interface SupervisorOptions {
   /** Where the broker itself listens. */
   readonly brokerUrl: string;
   readonly clientUrls: readonly string[];
-  readonly controlPath: string;
   /** Returns the processes for the current `topology.json`, in the order of their start. */
   readonly plan: () => readonly ProcessPlan[];
-  /** Longest time until the first write succeeds, in milliseconds. */
-  readonly readyTimeoutMs: number;
 }
 
 export interface SupervisorDependencies {
@@ -66,13 +63,16 @@ export class Supervisor {
    * @throws {CommandError} The cluster did not become ready. No process is left running.
    */
   async run(): Promise<void> {
-    await using _control = await serveControl(this.options.controlPath, (request) => this.#handle(request));
+    await using _control = await serveControl(controlPath(this.options.dataDir), (request) =>
+      this.#handle(request),
+    );
     try {
       await withProgress(
         (seconds) => this.dependencies.report(`still starting after ${seconds} s: ${this.#waitingFor}.`),
         this.#start(),
       );
-      this.#markInitialized();
+      markInitialized(this.options.dataDir);
+      this.#replan(); // the members are no longer started as new ones
       this.dependencies.ready(this.#describe());
       await this.#stopRequested.promise;
     } catch (error) {
@@ -85,8 +85,7 @@ export class Supervisor {
 
   async #start(): Promise<void> {
     await this.#startAll();
-    const timeoutMs = this.options.readyTimeoutMs;
-    await waitUntilReady({ ...this.options, timeoutMs }, (last) => {
+    await waitUntilReady(this.options, (last) => {
       if (last !== undefined) this.#waitingFor = last;
       return this.#startFailure();
     });
@@ -123,12 +122,6 @@ export class Supervisor {
       }
       await pause(BROKER_POLL_MS);
     }
-  }
-
-  /** Notes that the cluster has worked. The members are no longer started as new ones. */
-  #markInitialized(): void {
-    markInitialized(this.options.dataDir);
-    this.#replan();
   }
 
   #replan(): void {
@@ -231,9 +224,9 @@ export class Supervisor {
   }
 
   #record(): void {
-    const { cluster, natsUrl, controlPath } = this.options;
-    const supervisor = { pid: process.pid, control: controlPath };
-    writeClusterFile(this.options.dataDir, {
+    const { cluster, natsUrl, dataDir } = this.options;
+    const supervisor = { pid: process.pid, control: controlPath(dataDir) };
+    writeClusterFile(dataDir, {
       cluster,
       natsUrl,
       processes: this.#isEnded ? [] : this.#describe(),
@@ -247,10 +240,8 @@ async function perform(
   managed: ManagedProcess,
   dataDir: string,
 ): Promise<string> {
-  const {
-    plan: { name },
-    process,
-  } = managed;
+  const { name } = managed.plan;
+  const { process } = managed;
   const isRunning = process.pid !== undefined;
   switch (command) {
     case "kill":

@@ -1,4 +1,5 @@
 import { hexId, parseHexId } from "@quorate/base";
+import { randomBytes } from "node:crypto";
 import { CommandError } from "../terminal/command-error";
 
 /** The members of a development cluster and their ids, which never change. Stored in `topology.json`. */
@@ -33,7 +34,7 @@ export const CLUSTER_DEFAULT = "dev";
 export const MEMBERS_DEFAULT = 3;
 
 /** @param randomId Returns a new 64-bit id that is not 0. */
-export function newTopology(requested: RequestedTopology, randomId: () => bigint): Topology {
+export function newTopology(requested: RequestedTopology, randomId = drawId): Topology {
   return {
     cluster: requested.cluster ?? CLUSTER_DEFAULT,
     clusterId: hexId(randomId()),
@@ -67,12 +68,7 @@ export function parseTopology(text: string, path: string): Topology {
     parseHexId(parsed.clusterId);
     const members = parsed.members.map(({ name, memberId, joined, removed }): TopologyMember => {
       parseHexId(memberId);
-      return {
-        name,
-        memberId,
-        ...(joined === true ? { joined } : {}),
-        ...(removed === true ? { removed } : {}),
-      };
+      return { name, memberId, ...(joined === true && { joined }), ...(removed === true && { removed }) };
     });
     if (typeof parsed.cluster !== "string" || members.length === 0) throw new TypeError("a field is missing");
     const { cluster, clusterId } = parsed;
@@ -117,4 +113,9 @@ export function initialCluster(topology: Topology): string {
     .filter(({ joined }) => joined !== true)
     .map(({ name, memberId }) => `${name}=${memberId}`)
     .join(",");
+}
+
+function drawId(): bigint {
+  // The id 0 means "none".
+  return randomBytes(8).readBigUInt64BE() || drawId();
 }

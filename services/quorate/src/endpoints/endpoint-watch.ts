@@ -17,7 +17,7 @@ type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0];
 type Revision = Parameters<WatchStream["create"]>[1];
 type WatchItem = Parameters<WatchListener["receive"]>[0][number];
-type Response = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
+type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
 
 interface Watcher {
   readonly spec: WatcherSpec;
@@ -157,7 +157,7 @@ export class EndpointWatch implements WatchStream {
     this.listener.receive(this.#itemsOf(response), this.#delivery);
   }
 
-  #itemsOf(response: Response): WatchItem[] {
+  #itemsOf(response: WatchResponse): WatchItem[] {
     const number = Number(signedId(response.watchId ?? 0)) as WatcherNumber;
     const revision = saturatingNumber(response.header?.revision ?? 0) as Revision;
     const watcher = this.#watchers.get(number);

@@ -9,18 +9,17 @@ import {
   textLine,
   textLines,
   type Field,
-  type JsonObject,
   type OutputFormat,
 } from "./output-format";
 
-// The output is that of etcdctl. JSON and fields begin with the header of the response, if it is given.
+// The output is that of etcdctl. JSON and fields begin with the header of the answer.
 
 export function renderGrant(
   { id, ttlSeconds }: LeaseGrant,
   format: OutputFormat,
-  header?: ResponseHeader,
+  header: ResponseHeader,
 ): Uint8Array {
-  if (format === "json") return jsonLine({ ...jsonOf(header), ID: id, TTL: ttlSeconds, Error: "" });
+  if (format === "json") return jsonLine({ ...headerJson(header), ID: id, TTL: ttlSeconds, Error: "" });
   return renderTtl(id, ttlSeconds, format, `lease ${leaseText(id)} granted with TTL(${ttlSeconds}s)`, header);
 }
 
@@ -28,16 +27,11 @@ export function renderGrant(
 export function renderRenewal(
   { id, ttlSeconds }: LeaseRenewal,
   format: OutputFormat,
-  header?: ResponseHeader,
+  header: ResponseHeader,
 ): Uint8Array {
-  if (format === "json") return jsonLine({ ...jsonOf(header), ID: id, TTL: ttlSeconds });
-  return renderTtl(
-    id,
-    ttlSeconds,
-    format,
-    `lease ${leaseText(id)} keepalived with TTL(${ttlSeconds})`,
-    header,
-  );
+  if (format === "json") return jsonLine({ ...headerJson(header), ID: id, TTL: ttlSeconds });
+  const sentence = `lease ${leaseText(id)} keepalived with TTL(${ttlSeconds})`;
+  return renderTtl(id, ttlSeconds, format, sentence, header);
 }
 
 /** @param left `undefined` if the lease doesn't exist. */
@@ -46,7 +40,7 @@ export function renderTimeToLive(
   left: LeaseTimeToLive | undefined,
   wantsKeys: boolean,
   format: OutputFormat,
-  header?: ResponseHeader,
+  header: ResponseHeader,
 ): Uint8Array {
   const remaining = left?.remainingSeconds ?? -1;
   const granted = left?.grantedSeconds ?? 0;
@@ -54,11 +48,11 @@ export function renderTimeToLive(
   switch (format) {
     case "json": {
       const listed = keys.length === 0 ? null : keys.map(base64);
-      return jsonLine({ ...jsonOf(header), id, ttl: remaining, "granted-ttl": granted, keys: listed });
+      return jsonLine({ ...headerJson(header), id, ttl: remaining, "granted-ttl": granted, keys: listed });
     }
     case "fields":
       return fieldLines([
-        ...fieldsOf(header),
+        ...headerFields(header),
         ["ID", id],
         ["TTL", remaining],
         ["GrantedTTL", granted],
@@ -83,13 +77,13 @@ export function renderTimeToLive(
 export function renderLeases(
   ids: readonly bigint[],
   format: OutputFormat,
-  header?: ResponseHeader,
+  header: ResponseHeader,
 ): Uint8Array {
   switch (format) {
     case "json":
-      return jsonLine({ ...jsonOf(header), leases: ids.map((id) => ({ id })) });
+      return jsonLine({ ...headerJson(header), leases: ids.map((id) => ({ id })) });
     case "fields":
-      return fieldLines([...fieldsOf(header), ...ids.map((id): Field => ["ID", id])]);
+      return fieldLines([...headerFields(header), ...ids.map((id): Field => ["ID", id])]);
     case "simple":
       return textLines([`found ${ids.length} leases`, ...ids.map(leaseText)]);
     case "table":
@@ -110,17 +104,9 @@ function renderTtl(
   ttlSeconds: number,
   format: OutputFormat,
   simple: string,
-  header?: ResponseHeader,
+  header: ResponseHeader,
 ): Uint8Array {
   if (format === "simple") return textLine(simple);
   if (format === "table") return table(["LEASE", "TTL"], [[leaseText(id), `${ttlSeconds}`]]);
-  return fieldLines([...fieldsOf(header), ["ID", id], ["TTL", ttlSeconds]]);
-}
-
-function jsonOf(header: ResponseHeader | undefined): JsonObject {
-  return header === undefined ? {} : headerJson(header);
-}
-
-function fieldsOf(header: ResponseHeader | undefined): Field[] {
-  return header === undefined ? [] : headerFields(header);
+  return fieldLines([...headerFields(header), ["ID", id], ["TTL", ttlSeconds]]);
 }

@@ -33,24 +33,15 @@ function jsonText(value: Json): string {
   return `{${fields.map(([name, inner]) => `${JSON.stringify(name)}:${jsonText(inner)}`).join(",")}}`;
 }
 
+const ZEROS: ReadonlySet<Json> = new Set([undefined, 0, 0n, "", false]);
+
 /** Removes zero, empty and missing fields, as Go's `omitempty` does. */
 export function withoutZeros(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isZero(value)));
 }
 
 function isZero(value: Json): boolean {
-  return (
-    value === undefined ||
-    value === 0 ||
-    value === 0n ||
-    value === "" ||
-    value === false ||
-    isEmptyList(value)
-  );
-}
-
-function isEmptyList(value: Json): boolean {
-  return isList(value) && value.length === 0;
+  return isList(value) ? value.length === 0 : ZEROS.has(value);
 }
 
 function isList(value: Json): value is readonly Json[] {

@@ -60,14 +60,9 @@ export function valueLines({ keyValues }: RangeResult): Uint8Array {
 
 function spelledKeyValue(kv: KeyValue, spelling: Spelling): KeyValue {
   const { key, value } = spelling(kv);
-  return new KeyValue({
-    key: Buffer.from(key),
-    value: Buffer.from(value),
-    createRevision: kv.createRevision,
-    modRevision: kv.modRevision,
-    version: kv.version,
-    lease: kv.lease,
-  });
+  const { createRevision, modRevision, version, lease } = kv;
+  const bytes = { key: Buffer.from(key), value: Buffer.from(value) };
+  return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
 }
 
 /** A value may be a document, so it keeps its lines and tabs. */

@@ -23,3 +23,8 @@ export function commandName({ env, root }: CommandPlace = { env: process.env, ro
 export function programRoot(): string {
   return resolve(dirname(require.main?.filename ?? __filename), "../../..");
 }
+
+/** Returns the flag that commander stores under this name: `--data-dir` for `dataDir`. */
+export function flagOf(name: string): string {
+  return `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}

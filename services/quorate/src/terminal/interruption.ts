@@ -32,12 +32,3 @@ export async function interruptible(work: (signal: AbortSignal) => Promise<numbe
 export function exitCodeOf(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal];
 }
-
-/** Resolves when one of the signals is aborted. */
-export function anyAborted(...signals: readonly AbortSignal[]): Promise<void> {
-  return new Promise((resolve) => {
-    const any = AbortSignal.any([...signals]);
-    if (any.aborted) resolve();
-    else any.addEventListener("abort", () => resolve(), { once: true });
-  });
-}

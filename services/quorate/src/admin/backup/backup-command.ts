@@ -8,13 +8,7 @@ import {
   type Manifest,
   openBlobStore,
 } from "@quorate/backup";
-import {
-  BYTES_PER_SECOND_DEFAULT,
-  makeBackup,
-  SourceError,
-  summaryOf,
-  type BackupNotice,
-} from "@quorate/backup-agent";
+import { BYTES_PER_SECOND_DEFAULT, makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
@@ -132,14 +126,11 @@ function listCommand(): Command {
 }
 
 function verifyCommand(): Command {
-  interface Flags extends StoreFlags {
-    readonly all?: boolean;
-  }
   return storeCommand("verify")
     .description("read a backup and those that it continues, and check that they are undamaged")
     .argument("[id]", "default: the newest backup")
     .option("--all", "check all backups")
-    .action((id: string | undefined, flags: Flags) =>
+    .action((id: string | undefined, flags: StoreFlags & { readonly all?: boolean }) =>
       explained(async () => {
         if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
         await withRepository(flags, (repository) => verify(repository, id, flags.all ?? false));
@@ -257,13 +248,11 @@ const EXPECTED: readonly unknown[] = [
   "no-such-backup",
   "blob-store",
   "backup-aborted",
+  "backup-source",
 ];
 
 function isExpected(error: unknown): error is Error {
-  return (
-    error instanceof SourceError ||
-    (error instanceof Error && "code" in error && EXPECTED.includes(error.code))
-  );
+  return error instanceof Error && "code" in error && EXPECTED.includes(error.code);
 }
 
 async function explained(work: () => Promise<void>): Promise<void> {

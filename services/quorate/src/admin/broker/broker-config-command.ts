@@ -82,15 +82,11 @@ function writeBrokerConfig(flags: Flags): string {
     if (cause instanceof BrokerAccessError) throw new CommandError(`${cause.message}.`, 1, { cause });
     throw cause;
   }
-  return (
-    `${join(out, "permissions.conf")}: include it in the configuration of every broker, then reload (nats-server --signal reload)\n` +
-    logins
-      .map((login) => {
-        const { name } = login;
-        return `${join(out, "credentials", name)}.nkey: --broker-credentials of ${name}${inboxNote(login, cluster)}\n`;
-      })
-      .join("")
+  const secrets = logins.map(
+    (login) =>
+      `${join(out, "credentials", login.name)}.nkey: --broker-credentials of ${login.name}${inboxNote(login, cluster)}\n`,
   );
+  return `${join(out, "permissions.conf")}: include it in the configuration of every broker, then reload (nats-server --signal reload)\n${secrets.join("")}`;
 }
 
 /** Our own programs find their inbox by themselves. */

@@ -25,14 +25,13 @@ const PURPOSE =
 
 /** `quorate certs`: makes CAs, and certificates for members and clients. */
 export function certsCommand(): Command {
-  const group = new Command("certs")
+  return new Command("certs")
     .description("make and renew certificates for a development or small cluster")
-    .addHelpText("after", `\n${PURPOSE}`);
-  group.addCommand(createCommand());
-  group.addCommand(renewCommand());
-  group.addCommand(renewAuthorityCommand());
-  group.addCommand(revokeCommand());
-  return group;
+    .addHelpText("after", `\n${PURPOSE}`)
+    .addCommand(createCommand())
+    .addCommand(renewCommand())
+    .addCommand(renewAuthorityCommand())
+    .addCommand(revokeCommand());
 }
 
 function createCommand(): Command {

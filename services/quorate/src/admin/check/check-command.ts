@@ -7,7 +7,7 @@ import { usageError } from "../../terminal/command-error";
 import {
   parseMemberOptions,
   natsWeaknesses,
-  planOfFanout,
+  planOfService,
   planOfGateway,
   planOfMember,
   planOfNode,
@@ -42,7 +42,7 @@ const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => 
   },
   "raft-node": (argv) => understood(planOfNode(parseNodeOptions(argv, process.env))),
   "kv-gateway": (argv) => understood(planOfGateway(parseGatewayOptions(argv, process.env))),
-  "watch-fanout": (argv) => understood(planOfFanout(parseFanoutOptions(argv, process.env))),
+  "watch-fanout": (argv) => understood(planOfService("watch-fanout", parseFanoutOptions(argv, process.env))),
 };
 
 /** `quorate check`. Its own options come first; the words after them are the process and its flags. */
@@ -67,7 +67,7 @@ export function checkProgram(): Command {
       const isNamed = Object.keys(PLANS).includes(first);
       const service = isNamed ? (first as CheckPlan["service"]) : "member";
       const { plan, findings } = planned(service, isNamed ? words.slice(1) : words);
-      const all = [...findings, ...(await runChecks(plan, { syncMs }))];
+      const all = [...findings, ...(await runChecks(plan, syncMs))];
       process.stdout.write(renderFindings(all, format));
       process.exitCode = exitCodeOf(all);
     });

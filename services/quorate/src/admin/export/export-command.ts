@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { everyKey, type KeyRange, type LeaseTimeToLive, type QuorateClient } from "@quorate/client";
+import { everyKey, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
-import { withRetries, CALL_TIMEOUT_MS, forEachConcurrently } from "../../connection/retries";
+import { withRetries, forEachConcurrently } from "../../connection/retries";
 import { wordBytes } from "../../terminal/word-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
 import { clusterCommand, keyOptions, type OutputFlags } from "../../connection/cluster-command";
@@ -15,7 +15,6 @@ import {
   encodeLease,
   encodeTrailer,
   encodeUsers,
-  type ExportedLease,
   type ExportedUsers,
 } from "./export-format";
 import { keyPages, type KeyPage } from "./key-pages";
@@ -115,13 +114,10 @@ async function linesOf(client: QuorateClient, { keyValues }: KeyPage, known: Set
     keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !known.has(lease)),
   );
   await forEachConcurrently(unknown, async (id) => {
-    const left = await withRetries(() => client.timeToLive(id, { timeoutMs: CALL_TIMEOUT_MS }));
-    lines.push(encodeLease(leaseOf(id, left)));
+    const left = await withRetries((options) => client.timeToLive(id, options));
+    const { grantedSeconds: grantedTtl = 0, remainingSeconds: remainingTtl = 0 } = left ?? {};
+    lines.push(encodeLease({ id, grantedTtl, remainingTtl }));
   });
   for (const id of unknown) known.add(id);
   return [...lines.sort(), ...keyValues.map(encodeKey)].join("");
-}
-
-function leaseOf(id: bigint, left: LeaseTimeToLive | undefined): ExportedLease {
-  return { id, grantedTtl: left?.grantedSeconds ?? 0, remainingTtl: left?.remainingSeconds ?? 0 };
 }

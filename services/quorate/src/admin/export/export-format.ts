@@ -44,44 +44,26 @@ const lease = z.object({
   grantedTtl: count,
   remainingTtl: count,
 });
-const key = z
-  .object({
-    key: text.optional(),
-    keyBase64: base64.optional(),
-    value: text.optional(),
-    valueBase64: base64.optional(),
-    createRevision: count,
-    modRevision: count,
-    version: count,
-    lease: id.optional(),
-  })
-  .transform((line, context) => {
-    const [name, value] = [line.key ?? line.keyBase64, line.value ?? line.valueBase64];
-    if (name === undefined || value === undefined || name.length === 0) {
-      context.addIssue("has no key or no value");
-      return z.NEVER;
-    }
-    const { createRevision, modRevision, version, lease: attachedTo = 0n } = line;
-    return {
-      key: name,
-      value,
-      createRevision,
-      modRevision,
-      version,
-      lease: BigInt.asIntN(64, attachedTo),
-    };
-  });
+const keyAndValue = {
+  key: text.optional(),
+  keyBase64: base64.optional(),
+  value: text.optional(),
+  valueBase64: base64.optional(),
+};
+const history = { createRevision: count, modRevision: count, version: count };
+
+const key = z.object({ ...keyAndValue, ...history, lease: id.optional() }).transform((line, context) => {
+  const [name, value] = [line.key ?? line.keyBase64, line.value ?? line.valueBase64];
+  if (name === undefined || value === undefined || name.length === 0) {
+    context.addIssue("has no key or no value");
+    return z.NEVER;
+  }
+  const { createRevision, modRevision, version, lease: attachedTo = 0n } = line;
+  return { key: name, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, attachedTo) };
+});
 /** A line that somebody typed, or took from an export. A misspelt field is refused, and so is a lease. */
 const typedKey = z
-  .strictObject({
-    key: text.optional(),
-    keyBase64: base64.optional(),
-    value: text.optional(),
-    valueBase64: base64.optional(),
-    createRevision: count.optional(),
-    modRevision: count.optional(),
-    version: count.optional(),
-  })
+  .strictObject({ ...keyAndValue, ...z.object(history).partial().shape })
   .transform((line, context) => {
     const [name, value] = [line.key ?? line.keyBase64, line.value ?? line.valueBase64];
     const isTwice = (line.key && line.keyBase64) ?? (line.value && line.valueBase64);

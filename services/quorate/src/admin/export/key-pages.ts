@@ -7,7 +7,7 @@ import {
 } from "@quorate/client";
 import { successorOf } from "@quorate/base";
 import { CommandError } from "../../terminal/command-error";
-import { withRetries, CALL_TIMEOUT_MS } from "../../connection/retries";
+import { withRetries } from "../../connection/retries";
 
 export interface KeyPage {
   /** The same for all pages. */
@@ -39,7 +39,7 @@ export async function* keyPages(
   for (;;) {
     // The first call isn't repeated, so that a user without a cluster hears of it at once.
     const page = isBegun
-      ? await withRetries(() => pageOf(client, from, { revision: at, limit, timeoutMs: CALL_TIMEOUT_MS }))
+      ? await withRetries((options) => pageOf(client, from, { ...options, revision: at, limit }))
       : await pageOf(client, from, { revision: at, limit });
     isBegun = true;
     if (page === undefined) {

@@ -1,21 +1,20 @@
 import { AccessError, type QuorateClient } from "@quorate/client";
-import { withRetries, CALL_TIMEOUT_MS } from "../../connection/retries";
+import { withRetries } from "../../connection/retries";
 import type { ExportedUsers } from "./export-format";
 
 /** Reads all users, with the hashes of their passwords, and all roles. @returns `undefined` if there are none, or if this user isn't root. */
 export async function readUsers({ auth }: QuorateClient): Promise<ExportedUsers | undefined> {
-  const options = { timeoutMs: CALL_TIMEOUT_MS };
   try {
-    const { enabled: authentication } = await withRetries(() => auth.status(options));
+    const { enabled: authentication } = await withRetries((options) => auth.status(options));
     const users: ExportedUsers["users"] = [];
-    for (const name of await withRetries(() => auth.users(options))) {
-      const passwordHash = await withRetries(() => auth.passwordHashOf(name, options));
-      const roles = await withRetries(() => auth.rolesOf(name, options));
+    for (const name of await withRetries((options) => auth.users(options))) {
+      const passwordHash = await withRetries((options) => auth.passwordHashOf(name, options));
+      const roles = await withRetries((options) => auth.rolesOf(name, options));
       users.push({ name, roles, ...(passwordHash !== undefined && { passwordHash }) });
     }
     const roles: ExportedUsers["roles"] = [];
-    for (const name of await withRetries(() => auth.roles(options))) {
-      const permissions = await withRetries(() => auth.permissionsOf(name, options));
+    for (const name of await withRetries((options) => auth.roles(options))) {
+      const permissions = await withRetries((options) => auth.permissionsOf(name, options));
       roles.push({
         name,
         permissions: permissions.map(({ access, range: { start, end } }) => ({

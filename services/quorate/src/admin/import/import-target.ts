@@ -1,9 +1,17 @@
 import { equalBytes } from "@quorate/base";
-import { everyKey, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
+import {
+  everyKey,
+  operation,
+  QuorateError,
+  type KeyValue,
+  type QuorateClient,
+  type Operation,
+  type TransactionResult,
+} from "@quorate/client";
 import { CommandError } from "../../terminal/command-error";
 import { leaseText } from "../../output/lease-output";
 import type { CurrentKey, ImportedLease } from "./import-source";
-import { withRetries, CALL_TIMEOUT_MS } from "../../connection/retries";
+import { withRetries } from "../../connection/retries";
 
 /** Writes to the cluster of an import. Every call may be repeated, because no other client writes these keys. */
 export class ImportTarget {
@@ -15,49 +23,33 @@ export class ImportTarget {
   }
 
   async keyCount(): Promise<number> {
-    const { count } = await withRetries(() =>
-      this.client.range(everyKey(), { countOnly: true, timeoutMs: CALL_TIMEOUT_MS }),
-    );
-    return count;
+    return (await withRetries((options) => this.client.range(everyKey(), { ...options, countOnly: true })))
+      .count;
   }
 
   /** Grants a lease with the same id and TTL. An existing one is kept as it is. */
   async grant({ id, ttlSeconds }: ImportedLease): Promise<void> {
     try {
-      await withRetries(() => this.client.grantLease(Number(ttlSeconds), { id, timeoutMs: CALL_TIMEOUT_MS }));
+      await withRetries((options) => this.client.grantLease(Number(ttlSeconds), { ...options, id }));
     } catch (error) {
       if (!(error instanceof QuorateError) || !error.message.includes("lease already exists")) throw error;
     }
   }
 
   async renew({ id }: ImportedLease): Promise<void> {
-    const { ttlSeconds } = await withRetries(() =>
-      this.client.keepAliveOnce(id, { timeoutMs: CALL_TIMEOUT_MS }),
-    );
+    const { ttlSeconds } = await withRetries((options) => this.client.keepAliveOnce(id, options));
     if (ttlSeconds <= 0)
       throw new CommandError(`Lease ${leaseText(id)} has ended during the import. Import again`);
   }
 
   /** Writes all keys in one transaction. */
   async put(keys: readonly CurrentKey[]): Promise<void> {
-    const puts = keys.map(({ key, value, lease }) => operation.put(key, value, { lease }));
-    await withRetries(() =>
-      this.client
-        .txn()
-        .then(...puts)
-        .commit({ timeoutMs: CALL_TIMEOUT_MS }),
-    );
+    await this.#commit(keys.map(({ key, value, lease }) => operation.put(key, value, { lease })));
   }
 
   /** Reads the keys back. @throws {CommandError} A key differs. */
   async compare(keys: readonly CurrentKey[]): Promise<void> {
-    const gets = keys.map(({ key }) => operation.get(key));
-    const { results } = await withRetries(() =>
-      this.client
-        .txn()
-        .then(...gets)
-        .commit({ timeoutMs: CALL_TIMEOUT_MS }),
-    );
+    const { results } = await this.#commit(keys.map(({ key }) => operation.get(key)));
     for (const [index, expected] of keys.entries()) {
       const result = results[index];
       const found = result?.kind === "range" ? result.keyValues[0] : undefined;
@@ -68,6 +60,11 @@ export class ImportTarget {
         `The key ${name} was imported, but ${difference}. Another client may be writing`,
       );
     }
+  }
+
+  #commit(operations: readonly Operation[]): Promise<TransactionResult> {
+    const transaction = this.client.txn().then(...operations);
+    return withRetries((options) => transaction.commit(options));
   }
 }
 

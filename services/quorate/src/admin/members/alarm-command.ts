@@ -1,40 +1,28 @@
 import { hexId } from "@quorate/base";
-import type { Alarm } from "@quorate/client";
+import type { Alarm, QuorateClient } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { withClient } from "../../connection/connection";
-import {
-  fieldLines,
-  jsonLine,
-  parseOutputFormat,
-  table,
-  type OutputFormat,
-} from "../../output/output-format";
+import { fieldLines, jsonLine, table, type OutputFormat, textLines } from "../../output/output-format";
+import { printCall } from "../../connection/printed-call";
 
 /** `quorate alarm list` and `quorate alarm disarm`. */
 export function alarmCommand(): Command {
   const list = clusterCommand("list")
     .description("show the active alarms")
-    .action(async (flags: OutputFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      const alarms = await withClient(flags, (client) => client.alarms());
-      process.stdout.write(renderAlarms(alarms, format));
-    });
+    .action((flags: OutputFlags) => printCall(flags, (client) => client.alarms(), renderAlarms));
   const disarm = clusterCommand("disarm")
     .description("deactivate all alarms, and show them")
-    .action(async (flags: OutputFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      const alarms = await withClient(flags, async (client) => {
-        const active = await client.alarms();
-        for (const alarm of active) await client.disarm(alarm);
-        return active;
-      });
-      process.stdout.write(renderAlarms(alarms, format));
-    });
+    .action((flags: OutputFlags) => printCall(flags, disarmAll, renderAlarms));
   return new Command("alarm")
     .description("show and deactivate alarms of the cluster")
     .addCommand(list)
     .addCommand(disarm);
+}
+
+async function disarmAll(client: QuorateClient): Promise<readonly Alarm[]> {
+  const active = await client.alarms();
+  for (const alarm of active) await client.disarm(alarm);
+  return active;
 }
 
 /** Writes a line for each alarm, as etcdctl does. */
@@ -55,9 +43,6 @@ function renderAlarms(alarms: readonly Alarm[], format: OutputFormat): Uint8Arra
         alarms.map(({ type, memberId }) => [hexId(memberId), type]),
       );
     case "simple":
-      return Buffer.from(
-        alarms.map(({ type, memberId }) => `memberID:${memberId} alarm:${type}\n`).join(""),
-        "utf8",
-      );
+      return textLines(alarms.map(({ type, memberId }) => `memberID:${memberId} alarm:${type}`));
   }
 }

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
-import type { MembershipChange, ResponseHeader } from "@quorate/client";
+import { type MembershipChange, ClusterMembership } from "@quorate/client";
 import { recoverMember, RecoveryRefusedError } from "@quorate/storage";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -8,6 +8,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { renderAddition, renderChange, renderMembers } from "./member-output";
 import { parseOutputFormat, textLine } from "../../output/output-format";
+import { printCall } from "../../connection/printed-call";
 
 interface PeerUrlFlags extends OutputFlags {
   readonly peerUrls?: string;
@@ -44,13 +45,9 @@ export function memberCommand(): Command {
 export function memberListCommand(name: string): Command {
   return clusterCommand(name)
     .description("list the members")
-    .action(async (flags: OutputFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      let header: ResponseHeader | undefined;
-      const onHeader = (received: ResponseHeader): void => void (header = received);
-      const members = await withClient(flags, (client) => client.members({ onHeader }));
-      process.stdout.write(renderMembers(members, format, header));
-    });
+    .action((flags: OutputFlags) =>
+      printCall(flags, (client, options) => client.members(options), renderMembers),
+    );
 }
 
 /** `quorate move-leader`. */
@@ -70,15 +67,12 @@ export function moveLeaderCommand(): Command {
 }
 
 function addCommand(): Command {
-  interface Flags extends PeerUrlFlags {
-    readonly learner?: boolean;
-  }
   return clusterCommand("add")
     .description("add a member, and show the variables for its start")
     .argument("<name>", "name of the member")
     .option("--peer-urls <urls>", "peer URLs that no other member has: http://HOST:PORT")
     .option("--learner", "add it as a learner, which can't vote until it is promoted")
-    .action(async (name: string, flags: Flags) => {
+    .action(async (name: string, flags: PeerUrlFlags & { readonly learner?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
       const peerUrls = peerUrlsOf(flags);
       const isLearner = flags.learner ?? false;
@@ -113,13 +107,11 @@ function recoverCommand(): Command {
     });
 }
 
-type Membership = Parameters<Parameters<typeof withClient>[1]>[0]["membership"];
-
 function changeCommand(
   name: string,
   done: string,
   description: string,
-  change: (membership: Membership, id: bigint, flags: PeerUrlFlags) => Promise<MembershipChange>,
+  change: (membership: ClusterMembership, id: bigint, flags: PeerUrlFlags) => Promise<MembershipChange>,
 ): Command {
   return clusterCommand(name)
     .description(description)

@@ -12,6 +12,7 @@ import {
   withoutZeros,
   type Field,
   type OutputFormat,
+  type JsonObject,
 } from "../../output/output-format";
 
 /** The values of a status that have an etcdctl name and place in the output. */
@@ -62,16 +63,12 @@ export function renderStatus(status: MemberStatus, format: OutputFormat): Uint8A
 export function renderMembers(
   members: readonly Member[],
   format: OutputFormat,
-  header?: ResponseHeader,
+  header: ResponseHeader,
 ): Uint8Array {
   switch (format) {
     case "json":
-      return jsonLine({
-        header: header === undefined ? undefined : headerJson(header),
-        members: members.map(memberJson),
-      });
+      return jsonLine({ header: headerJson(header), members: members.map(memberJson) });
     case "fields":
-      if (header === undefined) return fieldLines(members.flatMap(memberFields));
       // etcdctl writes an empty line after each member.
       return Buffer.concat([
         fieldLines(headerFields(header)),
@@ -173,7 +170,7 @@ export function renderChange(
     case "simple":
       return textLine(`Member ${padded(id)} ${done} cluster ${padded(header.clusterId)}`);
     case "table":
-      return renderMembers(members, format);
+      return renderMembers(members, format, header);
   }
 }
 
@@ -182,7 +179,7 @@ function padded(id: bigint): string {
   return hexId(id).padStart(16, " ");
 }
 
-function statusJson(status: MemberStatus): ReturnType<typeof withoutZeros> {
+function statusJson(status: MemberStatus): JsonObject {
   return withoutZeros({
     header: {
       cluster_id: status.clusterId,
@@ -226,7 +223,7 @@ function statusRows(status: MemberStatus): string[][] {
   ];
 }
 
-function memberJson({ id, name, peerUrls, clientUrls, isLearner }: Member): ReturnType<typeof withoutZeros> {
+function memberJson({ id, name, peerUrls, clientUrls, isLearner }: Member): JsonObject {
   return withoutZeros({ ID: id, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner });
 }
 

@@ -4,11 +4,11 @@ import { hexId, parseHexId, messageOf } from "@quorate/base";
 import type { RestoredMember } from "@quorate/raft-node";
 import { parseClusterName } from "@quorate/wire";
 import { usageError } from "../../terminal/command-error";
-import { commandName, programRoot } from "../../terminal/command-name";
+import { commandName, programRoot, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
 import { CLUSTER_DEFAULT, MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
-import { writeMember, foundedClusterId, founderId, parseInitialCluster } from "@quorate/member";
+import { writeMember, foundedClusterId, founderId, parseInitialCluster, foundersOf } from "@quorate/member";
 import { countOf, type RestoreFlags } from "./restore-flags";
 
 /** The contents of a restored data directory. */
@@ -57,7 +57,7 @@ function memberLayout(flags: RestoreFlags): Layout {
     throw usageError(
       `--initial-cluster has ${own.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
     );
-  const members = founders.map((founder) => ({ ...founder, id: founderId(founder.peerUrls, token) }));
+  const members = foundersOf(founders, token);
   const memberId = founderId(own.peerUrls, token);
   const clusterId = foundedClusterId(members.map(({ id }) => id));
   const peers = founders.filter((founder) => founder !== own).flatMap(({ peerUrls }) => peerUrls);
@@ -66,8 +66,8 @@ function memberLayout(flags: RestoreFlags): Layout {
     clusterId,
     members: distinct(members),
     places: [{ memberId, directory: "member" }],
-    finish: (directory) => {
-      const identity = {
+    finish: (directory) =>
+      writeMember(directory, {
         name,
         memberId,
         clusterId,
@@ -75,9 +75,7 @@ function memberLayout(flags: RestoreFlags): Layout {
         origin: "founder",
         hasRun: true,
         peers,
-      } as const;
-      return writeMember(directory, identity);
-    },
+      }),
     next: startOf(name, flags.dataDir, advertised),
   };
 }
@@ -141,7 +139,7 @@ function devLayout(flags: RestoreFlags): Layout {
   const cluster = clusterName("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
   const size = flags.members === undefined ? MEMBERS_DEFAULT : countOf("--members", flags.members);
   if (size > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
-  const topology = { ...newTopology({ cluster, members: size }, randomId), initialized: true };
+  const topology = { ...newTopology({ cluster, members: size }), initialized: true };
   const members = topology.members.map(({ name, memberId }) => ({
     name,
     id: parseHexId(memberId),
@@ -171,8 +169,7 @@ function distinct(members: readonly RestoredMember[]): readonly RestoredMember[]
 function needed(flags: RestoreFlags, name: keyof RestoreFlags): string {
   const value = flags[name];
   if (typeof value === "string" && value !== "") return value;
-  const flag = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  throw usageError(`--layout ${flags.layout} needs --${flag}`);
+  throw usageError(`--layout ${flags.layout} needs ${flagOf(name)}`);
 }
 
 function idOf(flag: string, text: string): bigint {
@@ -188,8 +185,4 @@ function clusterName(flag: string, text: string): string {
   } catch (error) {
     throw usageError(`${flag}: ${messageOf(error)}`);
   }
-}
-
-function randomId(): bigint {
-  return randomBytes(8).readBigUInt64BE() || randomId();
 }

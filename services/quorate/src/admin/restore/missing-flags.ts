@@ -1,5 +1,5 @@
 import { usageError } from "../../terminal/command-error";
-import { commandName } from "../../terminal/command-name";
+import { commandName, flagOf } from "../../terminal/command-name";
 import { DATA_DIR_DEFAULT } from "../../connection/cluster-file";
 import type { RestoreFlags } from "./restore-flags";
 
@@ -58,8 +58,4 @@ export function withMembers(flags: RestoreFlags, initialCluster: string): Restor
       "The new cluster needs a name that was never used before, the same for all members: --initial-cluster-token NAME.",
     );
   return { ...flags, name, initialCluster };
-}
-
-function flagOf(name: string): string {
-  return `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { commandName } from "../../terminal/command-name";
+import { commandName, flagOf } from "../../terminal/command-name";
 import type { Layout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
@@ -17,21 +17,13 @@ export function commandsForOthers(
   const isNamed = flags.toRevision !== undefined || flags.toTime !== undefined;
   const same = { ...others, ...(isNamed ? {} : { backup }) };
   const words = Object.entries(same).flatMap(([flag, value]) => {
-    const written = `--${flag.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+    const written = flagOf(flag);
     if (value === undefined || (flag === "initialCluster" && flags.sameMembers === true)) return [];
     return value === true ? [written] : [written, String(value)];
   });
   const isDefault = dataDir === resolve(`${name}.quorate`);
+  const place = isDefault ? [] : ["--data-dir", dataDir];
   return members
     .filter((member) => member.name !== name)
-    .map((member) =>
-      [
-        commandName(),
-        "restore",
-        ...words,
-        "--name",
-        member.name,
-        ...(isDefault ? [] : ["--data-dir", dataDir]),
-      ].join(" "),
-    );
+    .map((member) => [commandName(), "restore", ...words, "--name", member.name, ...place].join(" "));
 }

@@ -1,6 +1,5 @@
 import { resolve } from "node:path";
 import { printable } from "@quorate/base";
-import type { RestorePoint } from "@quorate/backup";
 import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
@@ -12,7 +11,7 @@ import { commandsForOthers } from "./other-members";
 import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
 import { bumpOf, selectionOf, type RestoreFlags } from "./restore-flags";
-import { openRestorePoint } from "./restore-point";
+import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
 /** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
 export function restoreCommand(): Command {
@@ -68,7 +67,7 @@ async function restore(given: RestoreFlags): Promise<void> {
   const ownLayout = given.sameMembers === true ? undefined : layoutOf(given);
   checkTarget(given.dataDir);
   await using opened = await openRestorePoint(given, wanted);
-  const { clusterOf, repository, point } = opened;
+  const { repository, point } = opened;
   const { chain } = point;
   const last = chain.at(-1)!;
   const flags =
@@ -77,8 +76,8 @@ async function restore(given: RestoreFlags): Promise<void> {
   const total = chain.reduce((sum, { rows }) => sum + rows, 0);
   const progress = new ProgressLine(process.stderr, "rows");
   let shown = 0;
-  const { position, hash } = await fillDirectory(flags.dataDir, async (directory) => {
-    const restored = await restoreMembers({
+  const restored = await fillDirectory(flags.dataDir, async (directory) => {
+    const members = await restoreMembers({
       cluster: {
         cluster: layout.cluster,
         clusterId: layout.clusterId,
@@ -95,21 +94,19 @@ async function restore(given: RestoreFlags): Promise<void> {
       },
     });
     await layout.finish(directory);
-    return restored;
+    return members;
   });
   progress.end();
-  process.stdout.write(report({ clusterOf, flags, layout, point, hash, newest: position.revision }));
+  process.stdout.write(report(opened, flags, layout, restored));
 }
 
-function report(result: {
-  readonly clusterOf: string;
-  readonly flags: RestoreFlags;
-  readonly layout: Layout;
-  readonly point: RestorePoint;
-  readonly hash: number;
-  readonly newest: number;
-}): string {
-  const { clusterOf, flags, layout, point, hash, newest } = result;
+function report(
+  { clusterOf, point }: OpenRestorePoint,
+  flags: RestoreFlags,
+  layout: Layout,
+  { position, hash }: Awaited<ReturnType<typeof restoreMembers>>,
+): string {
+  const newest = position.revision;
   const { chain, revision, time } = point;
   const bumped =
     newest === revision

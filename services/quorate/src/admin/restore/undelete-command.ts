@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
 import type { BackupChoice } from "./restore-flags";
-import type { OutputFlags } from "../../connection/cluster-command";
+import { type OutputFlags, keyOptions, clusterCommand } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
@@ -27,9 +27,8 @@ interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
 const KEYS_MAX = 100_000;
 const READ_MS = 300_000;
 
-/** `quorate undelete`. @param command Has the flags of all commands for a cluster, and of those for a range. */
-export function undeleteCommand(command: Command): Command {
-  return command
+export function undeleteCommand(): Command {
+  return keyOptions(clusterCommand("undelete"))
     .description("show the keys that the last deletion removed, and bring them back with --yes")
     .argument("<key>", 'if you don\'t know it: --prefix ""', wordBytes)
     .option(
@@ -53,18 +52,11 @@ export function undeleteCommand(command: Command): Command {
         const { keys: found, advice } = await (from === undefined
           ? inHistory(range, after, client)
           : inBackup(range, { ...flags, from }, client));
-        const ended = await endedLeases(
-          found.map(({ previous }) => previous),
-          client,
-        );
+        const lastValues = found.map(({ previous }) => previous);
+        const ended = await endedLeases(lastValues, client);
         const keys = found.filter(({ previous }) => !ended.has(previous.lease));
-        const done =
-          flags.yes === true
-            ? await bringBack(
-                keys.map(({ previous }) => previous),
-                client,
-              )
-            : undefined;
+        const values = keys.map(({ previous }) => previous);
+        const done = flags.yes === true ? await bringBack(values, client) : undefined;
         process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
         const leftOut = found.length - keys.length + (done?.leaseEnded ?? 0);
         if (leftOut > 0)
@@ -83,15 +75,8 @@ export function undeleteCommand(command: Command): Command {
 }
 
 /** @throws {CommandError} Flags for the history and for a backup are mixed. */
-function checkSource({
-  from,
-  rev,
-  backup,
-  toRevision,
-  toTime,
-  clusterOf,
-  encryptionKeyFile,
-}: UndeleteFlags): void {
+function checkSource(flags: UndeleteFlags): void {
+  const { from, rev, backup, toRevision, toTime, clusterOf, encryptionKeyFile } = flags;
   if (from !== undefined && rev !== undefined)
     throw usageError("--rev is for the history. With --from, give --to-revision.");
   if (from === undefined && (backup ?? toRevision ?? toTime ?? clusterOf ?? encryptionKeyFile) !== undefined)

@@ -2,8 +2,8 @@ import { QuorateError, type ClusterAuth } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { printAuthCall } from "./auth-call";
 import { renderAuthStatus } from "./auth-output";
+import { printCall } from "../../connection/printed-call";
 
 const ROOT = "root";
 const ROOT_ROLE_MISSING = "etcdserver: root user does not have root role";
@@ -14,36 +14,35 @@ export function authCommand(): Command {
   return new Command("auth")
     .description("turn on and off whether requests need a user")
     .addCommand(
-      clusterCommand("enable")
-        .description("let only users in; there must be a user root, who gets the role root")
-        .action(async (flags: OutputFlags) => {
-          await withClient(flags, ({ auth }) => enable(auth));
-          process.stdout.write("Authentication Enabled\n");
-        }),
+      changeCommand("enable", "Authentication Enabled", enable).description(
+        "let only users in; there must be a user root, who gets the role root",
+      ),
     )
     .addCommand(
-      clusterCommand("disable")
-        .description("let everybody in again; users and roles stay")
-        .action(async (flags: OutputFlags) => {
-          await withClient(flags, ({ auth }) => auth.disable());
-          process.stdout.write("Authentication Disabled\n");
-        }),
+      changeCommand("disable", "Authentication Disabled", (auth) => auth.disable()).description(
+        "let everybody in again; users and roles stay",
+      ),
     )
     .addCommand(
-      clusterCommand("replace-token-key")
-        .description("sign tokens with a new key; all tokens end, and clients log in again")
-        .action(async (flags: OutputFlags) => {
-          await withClient(flags, ({ auth }) => auth.replaceTokenKey());
-          process.stdout.write("Token key replaced\n");
-        }),
+      changeCommand("replace-token-key", "Token key replaced", (auth) => auth.replaceTokenKey()).description(
+        "sign tokens with a new key; all tokens end, and clients log in again",
+      ),
     )
     .addCommand(
       clusterCommand("status")
         .description("show whether requests need a user")
         .action((flags: OutputFlags) =>
-          printAuthCall(flags, (auth, options) => auth.status(options), renderAuthStatus),
+          printCall(flags, ({ auth }, options) => auth.status(options), renderAuthStatus),
         ),
     );
+}
+
+/** @param done Printed in every format, as etcdctl does. */
+function changeCommand(name: string, done: string, change: (auth: ClusterAuth) => Promise<unknown>): Command {
+  return clusterCommand(name).action(async (flags: OutputFlags) => {
+    await withClient(flags, ({ auth }) => change(auth));
+    process.stdout.write(`${done}\n`);
+  });
 }
 
 /** Like etcdctl, gives the user root its role if that is all that is missing. */

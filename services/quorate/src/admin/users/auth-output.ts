@@ -1,5 +1,12 @@
 import { afterPrefix, equalBytes, printable } from "@quorate/base";
-import type { AuthStatus, KeyPermission, KeyRange, ResponseHeader } from "@quorate/client";
+import type {
+  AuthStatus,
+  KeyPermission,
+  KeyRange,
+  ResponseHeader,
+  ClusterAuth,
+  CallOptions,
+} from "@quorate/client";
 import { goQuoted } from "../../output/go-quote";
 import { headerFields } from "../../output/kv-fields";
 import { base64, headerJson } from "../../output/kv-json";
@@ -13,10 +20,25 @@ import {
   type JsonObject,
   type OutputFormat,
 } from "../../output/output-format";
+import type { OutputFlags } from "../../connection/cluster-command";
+import { printCall } from "../../connection/printed-call";
 
 // The output is that of etcdctl, which has no tables here.
 
-/** Writes a sentence for people, and the header of the response for scripts. */
+/** Changes users or roles, and prints that it is done. */
+export function printChange(
+  flags: OutputFlags,
+  sentence: string,
+  change: (auth: ClusterAuth, options: CallOptions) => Promise<unknown>,
+): Promise<void> {
+  return printCall(
+    flags,
+    ({ auth }, options) => change(auth, options),
+    (_result, format, header) => renderDone(sentence, format, header),
+  );
+}
+
+/** Writes a sentence for people, and the header of the answer for scripts. */
 export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
   if (format === "json") return jsonLine({ header: headerJson(header) });
   return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);

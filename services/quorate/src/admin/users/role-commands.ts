@@ -1,13 +1,12 @@
 import { everyKey, exactly, type KeyAccess, type KeyRange } from "@quorate/client";
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
-import { wordBytes } from "../../terminal/word-bytes";
-import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { clusterCommand, type OutputFlags, rangeArguments } from "../../connection/cluster-command";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
-import { printAuthCall } from "./auth-call";
-import { rangeText, renderDone, renderNames, renderRole } from "./auth-output";
+import { rangeText, renderNames, renderRole, printChange } from "./auth-output";
+import { printCall } from "../../connection/printed-call";
 
-interface RangeFlags extends OutputFlags, Pick<KeyFlags, "prefix" | "fromKey"> {}
+type RangeFlags = OutputFlags & Omit<KeyFlags, "rangeEnd">;
 
 const ACCESSES: readonly string[] = ["read", "write", "readwrite"] satisfies KeyAccess[];
 
@@ -20,11 +19,7 @@ export function roleCommand(): Command {
         .description("add a role, which may use no keys yet")
         .argument("<role>")
         .action((role: string, flags: OutputFlags) =>
-          printAuthCall(
-            flags,
-            (auth, options) => auth.addRole(role, options),
-            (_done, format, header) => renderDone(`Role ${role} created`, format, header),
-          ),
+          printChange(flags, `Role ${role} created`, (auth, options) => auth.addRole(role, options)),
         ),
     )
     .addCommand(
@@ -32,11 +27,7 @@ export function roleCommand(): Command {
         .description("delete a role, and take it from all users")
         .argument("<role>")
         .action((role: string, flags: OutputFlags) =>
-          printAuthCall(
-            flags,
-            (auth, options) => auth.removeRole(role, options),
-            (_done, format, header) => renderDone(`Role ${role} deleted`, format, header),
-          ),
+          printChange(flags, `Role ${role} deleted`, (auth, options) => auth.removeRole(role, options)),
         ),
     )
     .addCommand(
@@ -44,9 +35,9 @@ export function roleCommand(): Command {
         .description("show what a role may do")
         .argument("<role>")
         .action((role: string, flags: OutputFlags) =>
-          printAuthCall(
+          printCall(
             flags,
-            (auth, options) => auth.permissionsOf(role, options),
+            ({ auth }, options) => auth.permissionsOf(role, options),
             (permissions, format, header) => renderRole(role, permissions, format, header),
           ),
         ),
@@ -55,9 +46,9 @@ export function roleCommand(): Command {
       clusterCommand("list")
         .description("list the roles")
         .action((flags: OutputFlags) =>
-          printAuthCall(
+          printCall(
             flags,
-            (auth, options) => auth.roles(options),
+            ({ auth }, options) => auth.roles(options),
             (names, format, header) => renderNames("roles", names, format, header),
           ),
         ),
@@ -67,50 +58,35 @@ export function roleCommand(): Command {
 }
 
 function grantPermissionCommand(): Command {
-  return rangeOptions(
+  return rangeArguments(
     clusterCommand("grant-permission")
       .description("let a role use a key or a range of keys")
       .argument("<role>")
-      .argument("<access>", ACCESSES.join(", "))
-      .argument("<key>", "", wordBytes)
-      .argument("[range-end]", "", wordBytes),
+      .argument("<access>", ACCESSES.join(", ")),
   ).action(
     async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
       const access = accessOf(text);
       const range = permittedRange(key, end, flags);
-      await printAuthCall(
-        flags,
-        (auth, options) => auth.grantPermission(role, access, range, options),
-        (_done, format, header) => renderDone(`Role ${role} updated`, format, header),
+      await printChange(flags, `Role ${role} updated`, (auth, options) =>
+        auth.grantPermission(role, access, range, options),
       );
     },
   );
 }
 
 function revokePermissionCommand(): Command {
-  return rangeOptions(
+  return rangeArguments(
     clusterCommand("revoke-permission")
       .description("take back a permission, for the same key or range as it was granted")
-      .argument("<role>")
-      .argument("<key>", "", wordBytes)
-      .argument("[range-end]", "", wordBytes),
+      .argument("<role>"),
   ).action(async (role: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
     const range = permittedRange(key, end, flags);
     const given = rangeText({ ...range, start: key });
     const what = `${range.end === undefined ? "key" : "range"} ${given}`;
-    await printAuthCall(
-      flags,
-      (auth, options) => auth.revokePermission(role, range, options),
-      (_done, format, header) =>
-        renderDone(`Permission of ${what} is revoked from role ${role}`, format, header),
+    await printChange(flags, `Permission of ${what} is revoked from role ${role}`, (auth, options) =>
+      auth.revokePermission(role, range, options),
     );
   });
-}
-
-function rangeOptions(command: Command): Command {
-  return command
-    .option("--prefix", "all keys that begin with <key>")
-    .option("--from-key", "<key> and all keys after it");
 }
 
 /** @throws {CommandError} */
@@ -122,9 +98,7 @@ function accessOf(text: string): KeyAccess {
 
 /** As in etcdctl, an empty key stands for a zero byte, or with `--prefix` or `--from-key` for all keys. */
 function permittedRange(key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags): KeyRange {
-  const { prefix, fromKey } = flags;
-  const others = { ...(prefix && { prefix }), ...(fromKey && { fromKey }) };
-  if (end !== undefined) return keyRange(key.length === 0 ? "\0" : key, { ...others, rangeEnd: end });
-  if (key.length > 0) return keyRange(key, others);
-  return prefix || fromKey ? everyKey() : exactly("\0");
+  if (end !== undefined) return keyRange(key.length === 0 ? "\0" : key, flags, end);
+  if (key.length > 0) return keyRange(key, flags);
+  return flags.prefix || flags.fromKey ? everyKey() : exactly("\0");
 }

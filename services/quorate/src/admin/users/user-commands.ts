@@ -3,9 +3,9 @@ import { usageError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine } from "../../output/output-format";
-import { printAuthCall, withHeader } from "./auth-call";
-import { renderDone, renderNames, renderRole, renderUser } from "./auth-output";
+import { renderNames, renderRole, renderUser, printChange } from "./auth-output";
 import { readNewPassword } from "./new-password";
+import { printCall, withHeader } from "../../connection/printed-call";
 
 interface PasswordFlags extends OutputFlags {
   readonly interactive?: boolean;
@@ -21,11 +21,7 @@ export function userCommand(): Command {
         .description("delete a user")
         .argument("<user>")
         .action((user: string, flags: OutputFlags) =>
-          printAuthCall(
-            flags,
-            (auth, options) => auth.removeUser(user, options),
-            (_done, format, header) => renderDone(`User ${user} deleted`, format, header),
-          ),
+          printChange(flags, `User ${user} deleted`, (auth, options) => auth.removeUser(user, options)),
         ),
     )
     .addCommand(getCommand())
@@ -33,9 +29,9 @@ export function userCommand(): Command {
       clusterCommand("list")
         .description("list the users")
         .action((flags: OutputFlags) =>
-          printAuthCall(
+          printCall(
             flags,
-            (auth, options) => auth.users(options),
+            ({ auth }, options) => auth.users(options),
             (names, format, header) => renderNames("users", names, format, header),
           ),
         ),
@@ -47,10 +43,8 @@ export function userCommand(): Command {
         .argument("<user>")
         .argument("<role>")
         .action((user: string, role: string, flags: OutputFlags) =>
-          printAuthCall(
-            flags,
-            (auth, options) => auth.grantRole(user, role, options),
-            (_done, format, header) => renderDone(`Role ${role} is granted to user ${user}`, format, header),
+          printChange(flags, `Role ${role} is granted to user ${user}`, (auth, options) =>
+            auth.grantRole(user, role, options),
           ),
         ),
     )
@@ -60,11 +54,8 @@ export function userCommand(): Command {
         .argument("<user>")
         .argument("<role>")
         .action((user: string, role: string, flags: OutputFlags) =>
-          printAuthCall(
-            flags,
-            (auth, options) => auth.revokeRole(user, role, options),
-            (_done, format, header) =>
-              renderDone(`Role ${role} is revoked from user ${user}`, format, header),
+          printChange(flags, `Role ${role} is revoked from user ${user}`, (auth, options) =>
+            auth.revokeRole(user, role, options),
           ),
         ),
     );
@@ -84,10 +75,8 @@ function addCommand(): Command {
     .addOption(noPassword)
     .action(async (text: string, flags: Flags) => {
       const { user, password } = await newUser(text, flags);
-      await printAuthCall(
-        flags,
-        (auth, options) => auth.addUser(user, password, options),
-        (_done, format, header) => renderDone(`User ${user} created`, format, header),
+      await printChange(flags, `User ${user} created`, (auth, options) =>
+        auth.addUser(user, password, options),
       );
     });
 
@@ -111,9 +100,9 @@ function getCommand(): Command {
     .option("--detail", "show what the roles may do")
     .action(async (user: string, flags: OutputFlags & { readonly detail?: boolean }) => {
       if (flags.detail === true) return printRolesOf(user, flags);
-      await printAuthCall(
+      await printCall(
         flags,
-        (auth, options) => auth.rolesOf(user, options),
+        ({ auth }, options) => auth.rolesOf(user, options),
         (roles, format, header) => renderUser(user, roles, format, header),
       );
     });
@@ -139,10 +128,8 @@ function passwordCommand(): Command {
     .argument("<user>")
     .action(async (user: string, flags: PasswordFlags) => {
       const password = await readNewPassword(user, flags.interactive ?? true);
-      await printAuthCall(
-        flags,
-        (auth, options) => auth.changePassword(user, password, options),
-        (_done, format, header) => renderDone("Password updated", format, header),
+      await printChange(flags, "Password updated", (auth, options) =>
+        auth.changePassword(user, password, options),
       );
     });
 }
