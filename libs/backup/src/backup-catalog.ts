@@ -76,11 +76,6 @@ export class BackupCatalog {
   }
 }
 
-function recordOf(manifest: Manifest): BackupRecord {
-  const { id, kind, parent, clusterId, createdAt, sinceRevision, revision, compactRevision } = manifest;
-  const { formatVersion, appliedIndex, keys, hashKv, data, encryption } = manifest;
-  return {
-    ...{ id, kind, parent, clusterId, createdAt, sinceRevision, revision, compactRevision },
-    ...{ formatVersion, appliedIndex, keys, hashKv, data, encryption },
-  };
+function recordOf({ marks: _marks, members: _members, ...record }: Manifest): BackupRecord {
+  return record;
 }

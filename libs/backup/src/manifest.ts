@@ -61,23 +61,7 @@ export interface Manifest extends BackupHead, BackupEnd {
 }
 
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
-export type BackupRecord = Pick<
-  Manifest,
-  | "formatVersion"
-  | "id"
-  | "kind"
-  | "parent"
-  | "clusterId"
-  | "createdAt"
-  | "sinceRevision"
-  | "revision"
-  | "compactRevision"
-  | "appliedIndex"
-  | "keys"
-  | "hashKv"
-  | "data"
-  | "encryption"
->;
+export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
 const FORMAT_VERSION = 2;
 /** Far more than the marks of a day at one per second need. */

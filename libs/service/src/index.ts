@@ -1,9 +1,4 @@
-export {
-  connectService,
-  type ServiceBrokerOptions,
-  type ServiceConnection,
-  type ServiceConnectionDependencies,
-} from "./connect-service";
+export { connectService, type ServiceConnection } from "./connect-service";
 export { DIRECT_SETTINGS } from "./direct/direct-settings";
 export { memberDirectWay, type DirectHosts } from "./direct/direct-way";
 export { brokerCountAdvice, voterCountAdvice, type Advice } from "./options/cluster-advice";
@@ -19,20 +14,11 @@ export {
   valuesOf,
   type Environment,
   type OptionDefinition,
-  type OptionDefinitions,
   type OptionsOf,
   type OptionsParser,
-  type ProgramDefinition,
 } from "./options/define-options";
 export { parseDurationMs } from "./options/duration";
-export {
-  fileSystemAdvice,
-  fileSystemOf,
-  freeSpaceAdvice,
-  mebibytes,
-  namesIn,
-  type FileSystem,
-} from "./options/file-system";
+export { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, namesIn } from "./options/file-system";
 export {
   isEncryptedUrl,
   isLocalUrl,
@@ -40,9 +26,8 @@ export {
   parseListenUrl,
   socketPathOf,
   withPort,
-  type ListenAddress,
 } from "./options/listen-url";
-export { decimal, integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
+export { integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
 export {
   BROKER_OPTIONS,
   checkProbeOptions,
@@ -61,7 +46,7 @@ export {
   type HttpRequest,
   type HttpResponse,
 } from "./pages/http-exchange";
-export { createHttp1Server, type Http1Options } from "./pages/http1-server";
+export { createHttp1Server } from "./pages/http1-server";
 export { ensureFree, listenOn, ListenError } from "./pages/listen";
 export { pageHandler, pathOf } from "./pages/page-handler";
 export {
@@ -71,23 +56,10 @@ export {
   type HealthCheck,
   type HealthVerdict,
 } from "./pages/health-check";
-export {
-  PageServer,
-  pageServerOptions,
-  type PageServerDependencies,
-  type PageServerOptions,
-} from "./pages/page-server";
-export { healthPage, probePages, runChecks, type Page, type Probe } from "./pages/probe-pages";
+export { PageServer, pageServerOptions } from "./pages/page-server";
+export { healthPage, probePages, runChecks } from "./pages/probe-pages";
 export { reduceFullCollections } from "./telemetry/reduce-full-collections";
-export {
-  createLogger,
-  SILENT_LOGGER,
-  type LogDestination,
-  type LogFacts,
-  type Logger,
-  type LoggerOptions,
-  type LogLevel,
-} from "./telemetry/logger";
+export { createLogger, SILENT_LOGGER, type LogFacts, type Logger } from "./telemetry/logger";
 export { Histogram, LATENCY_SECONDS } from "@quorate/base";
 export {
   Counter,
@@ -98,16 +70,9 @@ export {
 } from "./metrics/metric-registry";
 export { registerMemberMetrics } from "./metrics/member-metrics";
 export { registerProcessMetrics } from "./metrics/process-metrics";
-export {
-  runStateless,
-  STATELESS_EXIT,
-  type ProcessEnvironment,
-  type RunningService,
-  type StatelessOptions,
-} from "./run-stateless";
-export { samplerFor, TracingConfigurationError, type Sampler } from "./telemetry/sampling";
+export { runStateless, STATELESS_EXIT, type ProcessEnvironment, type RunningService } from "./run-stateless";
 export { onStopSignals, onUnexpectedError } from "./process-events";
-export { startTracing, type Tracing, type TracingOptions } from "./telemetry/start-tracing";
+export { startTracing, type Tracing } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
 export {
   checkTlsSettings,
@@ -119,5 +84,5 @@ export {
 } from "./options/tls-settings";
 export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/tls";
 export { QUORATE_VERSION } from "./telemetry/version";
-export { NO_TRACER, type Span, type SpanAttributes, type SpanOptions, type Tracer } from "./telemetry/tracer";
+export { NO_TRACER, type Span, type Tracer } from "./telemetry/tracer";
 export { systemReason } from "./options/system-reason";

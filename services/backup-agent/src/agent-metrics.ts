@@ -24,9 +24,7 @@ export class AgentMetrics {
 
   constructor(registry: MetricRegistry, read: () => AgentGauges) {
     const runs = (outcome: string): Counter =>
-      registry.counter("quorate_backup_runs_total", "Backup runs, by outcome.", {
-        outcome,
-      });
+      registry.counter("quorate_backup_runs_total", "Backup runs, by outcome.", { outcome });
     this.runs = { made: runs("made"), "nothing-new": runs("nothing-new"), failed: runs("failed") };
     const verified = (outcome: string): Counter =>
       registry.counter("quorate_backup_verifications_total", "Scheduled verifications, by outcome.", {

@@ -163,7 +163,7 @@ export class DirectoryBlobStore implements BlobStore {
     let bytes = 0;
     try {
       for await (const part of content) {
-        await this.#withStoreError(() => writeAll(file, part));
+        await this.#withStoreError(() => file.writeFile(part));
         bytes += part.length;
       }
       await this.#withStoreError(() => file.sync());
@@ -240,23 +240,13 @@ async function removeIfEmpty(place: string, folder: string): Promise<boolean> {
   );
 }
 
-type Opened = Awaited<ReturnType<typeof open>>;
-
-async function writeAll(file: Opened, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten;
-}
-
 /** Syncs `folder` and its parents up to `top`: a new file is safe only after all new names are. */
 async function syncDirectories(top: string, folder: string): Promise<void> {
   for (let at = folder; ; at = dirname(at)) {
-    const directory = await open(at, constants.O_RDONLY);
-    try {
-      await directory.sync();
-    } catch (error) {
+    await using directory = await open(at, constants.O_RDONLY);
+    await directory.sync().catch((error: unknown) => {
       if (!NO_DIRECTORY_SYNC.includes(codeOf(error))) throw error;
-    } finally {
-      await directory.close();
-    }
+    });
     if (at === top || at === dirname(at)) return;
   }
 }

@@ -48,6 +48,11 @@ export class DatabaseReader {
   bucket(name: Uint8Array): BucketReader | undefined {
     return this.#root.bucket(name);
   }
+
+  /** Reads all rows of a small bucket; none if there is no such bucket. */
+  rowsOf(name: Uint8Array): Row[] {
+    return [...(this.bucket(name)?.rows() ?? [])];
+  }
 }
 
 /** The root of a bucket's tree: a page of the file, or a page inside the bucket's value. */

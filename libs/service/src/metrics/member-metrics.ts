@@ -7,19 +7,15 @@ import type { MetricRegistry, Sample } from "./metric-registry";
  * @param status Returns `undefined` if it is unknown. Then the metrics are left out.
  */
 export function registerMemberMetrics(registry: MetricRegistry, status: () => NodeStatus | undefined): void {
-  const observe = (
-    type: "gauge" | "counter",
-    name: string,
-    help: string,
-    read: (status: NodeStatus) => number | readonly Sample[],
-  ): void => {
-    registry.observe(type, name, help, () => {
-      const known = status();
-      return known && read(known);
-    });
-  };
-  const gauge = (name: string, help: string, read: (status: NodeStatus) => number): void =>
-    observe("gauge", name, help, read);
+  type Read = (status: NodeStatus) => number | readonly Sample[];
+  const metric =
+    (type: "gauge" | "counter") =>
+    (name: string, help: string, read: Read): void =>
+      registry.observe(type, name, help, () => {
+        const known = status();
+        return known && read(known);
+      });
+  const [gauge, counter] = [metric("gauge"), metric("counter")];
 
   gauge(
     "etcd_server_proposals_committed_total",
@@ -51,20 +47,18 @@ export function registerMemberMetrics(registry: MetricRegistry, status: () => No
     "Index of the log entry that the home member can't apply and waits at; 0: none.",
     ({ heldIndex }) => heldIndex,
   );
-  observe(
-    "counter",
+  counter(
     "quorate_voided_requests_total",
     "Requests that changed nothing because no member could apply them.",
     ({ voidedRequests }) => voidedRequests,
   );
-  observe("gauge", "etcd_debugging_server_alarms", "1 for each active alarm.", ({ alarms }) =>
+  gauge("etcd_debugging_server_alarms", "1 for each active alarm.", ({ alarms }) =>
     alarms.map(({ type, memberId }) => ({
       labels: { server_id: memberId.toString(16), alarm_type: ALARM_NAMES[type] },
       value: 1,
     })),
   );
-  observe(
-    "counter",
+  counter(
     "quorate_integrity_checks_total",
     "Finished checks of the home member's data for damage.",
     ({ integrity }) => [

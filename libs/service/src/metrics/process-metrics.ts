@@ -25,9 +25,12 @@ export function registerProcessMetrics(registry: MetricRegistry): void {
     "Largest number of open file descriptors that the system allows.",
     maxDescriptors,
   );
-  registry.observe("gauge", "nodejs_heap_size_used_bytes", "JavaScript heap in use, in bytes.", () => {
-    return process.memoryUsage().heapUsed;
-  });
+  registry.observe(
+    "gauge",
+    "nodejs_heap_size_used_bytes",
+    "JavaScript heap in use, in bytes.",
+    () => process.memoryUsage().heapUsed,
+  );
   registry.observe("gauge", "nodejs_version_info", "Version of Node.js.", () => [
     { labels: { version: process.version }, value: 1 },
   ]);

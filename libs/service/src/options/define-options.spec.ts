@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { ConfigurationError, InformationRequest, type OptionSummary } from "./configuration-error";
 import { defineOptions } from "./define-options";
-import { decimal, integer, listOf, matching, onOrOff, oneOf, text } from "./schemas";
+import { integer, listOf, matching, onOrOff, oneOf, text } from "./schemas";
 
 const parse = defineOptions({
   name: "quorate-node",
@@ -25,7 +25,7 @@ const parse = defineOptions({
       env: "LOG",
     },
     password: { schema: z.string().min(8).optional(), description: "For the broker", secret: true },
-    ratio: { schema: decimal(0, 1), description: "A part", default: 0.5 },
+    ratio: { schema: integer(0, 1), description: "A part", default: 1 },
   },
   check: (options) =>
     options.fast && options.electionTimeoutMs > 5000
@@ -53,7 +53,7 @@ describe("defineOptions", () => {
       cluster: "a",
       fast: false,
       logLevel: level,
-      ratio: 0.5,
+      ratio: 1,
     });
     expect(Object.isFrozen(options)).toBe(true);
   });
@@ -103,7 +103,7 @@ describe("defineOptions", () => {
       '  QUORATE_FAST: given "maybe", needs true or false',
       '  --log: given "loud", needs one of debug, info',
       expect.stringMatching(/^ {2}QUORATE_PASSWORD: Too small/),
-      '  --ratio: given "2", needs a number from 0 to 1',
+      '  --ratio: given "2", needs a whole number from 0 to 1',
     ]);
     expect(error.message).not.toContain("hunter2");
   });

@@ -18,15 +18,6 @@ function rangeOf(min: number, max: number): string {
   return min > Number.MIN_SAFE_INTEGER ? ` of at least ${min}` : "";
 }
 
-/** A number from `min` to `max`, both included. */
-export function decimal(min: number, max: number): z.ZodType<number> {
-  return fromText(
-    (text) => (/^-?\d+(\.\d+)?$/.test(text) ? Number(text) : undefined),
-    (value) => value >= min && value <= max,
-    `a number from ${min} to ${max}`,
-  );
-}
-
 /** A TCP port; 0 lets the system choose. */
 export function port(): z.ZodType<number> {
   return integer(0, 65_535);

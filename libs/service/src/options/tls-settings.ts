@@ -1,6 +1,7 @@
 import { isEncryptedUrl } from "./listen-url";
 import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
+import type { OptionsOf } from "./define-options";
 
 /** OpenSSL's names of all suites that etcd accepts for TLS 1.2. The last ones are so weak that OpenSSL has none. */
 const SUITES: ReadonlyMap<string, string | undefined> = new Map([
@@ -96,19 +97,9 @@ export const PAGE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...
 );
 
 /** The values of {@link TLS_SETTINGS}. */
-export interface TlsSettings {
-  readonly certFile?: string | undefined;
-  readonly keyFile?: string | undefined;
-  readonly trustedCaFile?: string | undefined;
-  readonly clientCertAuth: boolean;
-  readonly clientCrlFile?: string | undefined;
-  readonly clientCertAllowedHostname?: readonly string[] | undefined;
-  readonly autoTls?: boolean;
-  readonly selfSignedCertValidity?: number;
-  readonly cipherSuites?: readonly string[] | undefined;
-  readonly tlsMinVersion: keyof typeof VERSIONS;
-  readonly tlsMaxVersion: keyof typeof VERSIONS;
-}
+export type TlsSettings = Partial<TlsValues> &
+  Pick<TlsValues, "clientCertAuth" | "tlsMinVersion" | "tlsMaxVersion">;
+type TlsValues = OptionsOf<typeof TLS_SETTINGS>;
 
 /** What else {@link tlsOptionsOf} needs for `--auto-tls`. */
 export interface AutoTlsSettings {

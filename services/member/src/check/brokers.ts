@@ -1,9 +1,8 @@
 import { messageOf } from "@quorate/base";
 import { askBroker, BrokerUnreachableError } from "@quorate/transport-nats";
-import { failure, ok, warning, type Finding } from "./finding";
+import { failure, ok, warning, type Finding, ANSWER_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";
 
-const ANSWER_MS = 2000;
 /** The largest message is a part of a fragmented one. It has 512 KiB and its headers. */
 const PAYLOAD_BYTES_MIN = 576 * 1024;
 

@@ -1,8 +1,7 @@
-import { failure, ok, warning, type Finding } from "./finding";
+import { failure, ok, warning, type Finding, ANSWER_MS } from "./finding";
 
 /** Smaller differences can't be measured well, because HTTP dates have whole seconds. */
 const OFFSET_MS_MAX = 2000;
-const ANSWER_MS = 2000;
 
 /**
  * Compares this machine's clock with the dates in the answers of other members' gateways. A wrong clock affects only certificates

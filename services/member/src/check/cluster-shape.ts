@@ -1,9 +1,7 @@
 import { brokerCountAdvice, voterCountAdvice } from "@quorate/service";
 import { independentBrokers } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
-import { ok, warning, type Finding } from "./finding";
-
-const ANSWER_MS = 2000;
+import { ok, warning, type Finding, ANSWER_MS } from "./finding";
 
 /** Checks the numbers of voters and brokers, which decide how many failures the cluster survives. */
 export async function checkClusterShape(

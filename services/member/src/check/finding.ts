@@ -11,6 +11,9 @@ export interface Finding {
   readonly remedy?: string;
 }
 
+/** How long a check waits for another process, in milliseconds. */
+export const ANSWER_MS = 2000;
+
 export function ok(subject: string, text: string): Finding {
   return { subject, state: "ok", text };
 }

@@ -2,7 +2,7 @@ import { startTimer } from "@quorate/base";
 import { isEncryptedUrl, TlsFilesError } from "@quorate/service";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer, reasonInFiles, reasonForRelay, type PeerOptions, peerDialerOf } from "@quorate/broker";
-import { filesFinding, ok, warning, type Finding } from "./finding";
+import { filesFinding, ok, warning, type Finding, ANSWER_MS } from "./finding";
 
 export interface PlannedPeers {
   /** Peer URLs of the other members. */
@@ -12,7 +12,6 @@ export interface PlannedPeers {
 }
 
 const SUBJECT = "other members";
-const ANSWER_MS = 2000;
 /** The member doesn't run, or can't be reached. */
 const ABSENT = new Set([
   "ECONNREFUSED",

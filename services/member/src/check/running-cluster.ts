@@ -1,8 +1,7 @@
 import { QuorateClient, type Member } from "@quorate/client";
 import { askBroker } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
-
-const ANSWER_MS = 2000;
+import { ANSWER_MS } from "./finding";
 
 /** Returns the members of the process's cluster; an empty list if the cluster doesn't run or doesn't answer. */
 export async function runningMembers({ cluster }: Pick<CheckPlan, "cluster">): Promise<readonly Member[]> {

@@ -45,8 +45,9 @@ export class EtcdFolder {
    * has agreed on is one of them.
    */
   readonly voters: readonly (readonly bigint[])[];
+  /** The entries whose effects the database lacks. */
+  readonly behindDatabase: readonly LoggedEntry[];
   readonly #databasePath: string;
-  readonly #behindDatabase: readonly LoggedEntry[];
 
   /** @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data. */
   constructor(places: EtcdPlaces) {
@@ -68,7 +69,7 @@ export class EtcdFolder {
       consistentIndex > lastLogged.index
         ? { term: Math.max(term, lastLogged.term), index: consistentIndex }
         : { term: lastLogged.term, index: lastLogged.index };
-    this.#behindDatabase = this.log.after(consistentIndex);
+    this.behindDatabase = this.log.after(consistentIndex);
 
     this.members = new EtcdMembers();
     if (snapshot !== undefined) this.members.loadStore(snapshot.store);
@@ -89,11 +90,6 @@ export class EtcdFolder {
 
   get clusterId(): bigint {
     return this.log.clusterId;
-  }
-
-  /** The entries whose effects the database lacks. */
-  get behindDatabase(): readonly LoggedEntry[] {
-    return this.#behindDatabase;
   }
 
   /** Calls `use` with the contents of the database. */

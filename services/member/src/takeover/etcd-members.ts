@@ -81,9 +81,9 @@ export class EtcdMembers {
 
   /** For versions of etcd that have the members only in the database. */
   loadDatabase(database: DatabaseReader): void {
-    for (const { key, value } of database.bucket(EtcdBucket.MEMBERS)?.rows() ?? [])
+    for (const { key, value } of database.rowsOf(EtcdBucket.MEMBERS))
       this.#set(parseHexId(textOf(key)), attributesIn(textOf(value)));
-    for (const { key } of database.bucket(EtcdBucket.MEMBERS_REMOVED)?.rows() ?? [])
+    for (const { key } of database.rowsOf(EtcdBucket.MEMBERS_REMOVED))
       this.#removed.add(parseHexId(textOf(key)));
   }
 

@@ -1,13 +1,13 @@
 import { copyOf, maxOf } from "@quorate/base";
 import {
   type DatabaseReader,
-  DamagedDatabaseError,
-  decodeLeaseRow,
   EtcdBucket,
   EtcdMeta,
   revisionOfKey,
   type EtcdLease,
   etcdAuthRows,
+  etcdChanges,
+  etcdLeases,
 } from "@quorate/etcd-data";
 import type { LoadStateRequest } from "@quorate/restore";
 import {
@@ -15,7 +15,6 @@ import {
   decodeEtcdAuth,
   decodeMessage,
   etcdserverpb,
-  mvccpb,
   saturatingNumber,
   signedId,
 } from "@quorate/wire";
@@ -36,10 +35,7 @@ export class EtcdStore {
 
   constructor(private readonly reader: DatabaseReader) {
     const meta = new Map(
-      [...(reader.bucket(EtcdBucket.META)?.rows() ?? [])].map(({ key, value }) => [
-        Buffer.from(key).toString(),
-        copyOf(value),
-      ]),
+      reader.rowsOf(EtcdBucket.META).map(({ key, value }) => [Buffer.from(key).toString(), copyOf(value)]),
     );
     const metaOf = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
     this.consistentIndex = numberIn(metaOf(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
@@ -55,16 +51,8 @@ export class EtcdStore {
 
   /** All changes by revision. @throws {DamagedDatabaseError} */
   *changes(): Generator<Change> {
-    const history = this.reader.bucket(EtcdBucket.KEY);
-    if (history === undefined)
-      throw new DamagedDatabaseError("bucket key", "it is missing, so this is not an etcd database");
-    for (const { key, value } of history.rows()) {
-      const revision = revisionOfKey(key);
-      if (revision === undefined)
-        throw new DamagedDatabaseError("bucket key", "one of its keys is not a revision");
-      const { main, sub, isTombstone } = revision;
+    for (const { main, sub, isTombstone, stored } of etcdChanges(this.reader)) {
       this.revision = Math.max(this.revision, main);
-      const stored = decodeMessage("KeyValue", mvccpb.KeyValue, value);
       // `snapshot restore --bump-revision` writes a revision without a key.
       if (stored.key.length === 0) continue;
       const kv = {
@@ -80,9 +68,7 @@ export class EtcdStore {
   }
 
   get leases(): readonly EtcdLease[] {
-    return [...(this.reader.bucket(EtcdBucket.LEASE)?.rows() ?? [])].map(({ value }) =>
-      decodeLeaseRow(value),
-    );
+    return etcdLeases(this.reader);
   }
 
   /** @param tokenKey For tokens of the new cluster. */
@@ -91,7 +77,7 @@ export class EtcdStore {
   }
 
   get alarms(): Alarms {
-    return [...(this.reader.bucket(EtcdBucket.ALARM)?.rows() ?? [])].flatMap(({ key }) =>
+    return this.reader.rowsOf(EtcdBucket.ALARM).flatMap(({ key }) =>
       // The key is the whole alarm.
       alarmsFromWire([decodeMessage("AlarmMember", etcdserverpb.AlarmMember, key)]),
     );

@@ -96,13 +96,7 @@ export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCa
 }
 
 /** etcd 3.4 logs the password itself, later versions its hash in base64. */
-function hashOf({
-  password,
-  hashedPassword,
-}: {
-  readonly password: string;
-  readonly hashedPassword: string;
-}): string {
+function hashOf({ password, hashedPassword }: Record<"password" | "hashedPassword", string>): string {
   return hashedPassword === ""
     ? hashSync(password, BCRYPT_COST)
     : Buffer.from(hashedPassword, "base64").toString();

@@ -35,7 +35,7 @@ export function* loggedCommands(
 ): Generator<Entry> {
   for (const { entry, change } of log.changes(entries)) {
     const { term, index } = entry;
-    const command = change && commandOf(change.request, { term, leases, ...options });
+    const command = change && commandOf(change.request, term, leases, options);
     const commands =
       command === undefined ? [] : [{ ...command, caller: callerOf(command.kind, change!.caller) }];
     yield { term, index, commands };
@@ -44,11 +44,9 @@ export function* loggedCommands(
 
 function commandOf(
   request: LoggedRequest,
-  {
-    term,
-    leases,
-    electionTimeoutMs,
-  }: LoggedCommandsOptions & { readonly term: number; readonly leases: () => Leases },
+  term: number,
+  leases: () => Leases,
+  { electionTimeoutMs }: LoggedCommandsOptions,
 ): Command | undefined {
   switch (request.kind) {
     case "put":

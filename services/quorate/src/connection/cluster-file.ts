@@ -5,6 +5,9 @@ import type { ProcessStatus } from "@quorate/programs";
 /** Default data directory of a development cluster. */
 export const DATA_DIR_DEFAULT = ".quorate/dev";
 
+/** The cluster of `quorate dev`, and of commands that are not told any. */
+export const CLUSTER_DEFAULT = "dev";
+
 export type ServiceName = "nats-server" | "raft-node" | "watch-fanout" | "kv-gateway" | "backup-agent";
 
 /** The processes of a development cluster. `cluster.json` in the data directory has them for other commands, scripts and tests. */

@@ -4,10 +4,9 @@ import { commandName } from "../terminal/command-name";
 import { localNatsUrl, NATS_PORTS } from "@quorate/member";
 import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
+import { CLUSTER_DEFAULT } from "./cluster-file";
 
 const ANSWER_MS = 500;
-/** The cluster of `quorate dev`, and of commands that are not told any. */
-const CLUSTER_DEFAULT = "dev";
 
 export interface FoundCluster {
   /** Address of a broker. */

@@ -1,6 +1,7 @@
 import { hexId, parseHexId } from "@quorate/base";
 import { randomBytes } from "node:crypto";
 import { CommandError } from "../terminal/command-error";
+import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
 /** The members of a development cluster and their ids, which never change. Stored in `topology.json`. */
 export interface Topology {
@@ -30,7 +31,6 @@ export interface RequestedTopology {
   readonly members: number | undefined;
 }
 
-export const CLUSTER_DEFAULT = "dev";
 export const MEMBERS_DEFAULT = 3;
 
 /** @param randomId Returns a new 64-bit id that is not 0. */

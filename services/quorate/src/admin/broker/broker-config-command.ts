@@ -7,22 +7,15 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { brokerUsersText, type BrokerLogin, keepOrWriteCredentials } from "@quorate/broker";
 
-interface Flags {
+interface Flags extends Partial<Record<UserKind["flag"], string>> {
   readonly cluster: string;
   readonly out: string;
-  readonly nodes?: string;
-  readonly members?: string;
-  readonly gateways?: string;
-  readonly fanouts?: string;
-  readonly clients?: string;
-  readonly admins?: string;
-  readonly backups?: string;
   readonly anyClient?: boolean;
 }
 
 /** The kind of users that a flag names. */
 interface UserKind {
-  readonly flag: keyof Flags;
+  readonly flag: "nodes" | "members" | "gateways" | "fanouts" | "clients" | "admins" | "backups";
   readonly roles: readonly BrokerRole[];
   readonly hasMember?: boolean;
 }
@@ -107,7 +100,7 @@ export function permissionsFileText(users: Parameters<typeof brokerUsersText>[0]
 export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   const planned = KINDS.flatMap(({ flag, roles, hasMember }) => {
     const list = flags[flag];
-    if (typeof list !== "string") return [];
+    if (list === undefined) return [];
     return list.split(",").map((given) => {
       const [, name = "", id = ""] = /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}))?$/.exec(given) ?? [];
       if (name === "" || (id !== "") !== (hasMember === true))

@@ -1,14 +1,12 @@
 import { binaryString } from "@quorate/base";
 import {
-  DamagedDatabaseError,
-  decodeLeaseRow,
-  EtcdBucket,
-  revisionOfKey,
   type DatabaseReader,
   type EtcdLease,
   etcdAuthRows,
+  etcdChanges,
+  etcdLeases,
 } from "@quorate/etcd-data";
-import { decodeEtcdAuth, decodeMessage, mvccpb, signedId } from "@quorate/wire";
+import { decodeEtcdAuth, signedId } from "@quorate/wire";
 import type { ExportedUsers } from "../export/export-format";
 import type { CurrentKey, ImportSource } from "./import-source";
 
@@ -26,19 +24,16 @@ export class EtcdContents implements ImportSource {
 
   /** @throws {DamagedDatabaseError} */
   constructor(private readonly reader: DatabaseReader) {
-    if (reader.bucket(EtcdBucket.KEY) === undefined)
-      throw new DamagedDatabaseError("bucket key", "it is missing, so this is not an etcd database");
-    let revision = 0;
-    for (const { at, main, isTombstone, change } of this.#changes()) {
-      const key = binaryString(change.key);
+    let [revision, at] = [0, 0];
+    for (const { main, isTombstone, stored } of etcdChanges(reader)) {
+      at += 1;
+      const key = binaryString(stored.key);
       if (isTombstone) this.#last.delete(key);
       else this.#last.set(key, at);
       revision = main;
     }
     this.revision = revision;
-    this.leases = [...(reader.bucket(EtcdBucket.LEASE)?.rows() ?? [])].map(({ value }) =>
-      decodeLeaseRow(value),
-    );
+    this.leases = etcdLeases(reader);
     this.users = usersIn(reader);
   }
 
@@ -49,28 +44,13 @@ export class EtcdContents implements ImportSource {
   /** Returns the existing keys in the order of their last changes. @throws {DamagedDatabaseError} */
   *keys(): Generator<CurrentKey> {
     const leases = new Set(this.leases.map(({ id }) => id));
-    for (const { at, isTombstone, change } of this.#changes()) {
-      if (isTombstone || this.#last.get(binaryString(change.key)) !== at) continue;
-      const lease = signedId(change.lease);
-      // An attachment to an unknown lease is dropped, as in etcd.
-      yield { key: change.key, value: change.value, lease: leases.has(lease) ? lease : 0n };
-    }
-  }
-
-  *#changes(): Generator<{
-    readonly at: number;
-    readonly main: number;
-    readonly isTombstone: boolean;
-    readonly change: mvccpb.KeyValue;
-  }> {
     let at = 0;
-    for (const row of this.reader.bucket(EtcdBucket.KEY)!.rows()) {
-      const revision = revisionOfKey(row.key);
-      if (revision === undefined)
-        throw new DamagedDatabaseError("bucket key", "one of its keys is not a revision");
-      const change = decodeMessage("KeyValue", mvccpb.KeyValue, row.value);
-      yield { at, main: revision.main, isTombstone: revision.isTombstone, change };
+    for (const { isTombstone, stored } of etcdChanges(this.reader)) {
       at += 1;
+      if (isTombstone || this.#last.get(binaryString(stored.key)) !== at) continue;
+      const lease = signedId(stored.lease);
+      // An attachment to an unknown lease is dropped, as in etcd.
+      yield { key: stored.key, value: stored.value, lease: leases.has(lease) ? lease : 0n };
     }
   }
 }

@@ -7,9 +7,10 @@ import { usageError } from "../../terminal/command-error";
 import { commandName, programRoot, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
-import { CLUSTER_DEFAULT, MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
+import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
 import { writeMember, foundedClusterId, founderId, parseInitialCluster, foundersOf } from "@quorate/member";
 import { countOf, type RestoreFlags } from "./restore-flags";
+import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 
 /** The contents of a restored data directory. */
 export interface Layout {
