@@ -9,17 +9,17 @@ import { memberDirectWay, startTracing, type Logger, type Tracer } from "@quorat
 import { openPeerUrls, peerUrlsWithoutCertificates } from "@quorate/broker";
 import { type MemberBroker, startMemberBroker } from "./broker/member-broker";
 import { PeerKeeper } from "./broker/peer-keeper";
-import { directHosts } from "./settings/direct-hosts";
-import { writeMember, type MemberIdentity } from "./folder/member-file";
-import { MemberIdentification } from "./identity/member-identification";
-import type { MemberOptions } from "./options/member-options";
 import {
+  directHosts,
   fanoutOptionsOf,
   gatewayOptionsOf,
   memberSettingsOf,
   nodeOptionsOf,
   type MemberSettings,
 } from "./settings/service-options";
+import { writeMember, type MemberIdentity } from "./folder/member-file";
+import { MemberIdentification } from "./identity/member-identification";
+import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
 import type { NatsPorts } from "./broker/nats-port";
 import type { ServiceNotices } from "./status/service-notices";

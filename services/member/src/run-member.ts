@@ -14,8 +14,7 @@ import { NatsPorts } from "./broker/nats-port";
 import { checkOwnAddresses } from "./check/addresses";
 import { ServiceNotices } from "./status/service-notices";
 import { memberSettingsOf } from "./settings/service-options";
-import { dieOfStopSignal } from "./status/stop-status";
-import { StoredMemberError } from "./folder/stored-member-error";
+import { StoredMemberError } from "./folder/member-file";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
@@ -54,4 +53,20 @@ function refuseStart(reason: unknown, logger: Logger): never {
   const error = reason instanceof Error ? reason : new Error(String(reason));
   logger.error(`cannot start: ${error.message}`, { code: (error as { code?: string }).code });
   process.exit(error instanceof StoredMemberError ? EXIT.dataDirectory : startExitCode(error));
+}
+
+const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
+
+/**
+ * Lets this process die of the signal that stops it, once it has stopped in order, as etcd does. A shell then sees 143 after SIGTERM and 130
+ * after SIGINT, and systemd a clean end. A process with id 1, as in a container, can't kill itself, and exits with 0.
+ */
+function dieOfStopSignal(): void {
+  let received: NodeJS.Signals | undefined;
+  for (const signal of STOP_SIGNALS) process.once(signal, () => (received ??= signal));
+  process.once("exit", (code) => {
+    if (received === undefined || (code !== 0 && code <= 128)) return;
+    process.removeAllListeners(received); // without a listener, the signal kills
+    process.kill(process.pid, received);
+  });
 }

@@ -7,11 +7,15 @@ import { electCommand } from "./client/elect-command";
 import { historyCommand } from "./client/history-command";
 import { leaseCommand } from "./client/lease-commands";
 import { lockCommand } from "./client/lock-command";
-import { memberCommand, memberListCommand, moveLeaderCommand } from "./admin/members/member-commands";
+import {
+  memberCommand,
+  memberListCommand,
+  moveLeaderCommand,
+  statusCommand,
+} from "./admin/members/member-commands";
 import { undeleteCommand } from "./admin/restore/undelete-command";
 import { watchCommand } from "./client/watch-command";
 import { compactCommand, delCommand, getCommand, putCommand, txnCommand } from "./client/key-commands";
-import { statusCommand } from "./admin/members/status-command";
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
 export function kvCommands(): Command[] {

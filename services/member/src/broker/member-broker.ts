@@ -18,7 +18,7 @@ import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
-import { StoredMemberError } from "../folder/stored-member-error";
+import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop"> & Pick<BrokerRoutes, "connect">;

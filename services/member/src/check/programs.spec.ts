@@ -1,8 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { checkOpenFiles } from "./open-files";
-import { checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
+import { checkOpenFiles, checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
 import { SHIPPED_VERSIONS } from "./versions";
 
 describe("checks of what a process runs on", () => {

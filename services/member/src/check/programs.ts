@@ -1,4 +1,3 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
@@ -6,6 +5,8 @@ import { loadEngine } from "@quorate/raft-node";
 import { findNatsServer } from "@quorate/programs";
 import { failure, ok, warning, type Finding } from "./finding";
 import { isOlder, oldProgramAdvice } from "./versions";
+
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 
 /** The oldest version that package.json allows. */
 const NODE_OLDEST = "20.19";
@@ -65,4 +66,20 @@ export function checkEngine(load: () => unknown = loadEngine): Finding {
   } catch (error) {
     return { subject: "storage engine", state: "error", text: messageOf(error) };
   }
+}
+
+/** Enough for the files of two databases, and for clients, which need a connection each. */
+const FILES_MIN = 4096;
+
+/** Checks how many files and connections a process may open. @param path Linux's list of limits. */
+export function checkOpenFiles(path = "/proc/self/limits"): Finding {
+  const given = existsSync(path)
+    ? /^Max open files\s+(\S+)/m.exec(readFileSync(path, "utf8"))?.[1]
+    : undefined;
+  if (given === undefined) return ok("open files", "the limit is not known");
+  if (given === "unlimited" || Number(given) >= FILES_MIN) return ok("open files", given);
+  return warning("open files", {
+    text: `only ${given} files and connections may be open, and each client needs one`,
+    remedy: `Raise the limit: ulimit -n ${16 * FILES_MIN}, or LimitNOFILE= in the systemd unit.`,
+  });
 }

@@ -6,9 +6,8 @@ import { checkClocks } from "./clocks";
 import { checkClusterShape } from "./cluster-shape";
 import { checkDataDirectory } from "./data-directory";
 import type { Finding } from "./finding";
-import { checkOpenFiles } from "./open-files";
+import { checkOpenFiles, checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
 import { checkPeers } from "./peers";
-import { checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
 import { runningMembers } from "./running-cluster";
 import { checkSyncLatency } from "./sync-latency";
 

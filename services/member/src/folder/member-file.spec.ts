@@ -1,8 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readMember, writeMember, type MemberIdentity } from "./member-file";
-import { StoredMemberError } from "./stored-member-error";
+import { readMember, writeMember, type MemberIdentity, StoredMemberError } from "./member-file";
 
 const MEMBER: MemberIdentity = {
   name: "a",

@@ -3,7 +3,6 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/storage";
-import { StoredMemberError } from "./stored-member-error";
 
 /** The identity of a member. It is determined at the first start and stored in `member.json` of the data directory. */
 export interface MemberIdentity {
@@ -56,4 +55,10 @@ export async function writeMember(dataDir: string, member: MemberIdentity): Prom
 function idOf(text: unknown): bigint {
   if (typeof text !== "string" || !/^[0-9a-f]{1,16}$/.test(text)) throw new Error("an id is invalid");
   return parseHexId(text);
+}
+
+/** A member can't start, because its identity doesn't fit its data or the cluster. The text is for the operator. */
+export class StoredMemberError extends Error {
+  override readonly name = "StoredMemberError";
+  readonly code = "member-identity";
 }

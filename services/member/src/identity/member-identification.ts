@@ -11,12 +11,11 @@ import { etcdDirectory } from "../folder/member-directory";
 import { tryToMark } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { clusterViewOf } from "../joining/cluster-view";
-import { readMember, writeMember, type MemberIdentity } from "../folder/member-file";
+import { readMember, writeMember, type MemberIdentity, StoredMemberError } from "../folder/member-file";
 import { foundedClusterId, founderId } from "../folder/member-ids";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import type { MemberSettings } from "../settings/service-options";
-import { StoredMemberError } from "../folder/stored-member-error";
 
 /**
  * Time that the only founder waits for other brokers to connect, in milliseconds since its start. Members that were added later

@@ -2,11 +2,11 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Member } from "@quorate/client";
 import { Founders } from "@quorate/raft-node";
 import { SILENT_LOGGER } from "@quorate/service";
-import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { admitFounder, admitJoining, type Admission } from "./admission";
 import { foundedClusterId, foundersOf } from "../folder/member-ids";
-import { StoredMemberError } from "../folder/stored-member-error";
+import { StoredMemberError } from "../folder/member-file";
 
 /** With this token, `a` has the lowest id and decides when no founder has data. */
 const TOKEN = "c2";

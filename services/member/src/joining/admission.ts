@@ -3,7 +3,7 @@ import type { Member } from "@quorate/client";
 import { awaitFounding, type Agreement, type Founders, type FoundingDecision } from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
 import { foundedClusterId, type FounderIdentity } from "../folder/member-ids";
-import { StoredMemberError } from "../folder/stored-member-error";
+import { StoredMemberError } from "../folder/member-file";
 
 export interface AdmissionOptions {
   readonly name: string;

@@ -13,7 +13,7 @@ import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gatew
 import { checkNodeSettings } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { withoutClientVariables } from "./client-variables";
-import { clusterNameOf } from "./cluster-name";
+import { clusterNameOf } from "../folder/member-ids";
 import { flagsOfFile } from "./config-file";
 import { dataDirOf, hasData, storedCluster } from "../folder/data-directory";
 import { foundersOfDns } from "./dns-discovery";

@@ -3,9 +3,19 @@ import { hexId } from "@quorate/base";
 import { GATEWAY_SETTINGS, KEEPALIVE_MS_MAX, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import type { MemberId } from "@quorate/raft";
 import { NODE_SETTINGS, storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
-import { NO_PROBES, SERVICE_OPTIONS, valuesOf, type OptionsOf } from "@quorate/service";
+import {
+  NO_PROBES,
+  SERVICE_OPTIONS,
+  valuesOf,
+  type OptionsOf,
+  isEncryptedUrl,
+  parseListenUrl,
+  socketPathOf,
+  type DirectHosts,
+} from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { parseClusterName } from "@quorate/wire";
+import { encryptsPlainUrls } from "@quorate/broker";
 import { memberDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { MemberIdentity } from "../folder/member-file";
@@ -151,4 +161,18 @@ function pingMs(given: string, unlessSet: number, min = 1): number {
 function intervalMs(given: string): number | undefined {
   const milliseconds = durationMs(given);
   return milliseconds === 0 ? undefined : Math.max(CHECK_MS_MIN, milliseconds);
+}
+
+/** Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without such a host. */
+export function directHosts(options: MemberOptions): DirectHosts | undefined {
+  if (options.natsUrl !== undefined) return undefined; // peer URLs are only names
+  const [listen] = hostsOf(options.listenPeerUrls);
+  const advertised = hostsOf(advertisedPeerUrls(options));
+  if (listen === undefined || advertised.length === 0) return undefined;
+  const isEncrypted = options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options);
+  return { listen, advertised, isEncrypted };
+}
+
+function hostsOf(urls: readonly string[]): string[] {
+  return urls.filter((url) => socketPathOf(url) === undefined).map((url) => parseListenUrl(url).host);
 }

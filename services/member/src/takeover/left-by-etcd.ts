@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { lockHolder } from "../folder/lock-holder";
-import { StoredMemberError } from "../folder/stored-member-error";
+import { StoredMemberError } from "../folder/member-file";
 import { etcdPlaces, EtcdFolder } from "./etcd-folder";
 
 const START_ETCD = "Nothing was changed. Start etcd again";

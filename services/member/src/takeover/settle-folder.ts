@@ -6,8 +6,13 @@ import type { Logger } from "@quorate/service";
 import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";
 import { StorageLockedError, syncDirectory } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
-import { MEMBER_FILE, readMember, writeMember, type MemberIdentity } from "../folder/member-file";
-import { StoredMemberError } from "../folder/stored-member-error";
+import {
+  MEMBER_FILE,
+  readMember,
+  writeMember,
+  type MemberIdentity,
+  StoredMemberError,
+} from "../folder/member-file";
 import { contentsOf, judgeFolder, type FolderOptions } from "./judge-folder";
 import { readEtcdFolder } from "./left-by-etcd";
 import { hasTakenOver, INSIDE_ETCD } from "../folder/member-directory";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { EtcdEntryId } from "@quorate/etcd-data";
 import { replaceFile } from "@quorate/storage";
 import { TAKEOVER_FILE } from "../folder/member-directory";
-import { StoredMemberError } from "../folder/stored-member-error";
+import { StoredMemberError } from "../folder/member-file";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { acceptorOf, acceptorText, type AcceptorText } from "./ballot-text";
 

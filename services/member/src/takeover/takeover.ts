@@ -7,7 +7,7 @@ import { continueCluster, prepareFounding } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { ClusterView, JoiningView } from "../joining/admission";
-import { StoredMemberError } from "../folder/stored-member-error";
+import { StoredMemberError } from "../folder/member-file";
 import {
   answerBallot,
   choiceFor,

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { CommandError } from "../terminal/command-error";
-import { tellTerminal, withProgress } from "../terminal/progress-notice";
+import { tellTerminal, withProgress } from "../terminal/progress-line";
 import type { DevOptions } from "./dev-options";
 
 /** The one message from the background supervisor to the command that started it. */

@@ -1,13 +1,13 @@
 import { pause } from "@quorate/base";
+import { accepts, addressOf } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
-import { withProgress } from "../terminal/progress-notice";
+import { withProgress } from "../terminal/progress-line";
 import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
 import { serveControl, type ControlRequest, controlPath } from "./control";
 import { markInitialized } from "./data-directory";
 import { commandFor } from "../connection/hints";
 import { ManagedProcess } from "./managed-process";
 import { addMember, removeMember } from "./member-changes";
-import { accepts, addressOf } from "@quorate/programs";
 import { ProcessLog } from "./process-log";
 import type { ProcessPlan } from "./process-plan";
 import { waitUntilReady } from "./readiness";

@@ -18,7 +18,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { wordBytes } from "../../terminal/word-bytes";
 import { withClient } from "../../connection/connection";
 import { table, textLine } from "../../output/output-format";
-import { tellTerminal, withProgress } from "../../terminal/progress-notice";
+import { tellTerminal, withProgress } from "../../terminal/progress-line";
 import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
 
 interface UsageFlags extends OutputFlags {

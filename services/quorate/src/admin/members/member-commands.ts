@@ -6,9 +6,11 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { renderAddition, renderChange, renderMembers } from "./member-output";
+import { renderAddition, renderChange, renderMembers, renderStatus } from "./member-output";
 import { parseOutputFormat, textLine } from "../../output/output-format";
 import { printCall } from "../../connection/printed-call";
+import { statusAdvice } from "../../connection/cluster-advice";
+import { brokersAround } from "../../connection/local-cluster";
 
 interface PeerUrlFlags extends OutputFlags {
   readonly peerUrls?: string;
@@ -153,5 +155,24 @@ function memberRunCommand(): Command {
       // Loaded only here, because the other commands don't need the services.
       const { runMember } = await import("./server.js");
       await runMember(argv, process.env);
+    });
+}
+
+export function statusCommand(): Command {
+  return clusterCommand("status")
+    .description("show the status of the cluster and of the member that answers")
+    .action(async (flags: OutputFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const { status, advice } = await withClient(flags, async (client, reached) => {
+        const own = await client.status();
+        const { servers } = reached;
+        return {
+          status: servers.length === 0 ? own : { ...own, brokers: await brokersAround(servers) },
+          advice: await statusAdvice(client, own, reached),
+        };
+      });
+      process.stdout.write(renderStatus(status, format));
+      // Standard error, so that scripts that read the output are not affected.
+      for (const { text, remedy } of advice) process.stderr.write(textLine(`warning: ${text}. ${remedy}`));
     });
 }

@@ -1,11 +1,12 @@
+import { createInterface } from "node:readline";
 import { Command, Option } from "commander";
-import { usageError } from "../../terminal/command-error";
+import { usageError, CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine } from "../../output/output-format";
 import { renderNames, renderRole, renderUser, printChange } from "./auth-output";
-import { readNewPassword } from "./new-password";
 import { printCall, withHeader } from "../../connection/printed-call";
+import { withTerminal } from "../../terminal/prompt";
 
 interface PasswordFlags extends OutputFlags {
   readonly interactive?: boolean;
@@ -138,4 +139,35 @@ function interactiveOption(command: Command): Command {
   return command
     .addOption(new Option("--interactive").hideHelp())
     .option("--no-interactive", "read the new password from standard input, like --interactive=false");
+}
+
+/**
+ * Reads the new password of a user: typed twice, or the first line of standard input.
+ *
+ * @throws {CommandError} It is empty, the two differ, or there is no terminal.
+ */
+async function readNewPassword(user: string, isInteractive: boolean): Promise<string> {
+  const password = isInteractive ? await typedTwice(user) : await firstLine();
+  if (password === "") throw usageError("The new password is empty.");
+  return password;
+}
+
+async function typedTwice(user: string): Promise<string> {
+  const answers = await withTerminal(async (terminal) => {
+    const first = await terminal.askSecret(`Password of ${user}: `);
+    return [first, await terminal.askSecret(`Type password of ${user} again for confirmation: `)];
+  });
+  if (answers === undefined)
+    throw new CommandError(
+      "There is no terminal to ask for the new password. Give it on standard input, with --interactive=false.",
+      2,
+    );
+  const [first = "", second] = answers;
+  if (first !== second) throw usageError("The two passwords are different.");
+  return first;
+}
+
+async function firstLine(): Promise<string> {
+  for await (const line of createInterface({ input: process.stdin })) return line;
+  return "";
 }

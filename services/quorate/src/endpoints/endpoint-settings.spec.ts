@@ -1,4 +1,4 @@
-import { parseEndpoints } from "./endpoint-address";
+import { parseEndpoints } from "./endpoint-settings";
 
 describe("parseEndpoints", () => {
   it.each([

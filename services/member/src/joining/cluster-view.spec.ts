@@ -1,4 +1,4 @@
-import { reportForAwaitedVoter, type MemberReport } from "./awaited-voter";
+import { reportForAwaitedVoter, type MemberReport } from "./cluster-view";
 
 /** `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital is a learner. */
 function report(from: string, members: string, appliedIndex = 5): MemberReport {
