@@ -18,7 +18,7 @@ export {
 export { replaceFile } from "./replace-file";
 export { readRevocations } from "./revocations";
 export { secureContextOf } from "./secure-context";
-export { selfSignedFiles } from "./self-signed-files";
+export { hasSelfSignedFiles, selfSignedFiles } from "./self-signed-files";
 export { TlsDialer, type TlsDialerOptions } from "./tls-dialer";
 export { readTlsFiles, type TlsFiles, TlsFileWatch } from "./tls-files";
 export type { TlsGuardDependencies } from "./tls-guard";

@@ -16,7 +16,7 @@ export function selfSignedFiles(
   directory: string,
   request: SelfSignedRequest,
 ): { readonly cert: string; readonly key: string } {
-  const files = { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
+  const files = filesIn(directory);
   try {
     if (!isUsable(files)) {
       const { cert, key } = selfSignedCertificate(request);
@@ -30,6 +30,19 @@ export function selfSignedFiles(
       cause: error,
     });
   }
+}
+
+/** True if {@link selfSignedFiles} would use the files in `directory` as they are, and so write nothing. */
+export function hasSelfSignedFiles(directory: string): boolean {
+  try {
+    return isUsable(filesIn(directory));
+  } catch {
+    return false; // they can't be read
+  }
+}
+
+function filesIn(directory: string): { readonly cert: string; readonly key: string } {
+  return { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
 }
 
 function isUsable(files: { readonly cert: string; readonly key: string }): boolean {

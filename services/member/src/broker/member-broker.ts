@@ -17,7 +17,8 @@ import {
 import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
-import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
+import { autoTlsDirectoryOf } from "../folder/member-directory";
+import type { MemberSettings } from "../settings/service-options";
 import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */
@@ -93,7 +94,7 @@ export async function startMemberBroker(
 /** @throws {TlsFilesError} The certificate can't be used. */
 function natsEntranceOf(
   options: MemberOptions,
-  { settings, logger, revoked }: MemberBrokerDependencies,
+  { logger, revoked }: MemberBrokerDependencies,
 ): NatsEntrance | undefined {
   const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
@@ -102,7 +103,7 @@ function natsEntranceOf(
   const tls = tlsOptionsOf({
     ...options,
     // The gateway then finds this certificate.
-    autoTlsDirectory: autoTlsDirectoryOf(settings),
+    autoTlsDirectory: autoTlsDirectoryOf(options),
     listenClientUrl: [...options.listenClientUrls, url],
     listenClientHttpUrl: options.listenClientHttpUrls,
     advertiseClientUrl: options.advertiseClientUrls ?? [],

@@ -1,3 +1,8 @@
+import { X509Certificate } from "node:crypto";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { selfSignedFiles } from "@quorate/tls";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseNodeOptions } from "@quorate/raft-node";
 import type { InformationRequest, OptionsParser } from "@quorate/service";
@@ -78,5 +83,42 @@ describe("the options of the services", () => {
 
   it("are checked before a member starts anything", () => {
     expect(() => parseMemberOptions(["--auto-compaction-retention=soon"], {})).toThrow("needs a time");
+  });
+});
+
+describe("the certificate of --auto-tls in a folder of etcd", () => {
+  const request = { hosts: ["localhost"] };
+  let folder: string, etcds: string, own: string;
+  const chosen = (): string | undefined =>
+    servicesOf([`--data-dir=${folder}`, "--auto-tls"]).gateway.autoTlsDirectory;
+
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));
+    [etcds, own] = [join(folder, "fixtures", "client"), join(folder, "quorate", "fixtures", "client")];
+    mkdirSync(join(folder, "member", "snap"), { recursive: true });
+    writeFileSync(join(folder, "member", "snap", "db"), "");
+  });
+  afterEach(() => {
+    jest.restoreAllMocks();
+    rmSync(folder, { recursive: true });
+  });
+
+  it("is the one that etcd made, which clients trust", () => {
+    selfSignedFiles(etcds, request);
+    expect(chosen()).toBe(etcds);
+  });
+
+  it("stays the member's own if it has made one", () => {
+    selfSignedFiles(etcds, request);
+    selfSignedFiles(own, request);
+    expect(chosen()).toBe(own);
+  });
+
+  it("is never made among the files of etcd", () => {
+    expect(chosen()).toBe(own);
+    const { cert } = selfSignedFiles(etcds, request);
+    const expiry = new X509Certificate(readFileSync(cert)).validToDate.getTime();
+    jest.spyOn(Date, "now").mockReturnValue(expiry + 1);
+    expect(chosen()).toBe(own);
   });
 });

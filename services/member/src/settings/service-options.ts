@@ -16,7 +16,7 @@ import {
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { parseClusterName } from "@quorate/wire";
 import { encryptsPlainUrls } from "@quorate/broker";
-import { memberDirectory } from "../folder/member-directory";
+import { memberDirectory, autoTlsDirectoryOf } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { MemberIdentity } from "../folder/member-file";
 import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";
@@ -69,11 +69,6 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
 /** Replaces the address for "all interfaces" by the one that a local client can connect to. */
 function reachable(url: string): string {
   return url.replace("://0.0.0.0:", "://127.0.0.1:").replace("://[::]:", "://[::1]:");
-}
-
-/** Returns the directory for the certificate of `--auto-tls`. It is etcd's: a certificate that etcd made there stays in use. */
-export function autoTlsDirectoryOf({ dataDir }: Pick<MemberSettings, "dataDir">): string {
-  return join(dataDir, "fixtures", "client");
 }
 
 export function nodeOptionsOf(
@@ -131,7 +126,7 @@ export function gatewayOptionsOf(
     ),
     shutdownDelayMs: options.shutdownDelayMs,
     spoolDirectory: options.spoolDirectory ?? join(settings.dataDir, "spool"),
-    autoTlsDirectory: autoTlsDirectoryOf(settings),
+    autoTlsDirectory: autoTlsDirectoryOf(options),
   };
 }
 
