@@ -46,7 +46,13 @@ export type { Bytes } from "./values/bytes";
 export { between, everyKey, exactly, prefix, startingAt, type KeyRange } from "./values/key-range";
 export { KeyValue, type KeyValueFields } from "./values/key-value";
 export { Lease, LeaseLostError, type LeaseCalls, type LeaseFields } from "./kv/lease";
-export { AccessError, accessReasonOf, type AccessErrorReason } from "./calls/access-error";
+export {
+  AccessError,
+  accessReasonOf,
+  failureOf,
+  type AccessErrorReason,
+  type Failure,
+} from "./calls/access-error";
 export type { Credentials, CredentialsSource } from "./login/login";
 export type { LoginSession, RequestLogin } from "./calls/login-session";
 export {

@@ -1,6 +1,6 @@
 import { printable, messageOf } from "@quorate/base";
 import { QuorateError } from "@quorate/client";
-import { CommandError } from "./terminal/command-error";
+import { CommandError, RelayedError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { quorateProgram } from "./program";
@@ -42,7 +42,7 @@ async function describe(error: unknown): Promise<string> {
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof CommandError) {
-    if (!error.message.startsWith("etcdserver: ")) return `Error: ${error.message}`;
+    if (!(error instanceof RelayedError)) return `Error: ${error.message}`;
     const { adviceOn } = await import("./connection/error-advice.js");
     return [`Error: ${error.message}`, adviceOn(error) ?? []].flat().join("\n");
   }

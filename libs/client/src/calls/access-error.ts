@@ -42,10 +42,45 @@ const ACCESS_REASONS: readonly (readonly [text: string, reason: AccessErrorReaso
   ["etcdserver: invalid auth token", "invalid-token"],
   ["etcdserver: revision of auth store is old", "invalid-token"],
 ];
-const REFUSAL_REASONS: ReadonlyMap<string, RefusalReason> = new Map([
-  ["etcdserver: authentication is not enabled", "auth-not-enabled"],
-  ["etcdserver: too many operations in txn request", "too-many-operations"],
-]);
+/** A part of the text of each other error that callers must tell apart. The first one that fits counts. */
+const FAILURE_TEXTS = {
+  "auth-not-enabled": "etcdserver: authentication is not enabled",
+  "too-many-operations": "too many operations in txn request",
+  compacted: "revision has been compacted",
+  "future-revision": "is a future revision",
+  "lease-not-found": "lease not found",
+  "lease-exists": "lease already exists",
+  "member-not-found": "member not found",
+  "bad-transferee": "bad leader transferee",
+  "peer-urls-exist": "Peer URLs already exists",
+  "learner-not-ready": "only promote a learner member which",
+  "member-not-learner": "can only promote a learner member",
+  "too-many-learners": "too many learner members",
+  "not-enough-started": "not enough started members",
+  "unhealthy-cluster": "unhealthy cluster",
+  "no-space": "database space exceeded",
+  "corrupt-cluster": "corrupt cluster",
+  "key-not-provided": "key is not provided",
+  "key-not-found": "key not found",
+  "duplicate-key": "duplicate key given",
+  "too-large": "request is too large",
+  "invalid-password": "invalid user ID or password",
+  "root-user-missing": "root user does not exist",
+  "root-role-missing": "root user does not have root role",
+  "role-exists": "role name already exists",
+  timeout: "timed out",
+  "no-leader": "no leader",
+} as const;
+
+/** One of etcd's errors, which a status code alone doesn't tell from others. */
+export type Failure = keyof typeof FAILURE_TEXTS;
+
+/** Returns which of etcd's errors has this text, or `undefined` for another one. */
+export function failureOf(message: string): Failure | undefined {
+  return (Object.keys(FAILURE_TEXTS) as Failure[]).find((failure) =>
+    message.includes(FAILURE_TEXTS[failure]),
+  );
+}
 
 /** Returns why the cluster refuses a user, or `undefined` if the text is that of another error. */
 export function accessReasonOf(message: string): AccessErrorReason | undefined {
@@ -67,8 +102,9 @@ export function callError(
   if (outcome === "definite") {
     const access = accessReasonOf(message);
     if (access !== undefined) return new AccessError(access, code, message, options);
-    const refusal = REFUSAL_REASONS.get(message);
-    if (refusal !== undefined) return new RefusalError(refusal, code, message, options);
+    const refusal = failureOf(message);
+    if (refusal === "auth-not-enabled" || refusal === "too-many-operations")
+      return new RefusalError(refusal, code, message, options);
   }
   return new QuorateError(code, message, outcome, options);
 }

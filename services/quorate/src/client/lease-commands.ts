@@ -1,6 +1,5 @@
 import { pause } from "@quorate/base";
 import { Command } from "commander";
-import { CommandError } from "../terminal/command-error";
 import { clusterCommand, leaseIdOf, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import {
@@ -12,6 +11,7 @@ import {
 } from "../output/lease-output";
 import { parseOutputFormat } from "../output/output-format";
 import { printCall, withHeader } from "../connection/printed-call";
+import { RelayedError } from "../terminal/command-error";
 
 /** `quorate lease …`, with the commands of `etcdctl lease`. */
 export function leaseCommand(): Command {
@@ -63,7 +63,7 @@ function keepAliveCommand(): Command {
           if (flags.once === true) return;
           await pause((renewed.ttlSeconds * 1000) / 3);
         }
-        if (flags.once === true) throw new CommandError("etcdserver: requested lease not found");
+        if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
         process.stdout.write(`lease ${leaseText(id)} expired or revoked.\n`);
       });
     });

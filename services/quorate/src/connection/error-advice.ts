@@ -1,63 +1,51 @@
-import type { QuorateError } from "@quorate/client";
+import {
+  type QuorateError,
+  type Failure,
+  type AccessErrorReason,
+  failureOf,
+  accessReasonOf,
+} from "@quorate/client";
 import { commandName } from "../terminal/command-name";
 
-/** What to do after an error of the cluster, by a part of etcd's text. `quorate` stands for the name of this command. */
-const ADVICE: readonly (readonly [part: string, advice: string])[] = [
-  ["revision has been compacted", "That history is deleted. Leave out --rev, or choose a later revision."],
-  ["is a future revision", "The cluster is not there yet: `quorate status` shows its newest revision."],
-  [
-    "lease not found",
+/** What to do after an error of the cluster. `quorate` stands for the name of this command. */
+const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
+  compacted: "That history is deleted. Leave out --rev, or choose a later revision.",
+  "future-revision": "The cluster is not there yet: `quorate status` shows its newest revision.",
+  "lease-not-found":
     "It has expired, was revoked, or never existed. `quorate lease list` shows those that exist.",
-  ],
-  ["member not found", "`quorate member list` shows the ids of all members."],
-  ["bad leader transferee", "Only a voter can lead. `quorate member list` shows the ids of all members."],
-  [
-    "Peer URLs already exists",
+  "member-not-found": "`quorate member list` shows the ids of all members.",
+  "bad-transferee": "Only a voter can lead. `quorate member list` shows the ids of all members.",
+  "peer-urls-exist":
     "`quorate member list` shows who has them. Remove that member first, or give other URLs.",
-  ],
-  [
-    "only promote a learner member which",
-    "It still fetches what it lacks. Start it if it doesn't run, and try again.",
-  ],
-  ["can only promote a learner member", "This member votes already."],
-  ["too many learner members", "Promote or remove the other learner first."],
-  [
-    "not enough started members",
-    "The others would be no majority. Start the members that are down, or add one first.",
-  ],
-  ["unhealthy cluster", "Start the members that are down, then try again."],
-  [
-    "database space exceeded",
+  "learner-not-ready": "It still fetches what it lacks. Start it if it doesn't run, and try again.",
+  "member-not-learner": "This member votes already.",
+  "too-many-learners": "Promote or remove the other learner first.",
+  "not-enough-started": "The others would be no majority. Start the members that are down, or add one first.",
+  "unhealthy-cluster": "Start the members that are down, then try again.",
+  "no-space":
     "Delete keys, then free the history with `quorate compact REVISION`. `quorate status` shows the newest revision.",
-  ],
-  ["corrupt cluster", "`quorate alarm list` names the damaged members."],
-  ["key is not provided", "A key has at least one character."],
-  [
-    "request is too large",
-    "A request has at most 1.5 MiB, unless --max-request-bytes of the members allows more.",
-  ],
-  [
-    "too many operations",
+  "corrupt-cluster": "`quorate alarm list` names the damaged members.",
+  "key-not-provided": "A key has at least one character.",
+  "too-large": "A request has at most 1.5 MiB, unless --max-request-bytes of the members allows more.",
+  "too-many-operations":
     "Divide the transaction: each list has at most 128 operations, unless --max-txn-ops allows more.",
-  ],
-  ["user name is empty", "This cluster wants a user: --user NAME, or the variable QUORATE_USER."],
-  ["invalid user ID or password", "Check --user and its password."],
-  [
-    "etcdserver: permission denied",
+  "user-needed": "This cluster wants a user: --user NAME, or the variable QUORATE_USER.",
+  "invalid-password": "Check --user and its password.",
+  "permission-denied":
     "`quorate user get NAME --detail` shows what a user may do. Only a user with the role root may change users, roles and members.",
-  ],
-  ["root user does not exist", "Add it first: `quorate user add root`."],
-  ["duplicate key given", "A transaction writes each key only once."],
-  ["key not found", "--ignore-value and --ignore-lease need a key that exists."],
-];
+  "root-user-missing": "Add it first: `quorate user add root`.",
+  "duplicate-key": "A transaction writes each key only once.",
+  "key-not-found": "--ignore-value and --ignore-lease need a key that exists.",
+};
 
 /** Returns what to do after an error, or `undefined` if its text says enough. */
 export function adviceOn({ message }: Pick<QuorateError, "message">): string | undefined {
-  const [, advice] = ADVICE.find(([part]) => message.includes(part)) ?? [];
-  return advice?.replaceAll("`quorate ", `\`${commandName()} `);
+  const failure = failureOf(message) ?? accessReasonOf(message);
+  return failure && ADVICE[failure]?.replaceAll("`quorate ", `\`${commandName()} `);
 }
 
 /** True if only a look at the cluster tells why the call failed. */
 export function needsLook({ code, message }: Pick<QuorateError, "code" | "message">): boolean {
-  return code === "DEADLINE_EXCEEDED" || /timed out|no leader/.test(message);
+  const failure = failureOf(message);
+  return code === "DEADLINE_EXCEEDED" || failure === "timeout" || failure === "no-leader";
 }

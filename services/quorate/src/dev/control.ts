@@ -4,7 +4,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
-import type { Credentials } from "@quorate/client";
+import { type Credentials, QuorateError } from "@quorate/client";
 import { CommandError } from "../terminal/command-error";
 
 /** A request of another command to a running supervisor. */
@@ -25,6 +25,8 @@ export interface ControlAnswer {
   readonly ok: boolean;
   /** Text for the user. */
   readonly message: string;
+  /** The text is that of an error of the cluster. */
+  readonly isRelayed?: boolean;
 }
 
 /** The system's limit is 104 bytes on macOS and 108 on Linux, including the terminating zero. */
@@ -113,6 +115,6 @@ async function answerTo(text: string, handle: Handler): Promise<ControlAnswer> {
   try {
     return { ok: true, message: await handle(JSON.parse(text) as ControlRequest) };
   } catch (error) {
-    return { ok: false, message: messageOf(error) };
+    return { ok: false, message: messageOf(error), isRelayed: error instanceof QuorateError };
   }
 }

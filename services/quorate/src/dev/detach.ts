@@ -35,8 +35,8 @@ export async function runDetached(options: DevOptions): Promise<string> {
   const flags = Object.entries(given).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, `${value}`],
   );
-  flags.push("--supervised", ...(options.openBroker ? ["--open-broker"] : []));
-  const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", ...flags], {
+  if (options.openBroker) flags.push("--open-broker");
+  const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", "--supervised", ...flags], {
     detached: true,
     stdio: ["ignore", log, log, "ipc"],
   });

@@ -5,7 +5,7 @@ import { devCommand } from "./dev-command";
 import { DATA_DIR_DEFAULT, readClusterFile } from "../connection/cluster-file";
 import type { DevFlags } from "./dev-options";
 import { type ControlRequest, requestSupervisor, controlPath, isSupervisorRunning } from "./control";
-import { CommandError } from "../terminal/command-error";
+import { CommandError, RelayedError } from "../terminal/command-error";
 import { tellTerminal, withProgress } from "../terminal/progress-line";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
@@ -130,6 +130,7 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
     (seconds) => tellTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
     requestSupervisor(path, request),
   );
+  if (answer.isRelayed === true) throw new RelayedError(answer.message);
   if (!answer.ok) throw new CommandError(answer.message.split("\n"));
   return answer.message;
 }

@@ -15,6 +15,9 @@ export class CommandError extends Error {
   }
 }
 
+/** The message is the cluster's own, so the user gets the advice on it, too. */
+export class RelayedError extends CommandError {}
+
 /** Makes the error for an invalid flag or argument. */
 export function usageError(message: string | readonly string[]): CommandError {
   return new CommandError(message, 2);

@@ -4,6 +4,7 @@ import {
   type KeyValue,
   type QuorateClient,
   type RangeResult,
+  failureOf,
 } from "@quorate/client";
 import { successorOf } from "@quorate/base";
 import { CommandError } from "../../terminal/command-error";
@@ -73,9 +74,10 @@ async function pageOf(
     if (!(error instanceof QuorateError)) throw error;
     if (error.code === "RESOURCE_EXHAUSTED" && options.limit > 1) return undefined;
     if (error.code !== "OUT_OF_RANGE") throw error;
-    const why = error.message.includes("compacted")
-      ? "has been compacted. Start again, and pause compaction during the export."
-      : "does not exist yet. Leave out --rev for the newest one.";
+    const why =
+      failureOf(error.message) === "compacted"
+        ? "has been compacted. Start again, and pause compaction during the export."
+        : "does not exist yet. Leave out --rev for the newest one.";
     throw new CommandError(`Revision ${options.revision} ${why}`, 1, { cause: error });
   }
 }

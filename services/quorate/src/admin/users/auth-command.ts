@@ -1,4 +1,4 @@
-import { QuorateError, type ClusterAuth } from "@quorate/client";
+import { QuorateError, type ClusterAuth, type Failure, failureOf } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
@@ -6,8 +6,6 @@ import { renderAuthStatus } from "./auth-output";
 import { printCall } from "../../connection/printed-call";
 
 const ROOT = "root";
-const ROOT_ROLE_MISSING = "etcdserver: root user does not have root role";
-const ROLE_EXISTS = "etcdserver: role name already exists";
 
 /** `quorate auth …`, with the commands of `etcdctl auth`. */
 export function authCommand(): Command {
@@ -50,15 +48,15 @@ async function enable(auth: ClusterAuth): Promise<void> {
   try {
     return await auth.enable();
   } catch (error) {
-    if (!isText(error, ROOT_ROLE_MISSING)) throw error;
+    if (!isFailure(error, "root-role-missing")) throw error;
   }
   await auth.addRole(ROOT).catch((error: unknown) => {
-    if (!isText(error, ROLE_EXISTS)) throw error;
+    if (!isFailure(error, "role-exists")) throw error;
   });
   await auth.grantRole(ROOT, ROOT);
   await auth.enable();
 }
 
-function isText(error: unknown, text: string): boolean {
-  return error instanceof QuorateError && error.message === text;
+function isFailure(error: unknown, failure: Failure): boolean {
+  return error instanceof QuorateError && failureOf(error.message) === failure;
 }
