@@ -219,7 +219,7 @@ describe("parseMemberOptions", () => {
       [...HTTPS, "--peer-client-key-file=c"],
       "--peer-client-cert-file and --peer-client-key-file need each other",
     ],
-    [["--log-outputs=stderr,/nowhere/etcd.log"], "/nowhere/etcd.log can't be written"],
+    [["--log-outputs=stderr,/nowhere/logs/etcd.log"], "/nowhere/logs/etcd.log can't be written"],
     [[...HTTPS, "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"],
   ])("refuses %j", (argv, problem) => {
     expect(() => parseMemberOptions(argv, {})).toThrow(problem);
