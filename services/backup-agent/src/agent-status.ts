@@ -1,5 +1,4 @@
 import type { BackupKind, BackupRecord } from "@quorate/backup";
-import type { AgentAnnouncement } from "./actors/agent-election";
 
 /** A backup as messages and the command line show it. */
 export interface BackupSummary {
@@ -13,10 +12,16 @@ export interface BackupSummary {
   readonly encrypted: boolean;
 }
 
+interface Agent {
+  readonly id: string;
+  readonly name: string;
+  readonly startedAt: number;
+}
+
 /** The answer to `quorate.<cluster>.backup.status`. Times are milliseconds since 1970. */
 export interface AgentStatus {
-  readonly active: AgentAnnouncement;
-  readonly standby: readonly AgentAnnouncement[];
+  readonly active: Agent;
+  readonly standby: readonly Agent[];
   /** The store of the backups, without credentials. */
   readonly target: string;
   readonly running: string | undefined;

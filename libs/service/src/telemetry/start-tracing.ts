@@ -6,7 +6,6 @@ import { samplerFor, TracingConfigurationError, type Sampler } from "./sampling"
 import { SdkTracer } from "./sdk-tracer";
 import { NO_TRACER, type Tracer } from "./tracer";
 import { QUORATE_VERSION } from "./version";
-import type { Environment } from "../options/define-options";
 
 /** Names the process in its spans. */
 export interface TracingOptions {
@@ -26,6 +25,8 @@ export interface Tracing {
    */
   shutdown(): Promise<void>;
 }
+
+type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Longest wait for a collector at shutdown. The exporter itself would try for 10 seconds. */
 const SHUTDOWN_MS = 1000;

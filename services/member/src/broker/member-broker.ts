@@ -17,8 +17,7 @@ import {
 import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
-import { autoTlsDirectoryOf } from "../folder/member-directory";
-import type { MemberSettings } from "../settings/service-options";
+import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
 import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */

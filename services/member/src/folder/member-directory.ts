@@ -1,7 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { hasSelfSignedFiles } from "@quorate/tls";
 import { MEMBER_FILE } from "./member-file";
 
 export interface DirectoryOptions {
@@ -19,16 +18,6 @@ export const TAKEOVER_FILE = "takeover.json";
  */
 export function memberDirectory(options: DirectoryOptions): string {
   return ownDirectoryIn(givenDirectory(options));
-}
-
-/**
- * Returns the directory for the certificate of `--auto-tls`. After a takeover, clients still trust the one that etcd made. So it stays in
- * use until it expires, unless this member has its own already. A new one is never made among the files of etcd.
- */
-export function autoTlsDirectoryOf(options: DirectoryOptions): string {
-  const etcds = join(givenDirectory(options), "fixtures", "client");
-  const own = join(memberDirectory(options), "fixtures", "client");
-  return !existsSync(join(own, "cert.pem")) && hasSelfSignedFiles(etcds) ? etcds : own;
 }
 
 export function ownDirectoryIn(folder: string): string {

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import { GATEWAY_SETTINGS, KEEPALIVE_MS_MAX, type GatewayProcessOptions } from "@quorate/kv-gateway";
@@ -16,7 +17,8 @@ import {
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { parseClusterName } from "@quorate/wire";
 import { encryptsPlainUrls } from "@quorate/broker";
-import { memberDirectory, autoTlsDirectoryOf } from "../folder/member-directory";
+import { hasSelfSignedFiles } from "@quorate/tls";
+import { memberDirectory, givenDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { MemberIdentity } from "../folder/member-file";
 import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";
@@ -69,6 +71,17 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
 /** Replaces the address for "all interfaces" by the one that a local client can connect to. */
 function reachable(url: string): string {
   return url.replace("://0.0.0.0:", "://127.0.0.1:").replace("://[::]:", "://[::1]:");
+}
+
+/**
+ * Returns the directory for the certificate of `--auto-tls`. After a takeover, clients still trust the one that etcd made. So it stays in
+ * use until it expires, unless this member has its own already. A new one is never made among the files of etcd.
+ */
+export function autoTlsDirectoryOf(options: MemberOptions): string {
+  const etcds = join(givenDirectory(options), "fixtures", "client");
+  const own = join(memberDirectory(options), "fixtures", "client");
+  // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start
+  return !existsSync(join(own, "cert.pem")) && hasSelfSignedFiles(etcds) ? etcds : own;
 }
 
 export function nodeOptionsOf(
