@@ -1,6 +1,7 @@
 import { buffer as readAll } from "node:stream/consumers";
 import { usageError } from "../terminal/command-error";
 import { wordOf } from "../terminal/word-bytes";
+import { transactionText } from "./txn-text";
 import { trimmed } from "./txn-words";
 
 /** etcdctl's titles of the three blocks. */
@@ -22,7 +23,7 @@ export async function readValue(): Promise<Uint8Array> {
  * @param isInteractive Prints the title of each block before it is read.
  */
 export async function readTransaction(isInteractive: boolean): Promise<string> {
-  if (!isInteractive && !process.stdin.isTTY) return wordOf(await readAll(process.stdin));
+  if (!isInteractive && !process.stdin.isTTY) return transactionText(await readAll(process.stdin));
   const lines: string[] = [];
   const titles = isInteractive ? [...TITLES] : [];
   const printTitle = (): void => {

@@ -1,5 +1,5 @@
 import { compare, operation, prefix } from "@quorate/client";
-import { parseTransaction } from "./txn-text";
+import { parseTransaction, transactionText } from "./txn-text";
 
 describe("parseTransaction", () => {
   it("reads conditions and both branches", () => {
@@ -44,6 +44,17 @@ describe("parseTransaction", () => {
   ])("keeps the value %p, which etcdctl changes or refuses", (word, bytes) => {
     expect(parseTransaction(`\ufeff\r\nput k ${word}\r\n`).then).toEqual([
       operation.put("k", new Uint8Array(bytes)),
+    ]);
+  });
+
+  it.each([
+    ["UTF-16LE", Buffer.from('\ufeff\r\nput k "é"\r\n', "utf16le"), "é"],
+    ["UTF-16BE", Buffer.from('\ufeff\nput k "é"\n', "utf16le").swap16(), "é"],
+    ["CR as line ends", Buffer.from('\rput k "é"\r'), "é"],
+    ["a CR in a value", Buffer.from("\nput k 'a\rb'\n"), "a\rb"],
+  ])("reads a file with %s", (_kind, file, value) => {
+    expect(parseTransaction(transactionText(file)).then).toEqual([
+      operation.put("k", new TextEncoder().encode(value)),
     ]);
   });
 

@@ -1,3 +1,4 @@
+import { editedText, textEncodingOf } from "@quorate/base";
 import {
   compare,
   operation,
@@ -8,11 +9,18 @@ import {
 } from "@quorate/client";
 import { CommandError, usageError } from "../terminal/command-error";
 import { goBoolean } from "@quorate/member";
-import { wordBytes } from "../terminal/word-bytes";
+import { wordBytes, wordOf } from "../terminal/word-bytes";
 import { leaseIdOf } from "../connection/cluster-command";
 import { putOptions, type PutFlags } from "./put-flags";
 import { keyRange, rangeOptions, type GetFlags } from "./range-flags";
 import { trimmed, unquoted, words } from "./txn-words";
+
+/** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
+export function transactionText(bytes: Buffer): string {
+  if (textEncodingOf(bytes) !== "utf-8") return editedText(bytes);
+  const text = wordOf(bytes);
+  return text.includes("\n") ? text : text.replaceAll("\r", "\n");
+}
 
 /**
  * Parses a transaction in etcdctl's format. It has three blocks, each followed by an empty line: conditions, operations if all
