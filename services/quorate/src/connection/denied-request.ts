@@ -12,7 +12,8 @@ export class DeniedRequest {
   notice(subject: string): void {
     const message =
       `The broker does not allow this user to use ${subject}, so nothing was changed. ` +
-      "Run the command on the machine of a member, as a user who may read its data directory: --data-dir DIR. Or give the secret of a user who may: --broker-credentials FILE.";
+      "Run the command on the machine of a member, as a user who may read its data directory: --data-dir DIR. Or give the secret of a user who may: --broker-credentials FILE. " +
+      "A member keeps it in broker/admin.nkey, and that for `backup now --target` in broker/backup.nkey.";
     this.#denied.reject(new CommandError(message));
   }
 
