@@ -17,18 +17,7 @@ interface LogRecord {
 }
 
 /** Fields that are shown in another form, or that are the same in every line of a process. */
-const OMITTED_FIELDS = new Set([
-  "level",
-  "time",
-  "msg",
-  "message",
-  "pid",
-  "hostname",
-  "name",
-  "service",
-  "v",
-  "err",
-]);
+const OMITTED_FIELDS = new Set(["level", "time", "message", "name", "service", "error"]);
 const FIELDS_MAX = 6;
 const FIELD_CHARACTERS_MAX = 60;
 const COLORS = { trace: 90, debug: 90, info: 32, warn: 33, error: 31, fatal: 31 } satisfies Record<
@@ -46,7 +35,7 @@ const NATS_LEVELS: Readonly<Record<string, Level>> = {
 
 /**
  * Formats one line of a process's output for a terminal: time, name, level, message and a few fields. Reads the formats of
- * nats-server and pino. Other lines stay as they are.
+ * nats-server and of our logger. Other lines stay as they are.
  *
  * @returns `undefined` for lines that only the log file has: empty ones, and the broker's information.
  */
@@ -55,7 +44,7 @@ export function renderLogLine(name: string, line: string, options: LogLineOption
   const fromBroker = natsRecord(line);
   if (fromBroker !== undefined && (fromBroker.level === "info" || fromBroker.level === "debug"))
     return undefined;
-  const record = pinoRecord(line) ?? fromBroker ?? { time: undefined, level: undefined, message: line };
+  const record = serviceRecord(line) ?? fromBroker ?? { time: undefined, level: undefined, message: line };
   const level = (record.level ?? "").padEnd(5);
   const painted =
     options.color && record.level !== undefined ? `\u001b[${COLORS[record.level]}m${level}\u001b[0m` : level;
@@ -63,7 +52,7 @@ export function renderLogLine(name: string, line: string, options: LogLineOption
   return `${time} ${name.padEnd(options.nameWidth)} ${painted} ${printable(record.message)}`;
 }
 
-function pinoRecord(line: string): LogRecord | undefined {
+function serviceRecord(line: string): LogRecord | undefined {
   if (!line.startsWith("{")) return undefined;
   let fields: Record<string, unknown>;
   try {
@@ -72,11 +61,9 @@ function pinoRecord(line: string): LogRecord | undefined {
     return undefined;
   }
   return {
-    time: timeOf(fields.time),
-    level: levelOf(fields.level),
-    message: [messageOf(fields), ...shownFields(fields), errorText(fields.err)]
-      .filter((part) => part !== "")
-      .join(" "),
+    time: Date.parse(String(fields.time)) || undefined,
+    level: Object.hasOwn(COLORS, String(fields.level)) ? (fields.level as Level) : undefined,
+    message: [fields.message, ...shownFields(fields), errorText(fields.error)].filter(Boolean).join(" "),
   };
 }
 
@@ -92,35 +79,14 @@ function shownFields(fields: Readonly<Record<string, unknown>>): string[] {
     .map(([key, value]) => `${key}=${shortened(typeof value === "string" ? value : JSON.stringify(value))}`);
 }
 
+/** An error is shown in full, but without its stack. */
 function errorText(error: unknown): string {
-  if (typeof error !== "object" || error === null || !("message" in error)) return "";
-  return `error=${shortened(JSON.stringify(error.message))}`;
+  if (error === undefined || error === null) return "";
+  return `error=${JSON.stringify((error as Partial<Error>).message ?? error)}`;
 }
 
 function shortened(text: string): string {
   return text.length <= FIELD_CHARACTERS_MAX ? text : `${text.slice(0, FIELD_CHARACTERS_MAX - 1)}…`;
-}
-
-function messageOf(fields: Readonly<Record<string, unknown>>): string {
-  const message = fields.message ?? fields.msg;
-  return typeof message === "string" ? message : "";
-}
-
-/** pino writes milliseconds or, with another setting, ISO 8601. */
-function timeOf(time: unknown): number | undefined {
-  if (typeof time === "number") return time;
-  const parsed = typeof time === "string" ? Date.parse(time) : Number.NaN;
-  return Number.isNaN(parsed) ? undefined : parsed;
-}
-
-function levelOf(level: unknown): Level | undefined {
-  if (typeof level === "string") return Object.hasOwn(COLORS, level) ? (level as Level) : undefined;
-  if (typeof level !== "number") return undefined;
-  if (level >= 60) return "fatal";
-  if (level >= 50) return "error";
-  if (level >= 40) return "warn";
-  if (level >= 30) return "info";
-  return level >= 20 ? "debug" : "trace";
 }
 
 function timeOfDay(time: number): string {
