@@ -14,7 +14,6 @@ export function listeningLogger(heard: (message: string, facts: LogFacts) => voi
     error: record,
     isEnabled: () => false,
     child: () => logger,
-    withTrace: () => logger,
   };
   return logger;
 }

@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createLogger, SILENT_LOGGER, type LoggerOptions } from "./logger";
-import { formatTraceContext } from "./trace-context";
 
 function recording(options: Partial<LoggerOptions> = {}) {
   const lines: string[] = [];
@@ -77,18 +76,12 @@ describe("createLogger", () => {
     });
   });
 
-  it("adds the facts of a child logger and the ids of a trace to each record", () => {
-    const traceId = "0af7651916cd43dd8448eb211c80319c";
-    const spanId = "b7ad6b7169203331";
+  it("adds the facts of a child logger to each of its records", () => {
     const { logger, records } = recording();
-    const child = logger.child({ actor: "applier" });
-    child.withTrace(formatTraceContext({ traceId, spanId, sampled: true })).info("applied");
-    child.withTrace(undefined).info("applied");
-    expect(records()).toMatchObject([
-      { actor: "applier", trace_id: traceId, span_id: spanId },
-      { actor: "applier" },
-    ]);
-    expect(records()[1]).not.toHaveProperty("trace_id");
+    logger.child({ actor: "applier" }).info("applied");
+    logger.info("started");
+    expect(records()[0]).toMatchObject({ actor: "applier" });
+    expect(records()[1]).not.toHaveProperty("actor");
   });
 
   it.each([true, false])(

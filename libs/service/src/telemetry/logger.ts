@@ -3,7 +3,6 @@ import { hexId, printable } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
 import { LogFile } from "./log-file";
-import { traceIdsOf, type TraceContext } from "./trace-context";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
@@ -21,8 +20,6 @@ export interface Logger {
   isEnabled(level: Exclude<LogLevel, "silent">): boolean;
   /** Returns a logger that adds `facts` to every record. */
   child(facts: LogFacts): Logger;
-  /** Returns a logger that adds `trace_id` and `span_id` to every record; this one if there is no context. */
-  withTrace(context: TraceContext | undefined): Logger;
 }
 
 export interface LoggerOptions {
@@ -100,11 +97,6 @@ class PinoLogger implements Logger {
 
   child(facts: LogFacts): Logger {
     return new PinoLogger(this.#pino, { ...this.#facts, ...facts });
-  }
-
-  withTrace(context: TraceContext | undefined): Logger {
-    const ids = context === undefined ? undefined : traceIdsOf(context);
-    return ids === undefined ? this : this.child({ trace_id: ids.traceId, span_id: ids.spanId });
   }
 
   #write(level: Exclude<LogLevel, "silent">, message: string, facts: LogFacts | undefined): void {
