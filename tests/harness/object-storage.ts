@@ -63,7 +63,7 @@ export async function startObjectStorage(server: ObjectStorageProgram): Promise<
   const running = new KeptProcess({
     command: [server.program, ...server.arguments(folder.path, ports)],
     logPath: join(folder.path, "log"),
-    environment: { ...server.environment, TMPDIR: folder.path },
+    environment: { ...server.environment, HOME: folder.path, TMPDIR: folder.path },
   });
   stack.defer(async () => {
     await running.kill();

@@ -11,5 +11,5 @@ Object.defineProperty(Error, Symbol.hasInstance, {
 /** Replaces the variables of the AWS tools in this process. The SDK then reads no file of the user, and never asks the machine's metadata service. */
 export function useAwsEnvironment(variables: Readonly<Record<string, string>>): void {
   for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) delete process.env[name];
-  Object.assign(process.env, { HOME: "/nowhere" }, variables, { AWS_EC2_METADATA_DISABLED: "true" });
+  Object.assign(process.env, { HOME: "/dev/null" }, variables, { AWS_EC2_METADATA_DISABLED: "true" });
 }

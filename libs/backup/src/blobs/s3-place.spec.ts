@@ -38,7 +38,7 @@ async function credentialsOf(environment: Environment): ReturnType<S3Place["cred
 
 describe("the settings of the AWS tools", () => {
   it.each<[Environment, string | undefined, string | undefined]>([
-    [{ HOME: "/nowhere" }, "us-east-1", undefined],
+    [{ HOME: "/dev/null" }, "us-east-1", undefined],
     [FILES, "eu-west-1", undefined],
     [{ ...FILES, AWS_PROFILE: "ops" }, "eu-north-1", "http://files:9000"],
     [{ ...FILES, AWS_DEFAULT_REGION: "a", AWS_ENDPOINT_URL: "http://b" }, "a", "http://b"],
