@@ -5,6 +5,7 @@ import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { quorateProgram } from "./program";
 import { systemReason } from "@quorate/service";
+import { exitCodeOf } from "./terminal/interruption";
 import { givenWords } from "./terminal/word-bytes";
 
 /** The flags of the command that runs. */
@@ -26,6 +27,14 @@ function mayHoldPassword(word: string): boolean {
   return word === "user" || /^--(?:user|password|new-user-password)\b/.test(word);
 }
 
+// After `| head` has ended, other programs end by SIGPIPE. Node would print a stack trace.
+process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+  const isHandledByCommand = process.stdout.listenerCount("error") > 1;
+  if (isHandledByCommand) return;
+  if (error.code !== "EPIPE") throw error;
+  process.exit(exitCodeOf("SIGPIPE"));
+});
+
 main().catch(async (error: unknown) => {
   console.error(await describe(error));
   process.exitCode = error instanceof CommandError ? error.exitCode : 1;
@@ -46,7 +55,8 @@ async function describe(error: unknown): Promise<string> {
     const { adviceOn } = await import("./connection/error-advice.js");
     return [`Error: ${error.message}`, adviceOn(error) ?? []].flat().join("\n");
   }
-  const { syscall, path } = error as NodeJS.ErrnoException;
+  const { code, syscall, path } = error as NodeJS.ErrnoException;
+  if (code === "EPIPE") return "Error: Cannot write everything, because the reader has closed the pipe.";
   if (syscall !== undefined && path !== undefined)
     return printable(`Error: Cannot use ${path}: ${systemReason(error, path)}.`);
   // The stack helps to find the cause of an unexpected error.
