@@ -31,8 +31,9 @@ function mayHoldPassword(word: string): boolean {
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;
-  if (error.code !== "EPIPE") throw error;
-  process.exit(exitCodeOf("SIGPIPE"));
+  if (error.code === "EPIPE") process.exit(exitCodeOf("SIGPIPE"));
+  console.error(`Error: Cannot write the output: ${systemReason(error)}.`);
+  process.exit(1);
 });
 
 main().catch(async (error: unknown) => {
