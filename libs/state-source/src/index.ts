@@ -1,4 +1,3 @@
-export { INCREMENTAL_BACKUP_COLUMNS } from "@quorate/state-machine";
 export * from "./state-source";
 export { StateChunks, StateLostError, type StateChunk, type StateChunksOptions } from "./state-chunks";
 export { stateDigest, StatePosition } from "./state-facts";

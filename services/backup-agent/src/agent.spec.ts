@@ -202,7 +202,6 @@ describe("BackupAgent", () => {
   it.each<[string, (cluster: ScriptedCluster) => void]>([
     ["what changed has been compacted", (cluster) => (cluster.compactRevision = 8)],
     ["the cluster is another one", (cluster) => (cluster.clusterId = 0xc2n)],
-    ["members have no incremental backups", (cluster) => (cluster.isOlder = true)],
   ])("makes a full backup if %s", async (_why, change) => {
     const bed = new TestBed();
     bed.start("a");

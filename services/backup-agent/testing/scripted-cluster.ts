@@ -46,8 +46,6 @@ export class ScriptedCluster {
   values: readonly number[] = [1];
   /** Time that a hash takes, in milliseconds. */
   hashMs = 0;
-  /** The members run an older version, which ignores the starting revision and sends everything. */
-  isOlder = false;
   readonly opened: { readonly member: bigint; readonly since: number }[] = [];
   readonly #since = new Map<number, number>();
   readonly #readAt = new Map<number, number>();
@@ -98,7 +96,7 @@ export class ScriptedCluster {
 
   #chunk(member: MemberId, transfer: number, sequence: number): Uint8Array {
     const { appliedIndex, rows: others } = this.lagging.get(member) ?? this;
-    const isWhole = this.isOlder || this.#since.get(transfer) === 0;
+    const isWhole = this.#since.get(transfer) === 0;
     const applied = new Uint8Array(APPLIED_BYTES);
     [appliedIndex, 1, this.revision, this.compactRevision + 1].forEach((value, at) =>
       writeUint64(applied, at * 8, value),

@@ -105,7 +105,6 @@ export class BackupRun {
         return { kind: "made", manifest };
       } catch (error) {
         if (!(error instanceof SourceError) || attempt >= ATTEMPTS_MAX) throw error;
-        if (error.kind === "whole-only") isFullWanted = true;
         logger.warn("backup starts again", { attempt, reason: error.message });
       }
     }

@@ -27,16 +27,13 @@ export interface MemberHash {
   readonly compactRevision: number;
 }
 
-/**
- * The state can't be read. "none": no member can be read from. "lost": the member stopped sending. "whole-only": the member runs an older
- * version, which has no incremental backups.
- */
+/** The state can't be read. "none": no member can be read from. "lost": the member stopped sending. */
 export class SourceError extends Error {
   override readonly name = "SourceError";
   readonly code = "backup-source";
 
   constructor(
-    readonly kind: "none" | "lost" | "whole-only",
+    readonly kind: "none" | "lost",
     message: string,
     cause?: unknown,
   ) {

@@ -1,12 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import {
-  INCREMENTAL_BACKUP_COLUMNS,
-  stateDigest,
-  StatePosition,
-  type StateChunk,
-  type StateChunks,
-} from "@quorate/state-source";
+import { stateDigest, StatePosition, type StateChunk, type StateChunks } from "@quorate/state-source";
 import { SourceError, type StateTotal, translated } from "./backup-source";
 
 /** Reads a member's state. The first chunk is read at once, because it has the revision of the state. */
@@ -17,7 +11,6 @@ export class MemberReading implements Disposable {
 
   private constructor(
     readonly member: MemberId,
-    private readonly since: number,
     private readonly first: StateChunk,
     private readonly rest: AsyncIterator<StateChunk>,
     private readonly source: StateChunks,
@@ -30,12 +23,12 @@ export class MemberReading implements Disposable {
   }
 
   /** @param source Is disposed of together with the reading. @throws {SourceError} The member sent no state. */
-  static async begin(source: StateChunks, member: MemberId, since: number): Promise<MemberReading> {
+  static async begin(source: StateChunks, member: MemberId): Promise<MemberReading> {
     try {
       const chunks = source.chunks();
       const first = await translated(chunks.next());
       if (first.done === true) throw new SourceError("lost", `Member ${hexId(member)} sent no state`);
-      return new MemberReading(member, since, first.value, chunks, source);
+      return new MemberReading(member, first.value, chunks, source);
     } catch (error) {
       source[Symbol.dispose]();
       throw error;
@@ -76,9 +69,6 @@ export class MemberReading implements Disposable {
 
   #count({ columns }: StateChunk): void {
     for (const { column, keys } of columns) {
-      // An older member ignores the starting revision and sends all columns.
-      if (this.since > 0 && !(INCREMENTAL_BACKUP_COLUMNS as readonly string[]).includes(column))
-        throw new SourceError("whole-only", `Member ${hexId(this.member)} knows no incremental backups`);
       if (column === "latest") this.#keys += keys.length;
     }
   }

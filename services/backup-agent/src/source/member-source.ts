@@ -32,7 +32,7 @@ export class MemberSource {
    */
   async open(since: number, appliedIndex: number): Promise<MemberReading> {
     const { member, chunks } = await translated(this.#states.open(since, appliedIndex));
-    return await MemberReading.begin(chunks, member.memberId, since);
+    return await MemberReading.begin(chunks, member.memberId);
   }
 
   /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
