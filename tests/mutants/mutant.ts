@@ -25,7 +25,7 @@ export interface Mutant {
    * and they run only if the simulation is left out or has failed to catch it.
    */
   readonly suites: readonly Suite[];
-  /** Why the simulation can't catch it. Required exactly if `caughtBy` lacks "simulation". */
+  /** Why the simulation can't catch it. Required exactly if `suites` lacks "simulation". */
   readonly unsimulated?: string;
 }
 
