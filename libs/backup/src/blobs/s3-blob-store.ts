@@ -343,7 +343,7 @@ function reasonOf({ name, code, message, $response, $fault }: Failure, idleMs: n
   if (code !== undefined) return `${code}: ${message}`;
   if (name === "TimeoutError") return `nothing moved for ${idleMs / 1000} s`;
   if (name === "CredentialsProviderError")
-    return `AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and no profile, web identity, container or machine gives credentials (${message})`;
+    return `AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and no profile, web identity or container gives credentials (${message}). AWS_EC2_METADATA_DISABLED=false allows the role of an EC2 machine`;
   if ($response === undefined) return message;
   const status =
     `the server answers ${$response.statusCode} ${STATUS_CODES[$response.statusCode] ?? ""}`.trimEnd();

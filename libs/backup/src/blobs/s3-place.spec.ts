@@ -62,6 +62,19 @@ describe("the settings of the AWS tools", () => {
     expect((await credentialsOf(environment)).accessKeyId).toBe(accessKeyId);
   });
 
+  // No credentials are asked for here, so nothing is dialed.
+  it.each<[Environment, string | undefined]>([
+    [{}, "true"],
+    [{ AWS_EC2_METADATA_DISABLED: "false" }, "false"],
+    [{ AWS_EC2_METADATA_SERVICE_ENDPOINT: "http://127.0.0.1:1" }, undefined],
+  ])("allow the machine's role only on request: %j", async (environment, disabled) => {
+    useAwsEnvironment({});
+    delete process.env["AWS_EC2_METADATA_DISABLED"];
+    Object.assign(process.env, environment);
+    await s3Place(new URL("s3://b"));
+    expect(process.env["AWS_EC2_METADATA_DISABLED"]).toBe(disabled);
+  });
+
   it("give no credentials if there are none", async () => {
     await expect(credentialsOf({})).rejects.toMatchObject({ name: "CredentialsProviderError" });
   });

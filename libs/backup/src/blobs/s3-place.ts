@@ -78,5 +78,7 @@ function credentialsIn(region: string): S3Place["credentials"] {
   const clientConfig = { region, requestHandler: EXCHANGE_LIMITS };
   if (!env["AWS_PROFILE"] && env["AWS_WEB_IDENTITY_TOKEN_FILE"] && env["AWS_ROLE_ARN"])
     return fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
+  // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for that than this variable.
+  if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
   return defaultProvider({ clientConfig });
 }
