@@ -23,7 +23,7 @@ export interface ProductLimits {
 /** The packages that handle a request, its answer or its events. */
 const PASSED = [
   ...["base", "lease", "mvcc", "raft", "state-machine", "storage", "storage-rocksdb"],
-  ...["transport", "transport-nats", "watch", "wire", "client"],
+  ...["transport", "transport-nats", "watch", "wire", "client", "grpc"],
 ].map((name) => `libs/${name}/src`);
 const SERVICES = ["raft-node", "kv-gateway", "watch-fanout"].map((name) => `services/${name}/src`);
 
