@@ -55,11 +55,15 @@ export function fileSystemOf(dataDir: string): FileSystem {
   return { kind: KINDS.get(magic) ?? `0x${magic.toString(16)}`, freeBytes: bavail * bsize, path };
 }
 
-/** Returns the names in a directory. `lost+found` is left out, so that a new volume counts as empty. */
+/** What a kill leaves of the first file that a member or a development cluster writes. The next start replaces it. */
+const UNFINISHED_FIRST_FILES = ["founding.json.new", "topology.json.tmp"];
+
+/** Returns the names in a directory. A new volume with its `lost+found` counts as empty, and so does one with an unfinished first file. */
 export function namesIn(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !(entry.name === "lost+found" && entry.isDirectory()))
-    .map(({ name }) => name);
+    .map(({ name }) => name)
+    .filter((name) => !UNFINISHED_FIRST_FILES.includes(name));
 }
 
 /** Says what is wrong with a type of file system, if anything is. The text begins with a verb. */

@@ -78,4 +78,11 @@ describe("the data directory of a member", () => {
     writeFileSync(join(dataDir, "letter.txt"), "");
     expect(() => isNewMember(options())).toThrow(/holds other files/);
   });
+
+  it("is new after a kill while its first file was written", () => {
+    mkdirSync(dataDir);
+    writeFileSync(join(dataDir, "founding.json.new"), "{");
+    expect(isNewMember(options("join"))).toBe(true);
+    expect(readdirSync(dataDir)).toEqual(["founding.json"]);
+  });
 });
