@@ -201,7 +201,7 @@ export class Gateway {
       calls,
       proposer,
       leaseReader,
-      serializable,
+      serializable: routing.leaseLister,
       linearizable,
       drawLeaseId,
     });

@@ -61,6 +61,8 @@ export class Routing {
   /** So have the users and roles, so that a full queue of reads doesn't keep callers from being checked. */
   readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
+  /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
+  readonly leaseLister: Reader;
 
   constructor(
     private readonly options: RoutingOptions,
@@ -87,6 +89,7 @@ export class Routing {
       serializable: this.#newReader(true, readPreference),
     };
     this.leaseReader = this.#newLeaseReader();
+    this.leaseLister = this.#newReader(true, "leader");
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
   }
 
@@ -109,8 +112,15 @@ export class Routing {
   }
 
   get #readers(): readonly Pick<Reader, "idle" | "close">[] {
-    const { linearizable, serializable, long, users, leaseReader } = this;
-    return [linearizable, serializable, ...Object.values(long), ...Object.values(users), leaseReader];
+    const { linearizable, serializable, long, users, leaseReader, leaseLister } = this;
+    return [
+      linearizable,
+      serializable,
+      ...Object.values(long),
+      ...Object.values(users),
+      leaseReader,
+      leaseLister,
+    ];
   }
 
   get #queue(): CallQueueOptions {

@@ -86,4 +86,16 @@ describe("LeaseApi", () => {
     expect(outcome).toEqual({ kind: "ok", bytes: responseAt(2) });
     expect(parts.nodes[0].reads).toMatchObject([{ serializable: true, reads: [{ kind: "leases" }] }]);
   });
+
+  it("lists the leases of the leader if it has no home member", () => {
+    parts = testGateway({ clock: time, scheduler: time }, { homeMember: undefined });
+    for (const node of parts.nodes) node.read = ({ reads }) => acceptAll(reads.length);
+    parts.nodes[1].leads(5);
+    time.advance(10);
+    for (let calls = 0; calls < 3; calls += 1) call(parts.gateway.lease.leases, new Uint8Array());
+    const lists = parts.nodes.map(
+      (node) => node.reads.filter(({ reads }) => reads[0]?.kind === "leases").length,
+    );
+    expect(lists).toEqual([0, 3, 0]);
+  });
 });
