@@ -20,16 +20,26 @@ export function processUsage(pids: readonly number[]): ProcessUsage {
   let pages = 0;
   let writtenBytes = 0;
   for (const pid of pids) {
-    // Removes the program's name, because it may contain any characters.
-    const fields = textOf(pid, "stat")
-      ?.replace(/^.*\) /s, "")
-      .split(" ");
+    const fields = statusFields(pid);
     if (fields === undefined) continue;
     ticks += Number(fields[11]) + Number(fields[12]);
     pages += Number(fields[21]);
     writtenBytes += Number(/^write_bytes: (\d+)$/m.exec(textOf(pid, "io") ?? "")?.[1] ?? 0);
   }
   return { cpuSeconds: ticks / TICKS_PER_SECOND, residentMib: (pages * PAGE_BYTES) / MIB, writtenBytes };
+}
+
+/** The processor time of the children of this process that have ended, in seconds. */
+export function endedChildrenCpuSeconds(): number {
+  const fields = statusFields(process.pid);
+  return fields === undefined ? 0 : (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
+}
+
+function statusFields(pid: number): readonly string[] | undefined {
+  // Removes the program's name, because it may contain any characters.
+  return textOf(pid, "stat")
+    ?.replace(/^.*\) /s, "")
+    .split(" ");
 }
 
 function textOf(pid: number, file: "stat" | "io"): string | undefined {

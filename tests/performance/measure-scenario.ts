@@ -1,17 +1,11 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
 import { processUsage } from "../harness/process-usage";
 import { generateLoad, generateWatchLoad } from "./generate-load";
 import { TXN_OPERATIONS, type Operation } from "./operations";
-import type { Scenario } from "./stacked-scenarios";
-
-export interface MeasureOptions {
-  /** The `host:port` that gets all calls. */
-  readonly address: string;
-  /** Returns the processes of all members. */
-  readonly pids: () => readonly number[];
-  readonly members: number;
-  readonly seconds: number;
-  readonly seed: number;
-}
+import { scenarios, type Scenario } from "./stacked-scenarios";
+import type { Suite } from "./stacked-suite";
+import { fillTargets, MEMBERS, type StackedTarget } from "./stacked-targets";
 
 /** The results of one measurement. */
 export type ScenarioFigures = {
@@ -48,42 +42,72 @@ const WARM_UP_SECONDS = 0.3;
 /** Puts of a call. Other operations only read. */
 const PUTS: Partial<Record<Operation, number>> = { put: 1, "txn-puts": TXN_OPERATIONS };
 
-/** Loads a target and measures what a call takes. */
-export async function measureScenario(scenario: Scenario, options: MeasureOptions): Promise<ScenarioFigures> {
-  const { pids, members } = options;
+/** A target is quiet when it uses less than this share of a core for a moment. */
+const QUIET = { cores: 0.25, forMs: 100, withinMs: 5000 };
+
+/** The load of our own generator, which calls only the leader, for one second. */
+export const ownGenerator: Suite = {
+  scenarioNames: scenarios.map(({ name }) => name),
+  async start(targets) {
+    await fillTargets(targets);
+    return async (name, target, { scale, round }) => {
+      const scenario = scenarios.find((one) => one.name === name)!;
+      const address = await target.leader();
+      return await measureSettled(target, () => load(scenario, { address, seconds: scale, seed: round + 1 }));
+    };
+  },
+};
+
+/**
+ * Loads a target and measures what a call takes. Work that the target does right afterwards, such as merging files, counts as part
+ * of the calls and doesn't slow the next measurement.
+ */
+export async function measureSettled(
+  { pids }: StackedTarget,
+  load: () => Promise<Loaded>,
+): Promise<ScenarioFigures> {
   const before = processUsage(pids());
-  const { calls, putsPerCall, callsPerSecond, latency, generatorCores, failures } = await load(
-    scenario,
-    options,
-  );
-  const after = processUsage(pids());
-  const writtenBytes = (after.writtenBytes - before.writtenBytes) / members;
+  const { calls, putsPerCall, valueBytes, callsPerSecond, latency, generatorCores, failures } = await load();
+  let after = processUsage(pids());
+  for (let waitedMs = 0; waitedMs < QUIET.withinMs; waitedMs += QUIET.forMs) {
+    const { cpuSeconds } = after;
+    await sleep(QUIET.forMs);
+    after = processUsage(pids());
+    if ((after.cpuSeconds - cpuSeconds) * 1000 < QUIET.cores * QUIET.forMs) break;
+  }
+  const writtenBytes = (after.writtenBytes - before.writtenBytes) / MEMBERS;
   return {
     "calls/s": callsPerSecond,
     "p50 ms": latency?.p50,
     "p99 ms": latency?.p99,
     "CPU µs/call": ((after.cpuSeconds - before.cpuSeconds) * 1e6) / calls,
     "disk B/call": putsPerCall > 0 ? writtenBytes / calls : undefined,
-    putBytes: calls * putsPerCall * scenario.load.valueBytes,
+    putBytes: calls * putsPerCall * valueBytes,
     "gen. cores": generatorCores,
     failures,
   };
 }
 
-interface Loaded {
+/** What a source of load reports. */
+export interface Loaded {
   readonly calls: number;
   readonly putsPerCall: number;
+  readonly valueBytes: number;
   readonly callsPerSecond: number | undefined;
   readonly latency: { readonly p50: number; readonly p99: number } | undefined;
   readonly generatorCores: number;
   readonly failures: number;
 }
 
-async function load(scenario: Scenario, { address, seconds, seed }: MeasureOptions): Promise<Loaded> {
+async function load(
+  scenario: Scenario,
+  { address, seconds, seed }: { readonly address: string; readonly seconds: number; readonly seed: number },
+): Promise<Loaded> {
+  const { valueBytes } = scenario.load;
   if (scenario.kind === "watch") {
     const puts = Math.ceil(scenario.load.putsPerSecond * seconds);
     const result = await generateWatchLoad({ ...scenario.load, address, puts });
-    return { ...result, calls: puts, putsPerCall: 1, callsPerSecond: undefined, failures: 0 };
+    return { ...result, calls: puts, putsPerCall: 1, valueBytes, callsPerSecond: undefined, failures: 0 };
   }
   const { operation } = scenario.load;
   const target = { door: "grpc", address } as const;
@@ -93,5 +117,5 @@ async function load(scenario: Scenario, { address, seconds, seed }: MeasureOptio
   });
   // With very slow calls, none may begin and end within the measured time.
   const latency = result.callsPerSecond > 0 ? result.latency : undefined;
-  return { ...result, latency, putsPerCall: PUTS[operation] ?? 0 };
+  return { ...result, latency, valueBytes, putsPerCall: PUTS[operation] ?? 0 };
 }

@@ -17,6 +17,8 @@ export interface StackedTarget {
   readonly name: string;
   /** Returns the current leader's address, which is the best case of both systems. */
   readonly leader: () => Promise<string>;
+  /** Returns the addresses of all members, the leader's first. */
+  readonly addresses: () => Promise<readonly string[]>;
   readonly pids: () => readonly number[];
 }
 
@@ -35,16 +37,34 @@ export async function startStackedTargets(
   const network = roundTripMs === 0 ? {} : { advertised: cleanUp.use(new DelayedHost(roundTripMs)) };
   const etcd = cleanUp.use(await EtcdServer.start(MEMBERS, QUOTA_FLAGS, network));
   const targets: StackedTarget[] = [
-    { name: "etcd", leader: () => etcd.leaderAddress(), pids: () => etcd.pids },
+    targetOf(
+      "etcd",
+      etcd.addresses,
+      () => etcd.leaderAddress(),
+      () => etcd.pids,
+    ),
   ];
   const cluster = { members: MEMBERS, flags: QUOTA_FLAGS, environment: WITHOUT_BALLAST, ...network };
   for (const folder of build === undefined ? [undefined] : [undefined, resolve(build)]) {
     const options = { ...cluster, build: folder };
     const { cluster: members, pids } = await startStackedMembers(cleanUp, options);
     const leader = async (): Promise<string> => members.planOf(await members.leader()).address;
-    targets.push({ name: folder === undefined ? "quorate" : `quorate (${basename(folder)})`, leader, pids });
+    const all = members.founders.map((name) => members.planOf(name).address);
+    targets.push(
+      targetOf(folder === undefined ? "quorate" : `quorate (${basename(folder)})`, all, leader, pids),
+    );
   }
   return targets;
+}
+
+function targetOf(
+  name: string,
+  all: readonly string[],
+  leader: StackedTarget["leader"],
+  pids: StackedTarget["pids"],
+): StackedTarget {
+  const addresses = async (): Promise<readonly string[]> => [...new Set([await leader(), ...all])];
+  return { name, leader, addresses, pids };
 }
 
 export async function fillTargets(targets: readonly StackedTarget[]): Promise<void> {

@@ -94,6 +94,11 @@ export class ControlPlane implements AsyncDisposable {
     return body;
   }
 
+  /** What another client needs to call one of the API servers. */
+  access(server: number): { readonly url: string; readonly token: string } {
+    return { url: this.#servers[server]!, token: TOKEN };
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#processes.map((process) => process.kill()));
     await this.#folder[Symbol.asyncDispose]();
