@@ -8,13 +8,19 @@ import type { MemberCluster } from "./member-cluster";
 export class EtcdMembers implements AsyncDisposable {
   readonly #running = new Map<string, ChildProcess>();
 
-  constructor(private readonly members: MemberCluster) {}
+  /** @param flags For etcd only. */
+  constructor(
+    private readonly members: MemberCluster,
+    private readonly flags: readonly string[] = [],
+  ) {}
 
   /** @param dataDir Default: the member's own. */
   start(name: string, dataDir = this.members.planOf(name).dataDir): void {
     const { flags } = this.members.planOf(name);
     const own = flags.filter((flag, at) => !`${flag} ${flags[at - 1]}`.includes("--listen-nats-url"));
-    const child = spawn(etcdProgram() ?? "etcd", [...own, "--data-dir", dataDir], { stdio: "ignore" });
+    const child = spawn(etcdProgram() ?? "etcd", [...own, ...this.flags, "--data-dir", dataDir], {
+      stdio: "ignore",
+    });
     this.#running.set(name, child);
   }
 

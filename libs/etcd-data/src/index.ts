@@ -11,6 +11,7 @@ export {
   type ChangeKind,
   type LoggedCaller,
   type LoggedRequest,
+  type V2Request,
 } from "./log/logged-request";
 export { type EtcdConfigurationChange, type EtcdEntryId } from "./log/raft-messages";
 export { decodeSnapshotFile, type EtcdSnapshotFile } from "./log/snapshot-file";

@@ -12,14 +12,28 @@ export type LoggedRequest =
   /** Name and client URLs of a member: `membershippb.ClusterMemberAttrSetRequest`. */
   | { readonly kind: "member-attributes"; readonly data: Uint8Array }
   /** etcd keeps the members under such keys, too. */
-  | {
-      readonly kind: "v2";
-      readonly method: string;
-      readonly path: string;
-      readonly value: string;
-    }
+  | V2Request
   /** A request that only later versions of etcd know. */
   | { readonly kind: "unknown"; readonly field: number };
+
+/** A request of the API of etcd 2. Times are in milliseconds since 1970. */
+export interface V2Request {
+  readonly kind: "v2";
+  readonly method: string;
+  readonly path: string;
+  readonly value: string;
+  readonly isDirectory: boolean;
+  readonly isRecursive: boolean;
+  /** Changes only when the key expires. */
+  readonly isRefresh: boolean;
+  /** The conditions. Empty, 0 and `undefined` mean none. */
+  readonly prevValue: string;
+  readonly prevIndex: number;
+  readonly prevExists: boolean | undefined;
+  readonly expiresAt: number | undefined;
+  /** The leader's time in a SYNC, by which keys expire. */
+  readonly time: number;
+}
 
 /** Requests that change keys, leases, alarms, users, roles, or whether authentication is enabled. */
 export type ChangeKind = (typeof CHANGES)[keyof typeof CHANGES];
@@ -85,9 +99,18 @@ export function decodeLoggedCaller(data: Uint8Array): LoggedCaller {
   return { user: header?.user ?? "", authRevision: saturatingNumber(header?.authRevision ?? 0) };
 }
 
-function v2Request(bytes: Uint8Array): LoggedRequest {
-  const { method, path, value } = decodeMessage("Request", etcdlog.V2Request, bytes);
-  return { kind: "v2", method, path, value };
+function v2Request(bytes: Uint8Array): V2Request {
+  const request = decodeMessage("Request", etcdlog.V2Request, bytes);
+  const { method, path, value, isDirectory, isRecursive, isRefresh, prevValue } = request;
+  const [expiresAt = 0, time = 0] = [request.expiration, request.time].map(
+    (nanoseconds) => Number(unsignedId(nanoseconds)) / 1e6,
+  );
+  return {
+    ...{ kind: "v2", method, path, value, isDirectory, isRecursive, isRefresh, prevValue, time },
+    prevIndex: saturatingNumber(request.prevIndex),
+    prevExists: Object.hasOwn(request, "prevExists") ? request.prevExists : undefined,
+    expiresAt: expiresAt === 0 ? undefined : expiresAt,
+  };
 }
 
 /** Name and client URLs that a member has published. */

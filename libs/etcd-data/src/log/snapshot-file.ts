@@ -1,5 +1,5 @@
 import { crc32c } from "@quorate/base";
-import { DecodeError, decodeMessage } from "@quorate/wire";
+import { DecodeError, decodeMessage, unsignedId } from "@quorate/wire";
 import { etcdlog } from "../../gen/log";
 import { DamagedLogError } from "../file/errors";
 import { entryIdOf, type EtcdEntryId } from "./raft-messages";
@@ -9,6 +9,8 @@ export interface EtcdSnapshotFile {
   readonly at: EtcdEntryId;
   /** JSON text. Empty in versions of etcd without the store of etcd 2. */
   readonly store: Uint8Array;
+  /** The learners in Raft's configuration. */
+  readonly learners: readonly bigint[];
 }
 
 /** @param name For errors. @throws {DamagedLogError} */
@@ -18,7 +20,8 @@ export function decodeSnapshotFile(name: string, file: Uint8Array): EtcdSnapshot
     if (data.length === 0 || crc32c(data) !== checksum)
       throw new DamagedLogError(name, "its checksum is wrong");
     const { store, position } = decodeMessage("Snapshot", etcdlog.Snapshot, data);
-    return { at: entryIdOf(position ?? {}), store };
+    const learners = (position?.configuration?.learners ?? []).map((id) => unsignedId(id));
+    return { at: entryIdOf(position ?? {}), store, learners };
   } catch (error) {
     if (error instanceof DecodeError) throw new DamagedLogError(name, "it is malformed");
     throw error;

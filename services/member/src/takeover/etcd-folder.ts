@@ -72,7 +72,7 @@ export class EtcdFolder {
     this.behindDatabase = this.log.after(consistentIndex);
 
     this.members = new EtcdMembers();
-    if (snapshot !== undefined) this.members.loadStore(snapshot.store);
+    if (snapshot !== undefined) this.members.loadSnapshot(snapshot);
     const isInDatabase = snapshot !== undefined && this.members.all.length === 0;
     if (isInDatabase) withStore(this.#databasePath, (_, reader) => this.members.loadDatabase(reader));
     const loaded = isInDatabase ? Math.max(consistentIndex, snapshot.at.index) : 0;

@@ -1,4 +1,4 @@
-import type { EtcdConfigurationChange, LoggedEntry } from "@quorate/etcd-data";
+import type { EtcdConfigurationChange, LoggedEntry, V2Request } from "@quorate/etcd-data";
 import { EtcdMembers } from "./etcd-members";
 
 const URL_OF = (id: bigint): string => `http://m${id}:2380`;
@@ -15,12 +15,21 @@ function change(kind: EtcdConfigurationChange["kind"], memberId: bigint, context
   });
 }
 
-function v2(method: string, path: string, value = ""): LoggedEntry {
-  return entry({ kind: "other", request: { kind: "v2", method, path, value } });
+function v2(method: string, path: string, value = "", more: Partial<V2Request> = {}): LoggedEntry {
+  const plain = {
+    isDirectory: false,
+    isRecursive: false,
+    isRefresh: false,
+    prevValue: "",
+    prevIndex: 0,
+    time: 0,
+  };
+  const request = { method, path, value, prevExists: undefined, expiresAt: undefined, ...plain, ...more };
+  return entry({ kind: "other", request: { kind: "v2", ...request } });
 }
 
 /** A snapshot file's store with these paths. */
-function stored(nodes: Readonly<Record<string, string>>): Uint8Array {
+function stored(nodes: Readonly<Record<string, string>>, learners: bigint[] = []) {
   type Node = { Path: string; Value: string; Children: Record<string, Node> | null };
   const root: Node = { Path: "", Value: "", Children: {} };
   for (const [path, value] of Object.entries(nodes)) {
@@ -29,19 +38,22 @@ function stored(nodes: Readonly<Record<string, string>>): Uint8Array {
       node = (node.Children ??= {})[name] ??= { Path: `${node.Path}/${name}`, Value: "", Children: null };
     node.Value = value;
   }
-  return Buffer.from(JSON.stringify({ Root: root }));
+  return { store: Buffer.from(JSON.stringify({ Root: root })), learners };
 }
 
 describe("the members of an etcd cluster", () => {
-  it("come from a snapshot file, with their published attributes", () => {
+  it("come from a snapshot file, with their published attributes and the learners of Raft", () => {
     const members = new EtcdMembers();
-    members.loadStore(
-      stored({
-        "/0/members/ffffffffffffffff/raftAttributes": '{"peerURLs":["http://a:1"]}',
-        "/0/members/ffffffffffffffff/attributes": '{"name":"a","clientURLs":["http://a:2"]}',
-        "/0/members/2/raftAttributes": '{"peerURLs":["http://b:1"],"isLearner":true}',
-        "/0/removed_members/3": "",
-      }),
+    members.loadSnapshot(
+      stored(
+        {
+          "/0/members/ffffffffffffffff/raftAttributes": '{"peerURLs":["http://a:1"]}',
+          "/0/members/ffffffffffffffff/attributes": '{"name":"a","clientURLs":["http://a:2"]}',
+          "/0/members/2/raftAttributes": '{"peerURLs":["http://b:1"]}',
+          "/0/removed_members/3": "",
+        },
+        [2n],
+      ),
     );
     const added = { name: "", peerUrls: ["http://b:1"], clientUrls: [], isLearner: true };
     const started = { name: "a", peerUrls: ["http://a:1"], clientUrls: ["http://a:2"], isLearner: false };
@@ -49,7 +61,7 @@ describe("the members of an etcd cluster", () => {
       { id: 2n, ...added },
       { id: 2n ** 64n - 1n, ...started },
     ]);
-    expect([members.removed, members.voters, members.clientKeys]).toEqual([[3n], [2n ** 64n - 1n], []]);
+    expect([members.removed, members.voters, members.clientKeys(0)]).toEqual([[3n], [2n ** 64n - 1n], []]);
   });
 
   it.each<[string, LoggedEntry[], bigint[], bigint[]]>([
@@ -79,11 +91,17 @@ describe("the members of an etcd cluster", () => {
 
   it("are told apart from the keys of clients of etcd 2", () => {
     const members = new EtcdMembers();
-    members.loadStore(stored({ "/1/app/one": "1", "/0/version": "3.4.0" }));
-    expect(members.clientKeys).toHaveLength(1);
-    members.apply(v2("DELETE", "/1/app"));
+    members.loadSnapshot(stored({ "/1/app/one": "1", "/0/version": "3.4.0" }));
+    expect(members.clientKeys(0)).toHaveLength(1);
+    members.apply(v2("DELETE", "/1/app", "", { isRecursive: true }));
     members.apply(v2("PUT", "/1/other/two"));
     members.apply(v2("PUT", "/0/version", "3.5.0"));
-    expect(members.clientKeys).toEqual(["/1/other/two"]);
+    expect(members.clientKeys(0)).toEqual(["/other/two"]);
+  });
+
+  it("don't count a key of etcd 2 that has expired since etcd stopped", () => {
+    const members = new EtcdMembers();
+    members.apply(v2("PUT", "/1/lock", "", { expiresAt: 5000 }));
+    expect([members.clientKeys(4999), members.clientKeys(5000)]).toEqual([["/lock"], []]);
   });
 });

@@ -5,7 +5,9 @@ import {
   EtcdBucket,
   type EtcdConfigurationChange,
   type LoggedEntry,
+  type EtcdSnapshotFile,
 } from "@quorate/etcd-data";
+import { V2Store, type StoredNode } from "./v2-store";
 
 export interface EtcdMember {
   readonly id: bigint;
@@ -14,13 +16,6 @@ export interface EtcdMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
-}
-
-/** A node in the store of etcd 2, as a snapshot file has it. */
-interface StoredNode {
-  readonly Path: string;
-  readonly Value: string;
-  readonly Children: Readonly<Record<string, StoredNode>> | null;
 }
 
 /** The attributes in JSON. Each part is stored under its own key, or all are in one value. */
@@ -33,8 +28,9 @@ interface Attributes {
 }
 
 const MEMBER_ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
-/** Keys of clients of etcd 2. */
-const CLIENT_KEYS = "/1/";
+/** Raft's configuration in the database is JSON, with ids that are too large for `JSON.parse`. */
+const CONFIGURATION_KEY = "confState";
+const LEARNERS = /"learners":\[([\d,]+)\]/;
 
 /**
  * The members of an etcd cluster, and the keys that its clients have stored with the API of etcd 2. Both are in the snapshot file, and
@@ -43,7 +39,7 @@ const CLIENT_KEYS = "/1/";
 export class EtcdMembers {
   readonly #members = new Map<bigint, EtcdMember>();
   readonly #removed = new Set<bigint>();
-  readonly #clientKeys = new Set<string>();
+  readonly #v2 = new V2Store();
 
   /** In the order of their ids. */
   get all(): readonly EtcdMember[] {
@@ -59,15 +55,17 @@ export class EtcdMembers {
     return this.all.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
   }
 
-  /** Keys of the API of etcd 2. */
-  get clientKeys(): readonly string[] {
-    return [...this.#clientKeys];
+  /** The keys of the API of etcd 2 that have not expired at `now`, in milliseconds since 1970. */
+  clientKeys(now: number): readonly string[] {
+    return this.#v2.clientKeys(now);
   }
 
-  /** @param store The contents of a snapshot file. */
-  loadStore(store: Uint8Array): void {
+  loadSnapshot({ store, learners }: Pick<EtcdSnapshotFile, "store" | "learners">): void {
     if (store.length === 0) return;
-    const { Root: root } = JSON.parse(textOf(store)) as { readonly Root: StoredNode };
+    const { Root: root, CurrentIndex: index = 0 } = JSON.parse(textOf(store)) as {
+      readonly Root: StoredNode;
+      readonly CurrentIndex?: number;
+    };
     const members = childOf(childOf(root, "0"), "members")?.Children ?? {};
     for (const [id, node] of Object.entries(members)) {
       const raft = attributesIn(childOf(node, "raftAttributes")?.Value);
@@ -76,7 +74,8 @@ export class EtcdMembers {
     }
     const removed = childOf(childOf(root, "0"), "removed_members")?.Children ?? {};
     for (const id of Object.keys(removed)) this.#removed.add(parseHexId(id));
-    for (const path of leavesOf(childOf(root, "1"))) this.#clientKeys.add(path);
+    this.#v2.load(root, index);
+    this.#setLearners(learners);
   }
 
   /** For versions of etcd that have the members only in the database. */
@@ -85,6 +84,15 @@ export class EtcdMembers {
       this.#set(parseHexId(textOf(key)), attributesIn(textOf(value)));
     for (const { key } of database.rowsOf(EtcdBucket.MEMBERS_REMOVED))
       this.#removed.add(parseHexId(textOf(key)));
+    const row = database.rowsOf(EtcdBucket.META).find(({ key }) => textOf(key) === CONFIGURATION_KEY);
+    if (row !== undefined)
+      this.#setLearners(LEARNERS.exec(textOf(row.value))?.[1]!.split(",").map(BigInt) ?? []);
+  }
+
+  /** Raft's configuration decides. Before 3.5.31 and 3.6.12, `member update` makes a learner a voter in etcd's list of members. */
+  #setLearners(learners: readonly bigint[]): void {
+    for (const [id, member] of this.#members)
+      this.#members.set(id, { ...member, isLearner: learners.includes(id) });
   }
 
   /** @returns Whether the entry changes who is a member or has a vote. */
@@ -95,10 +103,10 @@ export class EtcdMembers {
       this.#publish(memberId, { name, clientURLs: clientUrls });
     }
     if (content.kind === "other" && content.request.kind === "v2") {
-      const { method, path, value } = content.request;
+      const { path, value } = content.request;
       const memberId = MEMBER_ATTRIBUTES.exec(path)?.[1];
       if (memberId !== undefined) this.#publish(parseHexId(memberId), attributesIn(value));
-      else if (path.startsWith(CLIENT_KEYS)) this.#changeClientKey(method, path);
+      this.#v2.apply(content.request);
     }
     return false;
   }
@@ -116,15 +124,19 @@ export class EtcdMembers {
         if (isPromotion) this.#members.set(memberId, { ...known!, isLearner: false });
         else if (this.#isPeerUrlUsed(given)) return false;
         else this.#set(memberId, { ...given, isLearner: kind === "add-learner" });
+        this.#v2.count(1);
         return true;
       }
       case "remove":
         if (known === undefined) return false;
         this.#members.delete(memberId);
         this.#removed.add(memberId);
+        this.#v2.count(2);
         return true;
       case "update":
-        if (known !== undefined) this.#members.set(memberId, { ...known, peerUrls: given.peerURLs ?? [] });
+        if (known === undefined) return false;
+        this.#members.set(memberId, { ...known, peerUrls: given.peerURLs ?? [] });
+        this.#v2.count(1);
         return false;
     }
   }
@@ -136,14 +148,6 @@ export class EtcdMembers {
   #publish(memberId: bigint, { name = "", clientURLs }: Attributes): void {
     const known = this.#members.get(memberId);
     if (known !== undefined) this.#members.set(memberId, { ...known, name, clientUrls: clientURLs ?? [] });
-  }
-
-  /** Only whether there are keys counts, so keys that expire stay. */
-  #changeClientKey(method: string, path: string): void {
-    if (method === "PUT" || method === "POST") this.#clientKeys.add(path);
-    if (method !== "DELETE") return;
-    for (const key of this.#clientKeys)
-      if (key === path || key.startsWith(`${path}/`)) this.#clientKeys.delete(key);
   }
 
   #set(id: bigint, { name = "", peerURLs, clientURLs, isLearner = false }: Attributes): void {
@@ -162,9 +166,4 @@ function attributesIn(text: string | undefined): Attributes {
 
 function childOf(node: StoredNode | undefined, name: string): StoredNode | undefined {
   return node?.Children?.[name];
-}
-
-function leavesOf(node: StoredNode | undefined): string[] {
-  if (node === undefined) return [];
-  return node.Children === null ? [node.Path] : Object.values(node.Children).flatMap(leavesOf);
 }

@@ -1,9 +1,12 @@
 import { join } from "node:path";
+import { asError } from "@quorate/base";
 import { lockHolder } from "../folder/lock-holder";
 import { StoredMemberError } from "../folder/member-file";
 import { etcdPlaces, EtcdFolder } from "./etcd-folder";
 
 const START_ETCD = "Nothing was changed. Start etcd again";
+/** More keys of etcd 2 are named by their directories. */
+const V2_KEYS_NAMED_MAX = 100;
 
 interface LeftByEtcd {
   readonly folder: string;
@@ -28,7 +31,7 @@ function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
   try {
     return new EtcdFolder(places);
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
+    const { code, message } = asError(error) as NodeJS.ErrnoException;
     const remedy =
       code === "EACCES" || code === "EPERM"
         ? "Start this member as the user of etcd"
@@ -54,10 +57,10 @@ function checkTakeover(folder: EtcdFolder, dataDir: string): void {
     if (request.kind === "unknown")
       refuse(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
   }
-  const [key] = members.clientKeys;
-  if (key !== undefined)
+  const keys = members.clientKeys(Date.now());
+  if (keys.length > 0)
     refuse(
-      `it has keys of the API of etcd 2, such as ${key.replace(/^\/1/, "")}, which Quorate does not serve. ` +
+      `it has keys of the API of etcd 2, which Quorate does not serve: ${listOfV2Keys(keys)}. ` +
         `${START_ETCD} with --enable-v2, and copy or delete them (\`ETCDCTL_API=2 etcdctl rm --recursive\`).`,
     );
   if (alarms.some(({ type }) => type === "corrupt"))
@@ -65,4 +68,13 @@ function checkTakeover(folder: EtcdFolder, dataDir: string): void {
       "etcd has raised the alarm CORRUPT, so its members hold different data, and it is not known which are right. " +
         `${START_ETCD}, replace the damaged members, and run \`etcdctl alarm disarm\`.`,
     );
+}
+
+/** Names all keys, or else the directories at the top that hold them. So one round of deleting is enough. */
+function listOfV2Keys(keys: readonly string[]): string {
+  if (keys.length <= V2_KEYS_NAMED_MAX) return keys.join(", ");
+  const tops = Map.groupBy(keys, (key) => /^\/[^/]*\/?/.exec(key)![0]);
+  return [...tops]
+    .map(([top, { length }]) => (top.endsWith("/") ? `${top} (${length} keys)` : top))
+    .join(", ");
 }
