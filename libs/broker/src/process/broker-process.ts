@@ -1,6 +1,7 @@
 import { startTimer } from "@quorate/base";
 import { RestartPolicy, SupervisedProcess } from "@quorate/programs";
 import type { Logger } from "@quorate/service";
+import { RouteProblems } from "./route-problems";
 
 export interface BrokerProcessDependencies {
   readonly logger: Logger;
@@ -52,6 +53,7 @@ export class BrokerProcess {
   /** What it listens for already. */
   readonly #listeners = new Set<string>();
   readonly #process: SupervisedProcess;
+  readonly #routeProblems = new RouteProblems();
   #lastError = "";
 
   /** @param command Path of nats-server, and its arguments. */
@@ -116,6 +118,8 @@ export class BrokerProcess {
     const { logger } = this.dependencies;
     const [, listener] = LISTENING.exec(message) ?? [];
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
+    const problem = this.#routeProblems.judge(message, performance.now());
+    if (problem !== undefined) return logger[problem.level](problem.text);
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;
     if (level === "ERR" || level === "FTL") logger.error(message);
     else if (level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message)) logger.debug(message);

@@ -1,0 +1,34 @@
+/** What a broker says when the other side of a route speaks HTTP. Routes have no login, so that is what "authentication" means there. */
+const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
+const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
+/** The parts of a line that differ between two attempts. */
+const ATTEMPT = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
+const REPEAT_MS = 5 * 60_000;
+const PROBLEMS_MAX = 100;
+
+export interface RouteProblem {
+  readonly level: "debug" | "info" | "warn";
+  readonly text: string;
+}
+
+/** A broker complains about each attempt to connect to another one, many times a second. This lets each problem through only once in a while. */
+export class RouteProblems {
+  readonly #loggedAt = new Map<string, number>();
+
+  /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
+  judge(line: string, now: number): RouteProblem | undefined {
+    const problem = problemIn(line);
+    if (problem === undefined) return undefined;
+    if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < REPEAT_MS)
+      return { level: "debug", text: line };
+    if (this.#loggedAt.size >= PROBLEMS_MAX) this.#loggedAt.clear();
+    this.#loggedAt.set(problem.text, now);
+    return problem;
+  }
+}
+
+function problemIn(line: string): RouteProblem | undefined {
+  if (SPEAKS_HTTP.test(line))
+    return { level: "info", text: "a peer speaks HTTP, as etcd does. It is reached once it runs as Quorate" };
+  return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT, "") } : undefined;
+}
