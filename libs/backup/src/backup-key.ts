@@ -1,6 +1,6 @@
 import { createHash, hkdfSync } from "node:crypto";
 import { open } from "node:fs/promises";
-import { editedText, fileKindOf } from "@quorate/base";
+import { editedText, fileKindOf, messageOf } from "@quorate/base";
 import { KeyFileError } from "./errors";
 
 const KEY_BYTES = 32;
@@ -39,7 +39,7 @@ export class BackupKey {
       content = await file.readFile();
     } catch (error) {
       if (error instanceof KeyFileError) throw error;
-      throw new KeyFileError(path, (error as Error).message, error);
+      throw new KeyFileError(path, messageOf(error), error);
     }
     if (content.length === KEY_BYTES) return new BackupKey(content);
     const text = editedText(content).trim();

@@ -1,4 +1,5 @@
 import { gunzipSync, inflateSync } from "node:zlib";
+import { messageOf } from "@quorate/base";
 
 /** A message may be larger than the largest request by this much, as in etcd. Larger messages are answered RESOURCE_EXHAUSTED. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
@@ -110,7 +111,7 @@ export class MessageReader {
         return { code: "message-too-large", detail: tooLargeText(this.bytesMax + 1, this.bytesMax) };
       return {
         code: "unreadable-message",
-        detail: `grpc: failed to decompress the received message: ${String(error)}`,
+        detail: `grpc: failed to decompress the received message: ${messageOf(error)}`,
       };
     }
   }

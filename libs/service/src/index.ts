@@ -85,4 +85,4 @@ export {
 export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/tls";
 export { QUORATE_VERSION } from "./telemetry/version";
 export { NO_TRACER, type Span, type Tracer } from "./telemetry/tracer";
-export { systemReason } from "./options/system-reason";
+export { explained, systemReason } from "./options/system-reason";

@@ -1,4 +1,5 @@
 import { constants } from "node:os";
+import { asError } from "@quorate/base";
 import type { Logger } from "./telemetry/logger";
 
 /**
@@ -7,8 +8,7 @@ import type { Logger } from "./telemetry/logger";
  * @returns Ends this, for another part of the process that takes over.
  */
 export function onUnexpectedError(end: (error: Error) => void): () => void {
-  const report = (reason: unknown): void =>
-    end(reason instanceof Error ? reason : new Error(String(reason), { cause: reason }));
+  const report = (reason: unknown): void => end(asError(reason));
   process.on("uncaughtException", report);
   process.on("unhandledRejection", report);
   return () => void process.off("uncaughtException", report).off("unhandledRejection", report);

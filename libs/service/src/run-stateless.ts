@@ -1,4 +1,4 @@
-import { isDiskFull } from "@quorate/base";
+import { isDiskFull, messageOf, asError } from "@quorate/base";
 import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
@@ -65,8 +65,8 @@ export function runStateless<Options extends StatelessOptions>(
   void run().catch((error: unknown) => end("cannot start", error));
 
   function end(message: string, error: unknown): never {
-    logger.error(message, { reason: (error as Error).message });
-    process.exit(exitCodeOf(error));
+    logger.error(message, { reason: messageOf(error) });
+    process.exit(exitCodeOf(asError(error)));
   }
 
   async function run(): Promise<never> {

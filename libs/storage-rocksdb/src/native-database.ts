@@ -1,7 +1,11 @@
 import { compareBytes, invariant } from "@quorate/base";
-import { type KeyValueIterator, type KeyValueScanOptions, StorageClosedError } from "@quorate/storage";
+import {
+  type KeyValueIterator,
+  type KeyValueScanOptions,
+  StorageClosedError,
+  makeDirectory,
+} from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
-import { mkdir } from "node:fs/promises";
 import type { DatabaseShare } from "./database-share";
 import { engine } from "./engine";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
@@ -55,7 +59,7 @@ export class NativeDatabase {
   readonly #batches: NativeBatch[] = [];
   readonly #iterators = new Set<NativeIterator>();
   #open = true;
-  #writeFailed = false;
+  #writeFailure: unknown;
   #closed: Promise<void> | undefined;
   #share: DatabaseShare | undefined;
 
@@ -77,7 +81,7 @@ export class NativeDatabase {
     const { directory, createIfMissing, parallelism, share } = options;
     engine(); // its error is not about this directory
     try {
-      if (createIfMissing) await mkdir(directory, { recursive: true });
+      if (createIfMissing) await makeDirectory(directory);
       const database = engine().db_init(directory);
       const columns = await new Promise<Readonly<Record<string, binding.ColumnHandle>>>((resolve, reject) => {
         engine().db_open(
@@ -182,7 +186,7 @@ export class NativeDatabase {
     try {
       engine().batch_write(this.#database, batch, { sync });
     } catch (error) {
-      this.#writeFailed = true;
+      this.#writeFailure = error;
       throw writeErrorOf(this.directory, error);
     } finally {
       this.drop(batch);
@@ -203,7 +207,7 @@ export class NativeDatabase {
     try {
       engine().db_clear(this.#database, { column: handle, gte: from, lt: to });
     } catch (error) {
-      this.#writeFailed = true;
+      this.#writeFailure = error;
       throw writeErrorOf(this.directory, error);
     }
   }
@@ -250,7 +254,7 @@ export class NativeDatabase {
 
   #assertWritable(): void {
     this.#assertOpen();
-    if (this.#writeFailed) throw writeErrorOf(this.directory, "an earlier write failed");
+    if (this.#writeFailure !== undefined) throw writeErrorOf(this.directory, this.#writeFailure);
   }
 }
 

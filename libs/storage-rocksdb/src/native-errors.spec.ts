@@ -28,7 +28,7 @@ describe("openErrorOf", () => {
     [
       failed("IO error: /d/MANIFEST: Read-only file system", "LEVEL_IO_ERROR"),
       "storage-open",
-      /right to write/,
+      /the file system is read-only/,
     ],
     [
       failed("IO error: While opening: /d/MANIFEST-000005: No such file or directory", "LEVEL_IO_ERROR"),

@@ -1,3 +1,4 @@
+import { hasErrorCode } from "@quorate/base";
 import {
   StorageCorruptionError,
   type StorageError,
@@ -25,7 +26,12 @@ export function openErrorOf(directory: string, cause: unknown): StorageError {
   }
   // Another file refers to this one, so its data is lost.
   if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(text)) return corruptionOf(directory, cause);
-  if (/permission denied|EACCES|EPERM|read-only file system|EROFS/i.test(text)) {
+  if (hasErrorCode(cause, ["EROFS"]) || /read-only file system/i.test(text))
+    return new StorageOpenError(
+      `${what}: the file system is read-only. Check the disk, and mount it for writing. (${text})`,
+      { cause },
+    );
+  if (/permission denied|EACCES|EPERM/i.test(text)) {
     return new StorageOpenError(
       `${what}: no permission. Give this user the right to write there. (${text})`,
       { cause },

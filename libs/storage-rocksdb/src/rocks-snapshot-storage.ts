@@ -1,9 +1,14 @@
 /* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
 import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { LogIndex } from "@quorate/raft";
-import { type KeyValueStore, type SnapshotStorage, syncDirectoryAsync } from "@quorate/storage";
+import {
+  type KeyValueStore,
+  type SnapshotStorage,
+  syncDirectoryAsync,
+  makeDirectory,
+} from "@quorate/storage";
 import { invariant } from "@quorate/base";
 import type { DatabaseShare } from "./database-share";
 import { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
@@ -49,7 +54,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     options: RocksSnapshotStorageOptions<Column>,
   ): Promise<RocksSnapshotStorage<Column>> {
     const { directory, compacted } = options;
-    await mkdir(directory, { recursive: true });
+    await makeDirectory(directory);
     if (existsSync(join(directory, `${SEALED_PREFIX}${compacted}`))) await replaceState(directory, compacted);
     await removeLeftovers(directory);
     const store = await openStore(options, STATE);

@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { messageOf } from "@quorate/base";
 import { secureContextOf } from "./secure-context";
 
 /** The flags that name the files, for messages. */
@@ -82,7 +83,7 @@ export function readTlsFile<Content>(
   try {
     return parse(read(path));
   } catch (cause) {
-    throw new TlsFilesError(`Cannot use ${flag} ${path}: ${(cause as Error).message}`, { cause, flag });
+    throw new TlsFilesError(`Cannot use ${flag} ${path}: ${messageOf(cause)}`, { cause, flag });
   }
 }
 

@@ -2,6 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { messageOf } from "@quorate/base";
 import { TlsFilesError } from "./certificate-files";
 import { replaceFile } from "./replace-file";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
@@ -26,7 +27,7 @@ export function selfSignedFiles(
     }
     return files;
   } catch (error) {
-    throw new TlsFilesError(`Cannot keep a certificate in ${directory}: ${(error as Error).message}`, {
+    throw new TlsFilesError(`Cannot keep a certificate in ${directory}: ${messageOf(error)}`, {
       cause: error,
     });
   }

@@ -6,6 +6,7 @@ import {
   type SecureVersion,
   type TLSSocket,
 } from "node:tls";
+import { messageOf } from "@quorate/base";
 import { certificatesIn } from "./certificate-files";
 import { secureContextOf } from "./secure-context";
 import { hasPlainChain, type TlsRole } from "./certificate-chain";
@@ -174,7 +175,7 @@ export class TlsGuard {
         logger?.info("replaced certificate files are in use");
         this.#endRevoked();
       } catch (error) {
-        const reason = (error as Error).message;
+        const reason = messageOf(error);
         logger?.warn("cannot use replaced certificate files yet: the old ones stay in use", { reason });
       }
     }

@@ -1,5 +1,6 @@
 import { createHash, createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { messageOf } from "@quorate/base";
 import type { AuthState, Caller, User } from "@quorate/auth";
 import { createSigner, createVerifier, type Algorithm } from "fast-jwt";
 import { parseDurationMs } from "@quorate/service";
@@ -96,9 +97,7 @@ export class JwtTokens implements TokenProvider {
         cache: VERIFIED_MAX,
       });
     } catch (error) {
-      throw new TokenSettingsError(
-        `--auth-token: the key is none for ${algorithm}: ${(error as Error).message}`,
-      );
+      throw new TokenSettingsError(`--auth-token: the key is none for ${algorithm}: ${messageOf(error)}`);
     }
     if (probe !== undefined && this.#claimsOf(probe) === undefined)
       throw new TokenSettingsError(
@@ -144,7 +143,7 @@ function fileOf(field: string, path: string | undefined): Buffer | undefined {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readFileSync(path);
   } catch (error) {
-    throw new TokenSettingsError(`--auth-token: cannot read ${field}: ${(error as Error).message}`);
+    throw new TokenSettingsError(`--auth-token: cannot read ${field}: ${messageOf(error)}`);
   }
 }
 
@@ -153,6 +152,6 @@ function publicPartOf(privateKey: Buffer | undefined): string | undefined {
   try {
     return createPublicKey(privateKey).export({ type: "spki", format: "pem" }).toString();
   } catch (error) {
-    throw new TokenSettingsError(`--auth-token: priv-key is no private key: ${(error as Error).message}`);
+    throw new TokenSettingsError(`--auth-token: priv-key is no private key: ${messageOf(error)}`);
   }
 }

@@ -9,6 +9,7 @@ import {
   type PeerCertificate,
   type SecureContext,
 } from "node:tls";
+import { messageOf } from "@quorate/base";
 import type { Authenticator, TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
 import type { NatsTransportOptions } from "./options";
@@ -125,12 +126,9 @@ function contentOf(path: string): string {
     return readFileSync(path, "utf8").trim();
   } catch (cause) {
     if (cause instanceof BrokerAccessError) throw cause;
-    throw new BrokerAccessError(
-      `Cannot read the broker's credentials in ${path} (${(cause as Error).message})`,
-      {
-        cause,
-      },
-    );
+    throw new BrokerAccessError(`Cannot read the broker's credentials in ${path} (${messageOf(cause)})`, {
+      cause,
+    });
   }
 }
 

@@ -1,3 +1,5 @@
+import { messageOf } from "@quorate/base";
+
 /** No broker answered in time. */
 export class BrokerUnreachableError extends Error {
   override readonly name = "BrokerUnreachableError";
@@ -9,7 +11,7 @@ export class BrokerUnreachableError extends Error {
     options: { readonly cause: unknown },
   ) {
     super(
-      `Cannot reach a NATS broker at ${servers.join(", ")} within ${withinMs} ms (${describe(options.cause)}): ` +
+      `Cannot reach a NATS broker at ${servers.join(", ")} within ${withinMs} ms (${messageOf(options.cause)}): ` +
         "start nats-server there, or correct the servers option",
       options,
     );
@@ -26,7 +28,7 @@ export class BrokerRefusedError extends Error {
     options: { readonly cause: unknown },
   ) {
     super(
-      `Cannot log in to the NATS broker at ${servers.join(", ")} (${describe(options.cause)}): ` +
+      `Cannot log in to the NATS broker at ${servers.join(", ")} (${messageOf(options.cause)}): ` +
         "check user, password, token and TLS options against the broker's configuration",
       options,
     );
@@ -79,9 +81,4 @@ export class UnsendableSubjectError extends Error {
   ) {
     super("Cannot publish: the subject or the reply subject is empty, too long, or contains a space");
   }
-}
-
-function describe(cause: unknown): string {
-  if (!(cause instanceof Error)) return String(cause);
-  return cause.message === "" ? cause.name : cause.message;
 }

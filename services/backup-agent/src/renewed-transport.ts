@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, messageOf } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import {
   NotConnectedError,
@@ -194,7 +194,7 @@ export class RenewedTransport implements Transport {
         logger.info("connected to a broker again");
         return this.#use(transport);
       } catch (error) {
-        logger.warn("cannot connect to a broker", { reason: (error as Error).message, againInMs: pauseMs });
+        logger.warn("cannot connect to a broker", { reason: messageOf(error), againInMs: pauseMs });
       }
       await new Promise<void>((resolve) => void (this.#timer = clock.setTimer(pauseMs, resolve)));
     }

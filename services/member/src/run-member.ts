@@ -1,9 +1,11 @@
+import { asError } from "@quorate/base";
 import {
   createLogger,
   onUnexpectedError,
   optionsOfProcess,
   type Environment,
   type Logger,
+  explained,
 } from "@quorate/service";
 import { EXIT, startExitCode } from "@quorate/raft-node";
 import { givenDirectory } from "./folder/member-directory";
@@ -50,8 +52,8 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
 }
 
 function refuseStart(reason: unknown, logger: Logger): never {
-  const error = reason instanceof Error ? reason : new Error(String(reason));
-  logger.error(`cannot start: ${error.message}`, { code: (error as { code?: string }).code });
+  const error = asError(reason);
+  logger.error(`cannot start: ${explained(error)}`, { code: (error as { code?: string }).code });
   process.exit(error instanceof StoredMemberError ? EXIT.dataDirectory : startExitCode(error));
 }
 

@@ -1,10 +1,10 @@
-import { printable, messageOf } from "@quorate/base";
+import { printable, asError, isDiskFull } from "@quorate/base";
 import { QuorateError } from "@quorate/client";
 import { CommandError, RelayedError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { quorateProgram } from "./program";
-import { systemReason } from "@quorate/service";
+import { explained, systemReason } from "@quorate/service";
 import { exitCodeOf } from "./terminal/interruption";
 import { givenWords } from "./terminal/word-bytes";
 
@@ -36,12 +36,13 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   process.exit(1);
 });
 
-main().catch(async (error: unknown) => {
+main().catch(async (thrown: unknown) => {
+  const error = asError(thrown);
   console.error(await describe(error));
   process.exitCode = error instanceof CommandError ? error.exitCode : 1;
 });
 
-async function describe(error: unknown): Promise<string> {
+async function describe(error: Error): Promise<string> {
   if (error instanceof QuorateError) {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${error.code}: ${printable(error.message)}${hint}`;
@@ -60,8 +61,10 @@ async function describe(error: unknown): Promise<string> {
   if (code === "EPIPE") return "Error: Cannot write everything, because the reader has closed the pipe.";
   if (syscall !== undefined && path !== undefined)
     return printable(`Error: Cannot use ${path}: ${systemReason(error, path)}.`);
+  if (syscall !== undefined || isDiskFull(error)) return printable(`Error: ${explained(error)}`);
   // The stack helps to find the cause of an unexpected error.
-  const text = (error instanceof Error ? error.stack : undefined) ?? `Error: ${messageOf(error)}`;
+  const { message, stack = "" } = error;
+  const text = stack.includes(message) ? stack : `Error: ${message}${/\n {4}at .*/s.exec(stack)?.[0] ?? ""}`;
   return text
     .split(/\n(?= {4}at )/)
     .map(printable)

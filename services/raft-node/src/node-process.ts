@@ -1,4 +1,4 @@
-import { hexId, isDiskFull } from "@quorate/base";
+import { hexId, isDiskFull, asError } from "@quorate/base";
 import { explainFence, type FenceMark, putFence } from "@quorate/storage";
 import {
   reduceFullCollections,
@@ -10,6 +10,7 @@ import {
   PageServer,
   pageServerOptions,
   type Tracing,
+  explained,
 } from "@quorate/service";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
@@ -227,7 +228,7 @@ export class NodeProcess {
     if (error instanceof DamagedStateError)
       this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
     if (isDiskFull(error)) giveUpBallast(this.options.dataDir, this.dependencies.logger);
-    this.dependencies.logger.error(`cannot start: ${error.message}`, {
+    this.dependencies.logger.error(`cannot start: ${explained(error)}`, {
       code: (error as { code?: string }).code,
     });
     process.exit(startExitCode(error));
@@ -246,8 +247,4 @@ export class NodeProcess {
     logger.error(`ending: ${text}`, { error });
     process.exit(code);
   }
-}
-
-function asError(reason: unknown): Error {
-  return reason instanceof Error ? reason : new Error(String(reason));
 }

@@ -2,6 +2,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { messageOf } from "@quorate/base";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 
@@ -43,9 +44,9 @@ export class DirectoryBlobStore implements BlobStore {
   static async open(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const place = resolve(path);
     try {
-      await mkdir(join(place, UNFINISHED), { recursive: true, mode: 0o700 });
+      await makeFolder(join(place, UNFINISHED));
     } catch (error) {
-      throw new BlobStoreError(place, (error as Error).message, error);
+      throw new BlobStoreError(place, messageOf(error), error);
     }
     return await DirectoryBlobStore.openExisting(place, hardLink);
   }
@@ -54,7 +55,7 @@ export class DirectoryBlobStore implements BlobStore {
   static async openExisting(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const place = resolve(path);
     const info = await stat(place).catch((error: unknown) => {
-      const why = codeOf(error) === "ENOENT" ? "there is no such directory" : (error as Error).message;
+      const why = codeOf(error) === "ENOENT" ? "there is no such directory" : messageOf(error);
       throw new BlobStoreError(place, why, error);
     });
     if (!info.isDirectory()) throw new BlobStoreError(place, "it is no directory");
@@ -203,7 +204,7 @@ export class DirectoryBlobStore implements BlobStore {
       return await work();
     } catch (error) {
       if (name !== undefined && codeOf(error) === "ENOENT") throw new BlobMissingError(name);
-      throw new BlobStoreError(this.place, (error as Error).message, error);
+      throw new BlobStoreError(this.place, messageOf(error), error);
     }
   }
 }
@@ -211,7 +212,7 @@ export class DirectoryBlobStore implements BlobStore {
 /** Creates a file in a folder. Until then the folder may be empty, so a `delete` may remove it. Then it is created again. */
 async function intoFolder<T>(folder: string, create: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
-    await mkdir(folder, { recursive: true, mode: 0o700 });
+    await makeFolder(folder);
     try {
       return await create();
     } catch (error) {
@@ -258,4 +259,15 @@ function absent(error: unknown): undefined {
 
 function codeOf(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException | undefined)?.code;
+}
+
+/** Node says "no such file" if the disk is full or read-only. Making only the missing folder gets the system's reason. */
+async function makeFolder(path: string): Promise<void> {
+  await mkdir(path, { recursive: true, mode: 0o700 }).catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT")
+      await mkdir(error.path ?? path, { mode: 0o700 }).catch((reason: unknown) => {
+        if (codeOf(reason) !== "EEXIST") throw reason;
+      });
+    throw error;
+  });
 }

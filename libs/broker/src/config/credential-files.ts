@@ -1,6 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { messageOf } from "@quorate/base";
 import { BrokerAccessError, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
 import type { BrokerLogin } from "./broker-users";
 
@@ -52,7 +53,7 @@ function namesIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder).sort();
   } catch (cause) {
-    throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${(cause as Error).message}`, {
+    throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${messageOf(cause)}`, {
       cause,
     });
   }

@@ -1,4 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
+import { messageOf } from "@quorate/base";
 import { isEncryptedUrl, listenOn } from "@quorate/service";
 import { TlsTermination, type TlsDialer, type TlsOptions } from "@quorate/tls";
 import type { RoutesDependencies } from "./broker-routes";
@@ -56,7 +57,8 @@ export class PeerRelay {
         socket.once("data", () => (problem = undefined));
       });
       socket.setNoDelay().setTimeout(CONNECT_MS, () => socket.destroy(new Error("no answer in time")));
-      socket.on("error", ({ message: reason }) => {
+      socket.on("error", (error) => {
+        const reason = messageOf(error);
         if (reason !== problem)
           this.dependencies.logger.warn("cannot connect to a member", { subject: peerUrl, reason });
         problem = reason;

@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 import { type Headers, type RequestResult, type Transport, serviceErrorOf } from "@quorate/transport";
 import { errorCodeOf, type QuorateErrorCode } from "../errors";
 import type { AttemptResult } from "./pending-call";
@@ -11,7 +12,7 @@ export function attempt(
   try {
     transport.request(subject, payload, { timeoutMs, headers }, (result) => settle(attemptResultOf(result)));
   } catch (error) {
-    settle(failed("INVALID_ARGUMENT", (error as Error).message, false));
+    settle(failed("INVALID_ARGUMENT", messageOf(error), false));
   }
 }
 

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
-import { mkdir, open, unlink, type FileHandle } from "node:fs/promises";
+import { open, unlink, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
+import { makeDirectory } from "@quorate/storage";
 
 /** Consecutive bytes that are not written yet. */
 interface Region {
@@ -21,7 +22,7 @@ export class SpoolFile implements AsyncDisposable {
 
   /** @param directory Created if it doesn't exist. */
   static async create(directory: string): Promise<SpoolFile> {
-    await mkdir(directory, { recursive: true });
+    await makeDirectory(directory);
     const path = join(directory, `quorate-spool-${randomUUID()}`);
     const handle = await open(path, "wx+", 0o600);
     await unlink(path);

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { networkInterfaces } from "node:os";
-import { systemClock } from "@quorate/base";
+import { systemClock, messageOf } from "@quorate/base";
 import { DirectConnections, isEveryAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
 import { hasOneReceiver, isReplySubject } from "@quorate/wire";
 import type { Logger } from "../telemetry/logger";
@@ -27,7 +27,7 @@ export function memberDirectWay(
   if (setting === "off") return undefined;
   return over(directPlaces(setting, hosts), (error) =>
     logger.warn("cannot accept direct connections: messages go through the brokers", {
-      reason: error.message,
+      reason: messageOf(error),
     }),
   );
 }

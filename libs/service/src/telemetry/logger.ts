@@ -1,5 +1,5 @@
 import { isatty } from "node:tty";
-import { hexId, printable } from "@quorate/base";
+import { hexId, printable, asError } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
 import { LogFile } from "./log-file";
@@ -51,7 +51,7 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
     errorKey: "error",
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (level) => ({ level }) },
-    serializers: { error: pino.stdSerializers.errWithCause },
+    serializers: { error: serializedError },
     // JSON leaves some control characters as they are, and people read these lines in terminals, too.
     hooks: { streamWrite: (line) => `${printable(line.trimEnd())}\n` },
   };
@@ -59,6 +59,12 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
     service: options.service,
     name: options.name,
   });
+}
+
+function serializedError(error: unknown): unknown {
+  if (!(error instanceof Error)) return error;
+  // A cause has a field of its own.
+  return pino.stdSerializers.errWithCause(error.cause === undefined ? asError(error) : error);
 }
 
 /** Merges the facts itself. A child logger of pino would repeat a key in the line, and some log stores refuse such JSON. */

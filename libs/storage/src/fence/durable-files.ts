@@ -1,6 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
-import { open, rename, writeFile } from "node:fs/promises";
+import { open, rename, writeFile, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
@@ -33,4 +33,15 @@ export function syncDirectory(path: string): void {
 export async function syncDirectoryAsync(path: string): Promise<void> {
   await using directory = await open(path, "r");
   await directory.sync();
+}
+
+/** Makes a directory and those above it. Node says "no such file" for most failures of that, so this asks the system again. */
+export async function makeDirectory(path: string, mode?: number): Promise<void> {
+  try {
+    await mkdir(path, { recursive: true, mode });
+  } catch (error) {
+    const { code, path: missing } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" && missing !== undefined) await mkdir(missing, { mode });
+    throw error;
+  }
 }

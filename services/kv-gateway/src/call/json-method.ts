@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
+import { EMPTY_BYTES, textOf, utf8, messageOf } from "@quorate/base";
 import { messageFromJson, messageToJson, parseJson, type JsonOutputOptions } from "@quorate/wire";
 import type { ApiMethod } from "./api-method";
 import type { CallOutcome } from "./routed-call";
@@ -47,7 +47,7 @@ function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOption
   try {
     return { kind: "ok", bytes: utf8(JSON.stringify(messageToJson(type, bytes, options))) };
   } catch (error) {
-    return unreadable((error as Error).message);
+    return unreadable(messageOf(error));
   }
 }
 
@@ -56,5 +56,5 @@ function unreadable(why = "it is no message"): CallOutcome {
 }
 
 function malformed(type: string, error: unknown): RequestFailure {
-  return definite("malformed", `Cannot read JSON of ${type}: ${(error as Error).message}`);
+  return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { Server } from "node:net";
 import { resolve } from "node:path";
-import { hexId, utf8, type Clock } from "@quorate/base";
+import { hexId, utf8, type Clock, messageOf } from "@quorate/base";
 import type { Logger, MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -92,7 +92,7 @@ export class GatewayAudit {
       return new GatewayAudit(options, dependencies, lock);
     } catch (cause) {
       lock.close();
-      throw new AuditLogError(path, (cause as Error).message, { cause });
+      throw new AuditLogError(path, messageOf(cause), { cause });
     }
   }
 

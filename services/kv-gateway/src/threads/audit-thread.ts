@@ -1,4 +1,5 @@
 import { parentPort } from "node:worker_threads";
+import { messageOf } from "@quorate/base";
 import type { AuditSearchAnswer, AuditSearchTask } from "../middleware/audit/audit-searches";
 import { searchAuditLog } from "../middleware/audit/audit-search";
 
@@ -9,7 +10,7 @@ parentPort!.on("message", ({ id, path, query }: AuditSearchTask) => {
     try {
       return { id, result: searchAuditLog(path, query) };
     } catch (error) {
-      return { id, failure: (error as Error).message };
+      return { id, failure: messageOf(error) };
     }
   })();
   parentPort!.postMessage(answer);

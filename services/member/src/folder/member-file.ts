@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, parseHexId } from "@quorate/base";
+import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/storage";
 
 /** The identity of a member. It is determined at the first start and stored in `member.json` of the data directory. */
@@ -29,7 +29,7 @@ export function readMember(dataDir: string): MemberIdentity | undefined {
     content = readFileSync(join(dataDir, MEMBER_FILE), "utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw new StoredMemberError(`Cannot read the identity of this member: ${(error as Error).message}`);
+    throw new StoredMemberError(`Cannot read the identity of this member: ${messageOf(error)}`);
   }
   try {
     const stored = JSON.parse(content) as Record<"memberId" | "clusterId", string> & MemberIdentity;
@@ -38,7 +38,7 @@ export function readMember(dataDir: string): MemberIdentity | undefined {
     return { ...stored, memberId: idOf(stored.memberId), clusterId: idOf(stored.clusterId) };
   } catch (error) {
     throw new StoredMemberError(
-      `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is damaged (${(error as Error).message}). The data beside it may be whole. ` +
+      `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is damaged (${messageOf(error)}). The data beside it may be whole. ` +
         "Restore the file from a copy. If there is none and the cluster serves without this member, remove the member, and add a new one with " +
         "another directory.",
     );

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { editedText, fileKindOf, pushAll } from "@quorate/base";
+import { editedText, fileKindOf, pushAll, messageOf } from "@quorate/base";
 import { ConfigurationError } from "@quorate/service";
 import { parse } from "yaml";
 import { plainName, type GivenFlag } from "./etcd-flags";
@@ -78,7 +78,7 @@ function yamlIn(path: string): unknown {
     kind = fileKindOf(bytes);
     if (kind === undefined) return parse(editedText(bytes), { uniqueKeys: false });
   } catch (error) {
-    throw unusable(path, `cannot be read: ${(error as Error).message}`);
+    throw unusable(path, `cannot be read: ${messageOf(error)}`);
   }
   throw unusable(path, `is ${kind}, not YAML`);
 }

@@ -1,5 +1,6 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { messageOf } from "@quorate/base";
 import { isEncryptedUrl } from "@quorate/service";
 import type { PeerOptions } from "@quorate/broker";
 
@@ -15,7 +16,7 @@ export function checkLogOutputs(outputs: readonly string[]): string[] {
       accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
       return [];
     } catch (error) {
-      return [`--log-outputs: ${path} can't be written: ${(error as Error).message}`];
+      return [`--log-outputs: ${path} can't be written: ${messageOf(error)}`];
     }
   });
 }

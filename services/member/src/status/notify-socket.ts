@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 
 /** Sends a message such as `READY=1` to the service manager. Never throws. */
@@ -21,7 +22,7 @@ export async function notifySocket(
   const failed = (error: unknown): void =>
     logger.warn("can't tell the service manager about this process", {
       path,
-      reason: (error as Error).message,
+      reason: messageOf(error),
     });
   try {
     const { errno, load } = await import("koffi");

@@ -206,8 +206,7 @@ export class Takeover {
       // etcd needs the room if the operator goes back. An empty state keeps a raft-node from founding a cluster here.
       removeParts();
       mkdirSync(join(nodeDir, "state"));
-      // On a full disk, closing the state fails too, and that error would hide the cause.
-      throw error instanceof SuppressedError ? error.suppressed : error;
+      throw error;
     });
     type Configuration = Parameters<typeof continueCluster>[1]["configuration"];
     const learners = members.all.filter(({ isLearner }) => isLearner).map(({ id }) => id);

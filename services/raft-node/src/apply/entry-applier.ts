@@ -1,4 +1,4 @@
-import { type ActorRef, type Clock, invariant } from "@quorate/base";
+import { type ActorRef, type Clock, invariant, asError } from "@quorate/base";
 import { membersOf, type MemberId } from "@quorate/raft";
 import {
   OPERATOR,
@@ -164,7 +164,7 @@ export class EntryApplier {
         if (!isRequestFault(error)) throw error;
         this.#batch.clear();
         state.reload();
-        return { error: error instanceof Error ? error : new Error(String(error)), messages: rest };
+        return { error: asError(error), messages: rest };
       }
       const entries = decoded.slice(0, result.outcomes.length);
       const [messages, later] = splitAfter(rest, entries.length);

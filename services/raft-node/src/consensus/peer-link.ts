@@ -1,4 +1,4 @@
-import { type ActorRef, hexId } from "@quorate/base";
+import { type ActorRef, hexId, messageOf } from "@quorate/base";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
 import { CLUSTER_VERSION_FIRST, PEER_VERSION_MIN } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
@@ -196,7 +196,7 @@ export class PeerLink {
     try {
       envelope = decodePeerEnvelope(inbound.payload);
     } catch (error) {
-      return this.#drop(inbound.subject, `undecodable: ${(error as Error).message}`);
+      return this.#drop(inbound.subject, `undecodable: ${messageOf(error)}`);
     }
     const why = this.#objection(envelope, inbound.subject);
     if (why !== undefined) return this.#drop(inbound.subject, why);

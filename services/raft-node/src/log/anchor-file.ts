@@ -1,6 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts */
 import { closeSync, fdatasyncSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
+import { messageOf } from "@quorate/base";
 import { StorageOpenError, StorageWriteError, type AnchorMedium, syncDirectory } from "@quorate/storage";
 
 /** The anchor's slots, in a file of the member's directory beside the databases. Only the thread that opened it may use it. */
@@ -15,7 +16,7 @@ export class AnchorFile implements AnchorMedium {
       return readFileSync(this.#descriptor);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
-      throw new StorageOpenError(`Cannot read the anchor in ${this.place}: ${(error as Error).message}`, {
+      throw new StorageOpenError(`Cannot read the anchor in ${this.place}: ${messageOf(error)}`, {
         cause: error,
       });
     }
@@ -29,7 +30,7 @@ export class AnchorFile implements AnchorMedium {
     } catch (error) {
       throw new StorageWriteError(
         `A write to the anchor in ${this.place} failed. The contents of the disk are unknown until a restart. ` +
-          `(${(error as Error).message})`,
+          `(${messageOf(error)})`,
         { cause: error },
       );
     }

@@ -1,5 +1,5 @@
 import { parentPort } from "node:worker_threads";
-import { Mailbox, systemScheduler, type Actor, type ActorRef } from "@quorate/base";
+import { Mailbox, systemScheduler, type Actor, type ActorRef, asError } from "@quorate/base";
 import type { Posted } from "./thread-ref";
 
 export interface ThreadActor<Message> {
@@ -24,6 +24,10 @@ export async function runThread<Message, Report>(
   open: (reports: ActorRef<Report>) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
   const port = parentPort!;
+  // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
+  process.once("uncaughtException", (error) => {
+    throw asError(error);
+  });
   const reports: ActorRef<Report> = {
     tell(report) {
       const { value, transfer } = pack(report);
@@ -34,7 +38,7 @@ export async function runThread<Message, Report>(
   try {
     opened = await open(reports);
   } catch (error) {
-    const { code = "unknown", message } = error as { code?: string; message: string };
+    const { code = "unknown", message } = asError(error) as { code?: string; message: string };
     port.postMessage({ kind: "start-failed", code, message });
     port.close();
     return;

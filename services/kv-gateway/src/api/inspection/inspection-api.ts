@@ -1,4 +1,4 @@
-import { afterPrefix, textOf, type Clock } from "@quorate/base";
+import { afterPrefix, textOf, type Clock, messageOf } from "@quorate/base";
 import type { Overview, Usage } from "@quorate/inspection";
 import { decodeUsageRequest, quorate, type NodeMember, type NodeStatus } from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
@@ -112,5 +112,5 @@ function outcomeOf(result: Overview | Usage | RequestFailure): CallOutcome {
 }
 
 function unreadable(error: unknown): RequestFailure {
-  return definite("internal", `cannot read a member's answer: ${String(error)}`);
+  return definite("internal", `cannot read a member's answer: ${messageOf(error)}`);
 }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Clock } from "@quorate/base";
+import { type Clock, messageOf } from "@quorate/base";
 import { StateChunks, StateLostError } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
 import { etcdserverpb, type Subjects } from "@quorate/wire";
@@ -96,7 +96,7 @@ export class SnapshotStream {
       return undefined;
     } catch (error) {
       if (error instanceof StateLostError) return definite("member-unreachable");
-      return definite("internal", `the snapshot could not be made: ${String(error)}`);
+      return definite("internal", `the snapshot could not be made: ${messageOf(error)}`);
     } finally {
       this.#source?.[Symbol.dispose]();
     }

@@ -1,4 +1,4 @@
-import { assertNever, Deque, type Clock, type Timer } from "@quorate/base";
+import { assertNever, Deque, type Clock, type Timer, messageOf } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client";
 import { isEmptyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type Span } from "@quorate/service";
@@ -533,7 +533,7 @@ export class WatchStream {
     try {
       this.#write();
     } catch (error) {
-      this.fail(definite("internal", `quorate: cannot send a watch response: ${String(error)}`));
+      this.fail(definite("internal", `quorate: cannot send a watch response: ${messageOf(error)}`));
     }
   }
 

@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/wire";
 import { type ApiMethod, fail } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
@@ -13,7 +14,7 @@ export function batchMethod(methodOf: (kind: BatchCall["kind"]) => ApiMethod): A
     try {
       calls = decodeBatchRequest(request);
     } catch (error) {
-      return fail(done, "malformed", (error as Error).message);
+      return fail(done, "malformed", messageOf(error));
     }
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;

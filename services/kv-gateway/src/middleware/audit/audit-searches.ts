@@ -1,4 +1,5 @@
 import { Worker } from "node:worker_threads";
+import { messageOf } from "@quorate/base";
 import type { AuditQuery } from "./audit-query";
 import type { AuditSearchResult } from "./audit-search";
 
@@ -49,7 +50,7 @@ export class AuditSearches {
       this.#waiting.delete(answer.id);
       done?.("result" in answer ? answer.result : answer.failure);
     });
-    worker.on("error", (error) => this.#ended((error as Error).message));
+    worker.on("error", (error) => this.#ended(messageOf(error)));
     return worker;
   }
 

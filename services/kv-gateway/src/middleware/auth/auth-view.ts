@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer } from "@quorate/base";
+import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer, messageOf } from "@quorate/base";
 import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
 import { decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -173,9 +173,7 @@ export class AuthView {
           const known = equalBytes(row, this.#row) ? this.#access : undefined;
           told = { access: known ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {
-          return done(
-            definite("internal", `cannot read the users of the cluster: ${(error as Error).message}`),
-          );
+          return done(definite("internal", `cannot read the users of the cluster: ${messageOf(error)}`));
         }
         // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
         const isOlder = this.knows(authVersionOf(told.access.state) + 1);

@@ -1,3 +1,4 @@
+import { asError } from "@quorate/base";
 import {
   BackupKey,
   BackupRepository,
@@ -258,7 +259,8 @@ function isExpected(error: unknown): error is Error {
 async function explained(work: () => Promise<void>): Promise<void> {
   try {
     await work();
-  } catch (error) {
+  } catch (thrown) {
+    const error = asError(thrown);
     if (isExpected(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });
     throw error;
   }

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { hexId, parseHexId } from "@quorate/base";
+import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { BrokerAccessError, loginOf } from "@quorate/transport-nats";
 import { parseClusterName, Subjects, type BrokerRole, type ClusterName } from "@quorate/wire";
 import { Command } from "commander";
@@ -123,6 +123,6 @@ function clusterNameOf(text: string): ReturnType<typeof parseClusterName> {
   try {
     return parseClusterName(text);
   } catch (cause) {
-    throw new CommandError((cause as Error).message, 2, { cause });
+    throw new CommandError(messageOf(cause), 2, { cause });
   }
 }

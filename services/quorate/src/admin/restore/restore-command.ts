@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { printable } from "@quorate/base";
+import { printable, asError } from "@quorate/base";
 import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
@@ -129,8 +129,9 @@ function report(
 async function expected(dataDir: string, work: () => Promise<void>): Promise<void> {
   try {
     await work();
-  } catch (error) {
-    if (error instanceof CommandError || !(error instanceof Error)) throw error;
+  } catch (thrown) {
+    const error = asError(thrown);
+    if (error instanceof CommandError) throw error;
     const { code, syscall } = error as NodeJS.ErrnoException;
     if (typeof code !== "string") throw error;
     if (syscall !== undefined)
