@@ -1,3 +1,5 @@
+import { EMPTY_BYTES } from "./bytes";
+
 const CHUNK_BYTES = 32 << 10;
 
 /** Provides zeroed bytes. */
@@ -14,7 +16,7 @@ export const OWN_MEMORY: Allocator = { take: (length) => new Uint8Array(length) 
  * chunk.
  */
 export class ByteArena implements Allocator {
-  #chunk = new Uint8Array(0);
+  #chunk = EMPTY_BYTES;
   #used = 0;
 
   take(length: number): Uint8Array {

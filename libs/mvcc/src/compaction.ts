@@ -1,6 +1,6 @@
 import { copyOf, EMPTY_BYTES } from "@quorate/base";
 import { firstEventRow } from "./event-log";
-import { decodeEventRow, eventRowKey, holdsValue } from "./event-row";
+import { decodeEventRow, eventRowKey, holdsValue, supersededValueOf } from "./event-row";
 import { SupersededVersions } from "./superseded-versions";
 import type { Revision } from "./types";
 import type { ReadView, WriteBatch } from "./view";
@@ -49,11 +49,11 @@ const BYTES_PER_WORK = 4096;
  * end before it. Events exactly at it stay, also deletes, because a watch may start there. An event row with a large value stays
  * until its version is deleted.
  *
- * Stops after about `budget` units of work. Each event read, each row deleted and every 4 KiB read count as one unit, so a step
- * takes about the same time in every store. A row is always read completely.
+ * Stops after about `budget` units of work. Each event read, each further row deleted and every 4 KiB read count as one unit, so a
+ * step takes about the same time in every store. A row is always read completely.
  *
- * Each superseded version has an event that names it and its size. So only events are read, and the short rows of versions with large
- * values. The size of the database doesn't matter. Reading starts where the last step ended. Before that there are only rows that stay
+ * Each superseded version has an event that names it and its size. So only events are read, and the short rows of versions whose
+ * events don't tell where the value is. The size of the database doesn't matter. Reading starts where the last step ended. Before that there are only rows that stay
  * for their values, and RocksDB's tombstones, which a scan would have to skip one by one. Rows may be deleted twice, so a crash at any
  * point does no harm.
  */
@@ -86,11 +86,11 @@ export function compactEvents(
         if (work >= budget) return stopAt(row.key, at);
         work += 1;
         if (event.main <= done || event.supersededRevision === 0) continue;
-        const version = versions.take(events, at);
+        const version = versions.take(events, at, supersededValueOf(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
-        // The event counts as one of the rows.
-        work += Math.max(version.rows.length - 1, 0) + workToRead(version.readBytes);
+        // The event counts for the rows that it tells. Otherwise compaction of small values would fall behind their writes.
+        if (version.readBytes > 0) work += version.rows.length - 1 + workToRead(version.readBytes);
       }
       skip = 0;
       const last = events.at(-1);

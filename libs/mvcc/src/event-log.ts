@@ -1,7 +1,7 @@
 import { copyOf, EMPTY_BYTES, successorOf } from "@quorate/base";
 import { decodeEventRow, eventRowKey } from "./event-row";
 import { historyKey } from "./history-row";
-import { type StoredVersion, versionInHistory, withValues } from "./stored-version";
+import { type StoredVersion, versionInHistory, versionInLatest, withValues } from "./stored-version";
 import type { Event, KeyValue, Revision } from "./types";
 import type { ReadView } from "./view";
 
@@ -54,26 +54,36 @@ export function previousKeyValue(
   return previousKeyValues(view, [event], compactRevision)[0];
 }
 
-/** {@link previousKeyValue} for many events with a few lookups, in the same order. */
+/**
+ * {@link previousKeyValue} for many events with a few lookups, in the same order.
+ *
+ * @param supersededRows See `WriteSession.supersededRows`. These versions need no lookup in `history`, and their values aren't copied.
+ */
 export function previousKeyValues(
   view: ReadView,
   events: readonly Event[],
   compactRevision: Revision,
+  supersededRows: readonly (Uint8Array | undefined)[] = [],
 ): (KeyValue | undefined)[] {
-  const superseding = events.filter((event) => hasPrevious(event, compactRevision));
-  const rows = view.getMany(
-    "history",
-    superseding.map((event) => historyKey(event.kv.key, event.supersededRevision)),
+  const keys: Uint8Array[] = [];
+  for (const [at, event] of events.entries())
+    if (hasPrevious(event, compactRevision) && supersededRows[at] === undefined)
+      keys.push(historyKey(event.kv.key, event.supersededRevision));
+  const rows = keys.length === 0 ? [] : view.getMany("history", keys);
+  let next = 0;
+  const versions = events.map((event, at): StoredVersion | undefined => {
+    if (!hasPrevious(event, compactRevision)) return undefined;
+    const latest = supersededRows[at];
+    if (latest !== undefined) return versionInLatest(event.kv.key, latest);
+    const row = rows[next++];
+    return row && versionInHistory(event.kv.key, event.supersededRevision, copyOf(row));
+  });
+  const previous = withValues(
+    view,
+    versions.filter((version) => version !== undefined),
   );
-  const found = new Map<Event, StoredVersion>();
-  for (const [at, event] of superseding.entries()) {
-    const row = rows[at];
-    if (row !== undefined)
-      found.set(event, versionInHistory(event.kv.key, event.supersededRevision, copyOf(row)));
-  }
-  const previous = withValues(view, [...found.values()]);
-  let at = 0;
-  return events.map((event) => (found.has(event) ? previous[at++] : undefined));
+  next = 0;
+  return versions.map((version) => version && previous[next++]);
 }
 
 function hasPrevious({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {

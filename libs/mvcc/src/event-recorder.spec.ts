@@ -48,7 +48,7 @@ function rowsOf(rowBytesMax: number, events: readonly Event[]): { key: Uint8Arra
   const recorder = new EventRecorder({ rowBytesMax });
   for (const event of events) recorder.append(event);
   const rows: { key: Uint8Array; row: Uint8Array }[] = [];
-  recorder.flush({ put: (_column, key, row) => rows.push({ key, row }) });
+  recorder.flush({ put: (_column, key, row) => rows.push({ key: key.slice(), row: row.slice() }) });
   return rows;
 }
 

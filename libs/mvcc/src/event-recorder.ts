@@ -1,8 +1,11 @@
+import { ScratchMemory } from "@quorate/base";
 import { ByteWriter } from "./byte-writer";
-import { encodeDelete, encodeEvent, eventRow, eventRowKey } from "./event-row";
-import type { Event, Revision } from "./types";
+import { encodeDelete, encodeEvent, eventRowKey, HEAD_BYTES_MAX, headBytesOf, writeHead } from "./event-row";
+import type { Event, Revision, ValuePlace } from "./types";
 
 const KEEP_BYTES_MAX = 4 << 20;
+/** Room before the first event for the head of its row. */
+const HEAD_ROOM = new Uint8Array(HEAD_BYTES_MAX);
 
 /** The size at which members begin a new event row. Readers always decode whole rows, so these must not become too large. */
 export const EVENT_ROW_BYTES = 64 * 1024;
@@ -13,6 +16,7 @@ interface RowStart {
   readonly sub: number;
   /** The row has one event, and a version refers to its value. */
   holdsValue: boolean;
+  readonly supersededValue: ValuePlace | undefined;
 }
 
 export interface EventRecorderOptions {
@@ -26,31 +30,35 @@ export interface ValueChange {
   readonly holdsValue: boolean;
   /** The sub revision of an earlier event of the same main revision, if no version refers to its value any more. */
   readonly droppedSub: number | undefined;
+  /** Where the superseded value is, if a row that holds the new value should tell it. */
+  readonly supersededValue: ValuePlace | undefined;
 }
 
-const NO_VALUE: ValueChange = { holdsValue: false, droppedSub: undefined };
+const NO_VALUE: ValueChange = { holdsValue: false, droppedSub: undefined, supersededValue: undefined };
 
 /** Encodes the events of one apply batch and writes them as one row, or several if they are large. */
 export class EventRecorder {
   readonly #rowBytesMax: number;
   readonly #writer = new ByteWriter();
+  readonly #keys = new ScratchMemory();
   #rows: RowStart[] = [];
   #main = 0;
   #sub = 0;
 
   constructor(options: EventRecorderOptions) {
     this.#rowBytesMax = options.rowBytesMax;
+    this.#reset();
   }
 
   /** Bytes encoded so far. `encoded` takes this as a position. */
   get length(): number {
-    return this.#writer.length;
+    return this.#writer.length - HEAD_BYTES_MAX;
   }
 
   append(event: Event, value = NO_VALUE): void {
     const start = this.#writer.length;
     encodeEvent(this.#writer, event);
-    this.#appended(start, event, value.holdsValue);
+    this.#appended(start, event, value);
     this.dropValue(event.main, value);
   }
 
@@ -58,7 +66,7 @@ export class EventRecorder {
   appendDelete(key: Uint8Array, event: Omit<Event, "kind" | "kv">): void {
     const start = this.#writer.length;
     encodeDelete(this.#writer, key, event);
-    this.#appended(start, event, false);
+    this.#appended(start, event, NO_VALUE);
   }
 
   /** Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never visible. */
@@ -68,12 +76,16 @@ export class EventRecorder {
     if (row !== undefined) row.holdsValue = false;
   }
 
-  #appended(start: number, { main, sub }: Pick<Event, "main" | "sub">, holdsValue: boolean): void {
+  #appended(
+    start: number,
+    { main, sub }: Pick<Event, "main" | "sub">,
+    { holdsValue, supersededValue }: ValueChange,
+  ): void {
     const row = this.#rows.at(-1);
     const isFull =
       row !== undefined && this.#writer.length - row.offset > this.#rowBytesMax && start > row.offset;
     if (row === undefined || isFull || holdsValue || row.holdsValue || !this.#isNext(main, sub))
-      this.#rows.push({ offset: start, main, sub, holdsValue });
+      this.#rows.push({ offset: start, main, sub, holdsValue, supersededValue });
     this.#main = main;
     this.#sub = sub;
   }
@@ -85,22 +97,37 @@ export class EventRecorder {
 
   /** The encoded events from position `from` on. The bytes don't depend on how events are divided into rows. */
   encoded(from: number): Uint8Array {
-    return this.#writer.view(from, this.#writer.length);
+    return this.#writer.view(HEAD_BYTES_MAX + from, this.#writer.length);
   }
 
-  /** Puts the rows into `batch` and starts again. @returns The bytes of the rows, keys and values. */
+  /**
+   * Puts the rows into `batch`, which must copy them at once, and starts again.
+   *
+   * @returns The bytes of the rows, keys and values.
+   */
   flush(batch: { put(column: "event", key: Uint8Array, value: Uint8Array): void }): number {
     const rows = this.#rows;
     let bytes = 0;
-    for (const [at, row] of rows.entries()) {
-      const end = rows[at + 1]?.offset ?? this.#writer.length;
-      const key = eventRowKey(row.main, row.sub);
-      const value = eventRow(this.#writer.view(row.offset, end), row.holdsValue);
+    for (let at = 0; at < rows.length; at += 1) {
+      const { offset, main, sub, holdsValue, supersededValue } = rows[at]!;
+      const key = eventRowKey(main, sub, this.#keys);
+      const link = holdsValue ? supersededValue : undefined;
+      // The head overwrites the end of the row before, which the batch has already. This saves a copy of each value.
+      const value = this.#writer.view(
+        offset - headBytesOf(link),
+        rows[at + 1]?.offset ?? this.#writer.length,
+      );
+      writeHead(value, holdsValue, link);
       batch.put("event", key, value);
       bytes += key.length + value.length;
     }
+    this.#reset();
+    return bytes;
+  }
+
+  #reset(): void {
     this.#rows = [];
     this.#writer.reset(KEEP_BYTES_MAX);
-    return bytes;
+    this.#writer.raw(HEAD_ROOM);
   }
 }

@@ -1,15 +1,23 @@
-import { EMPTY_BYTES, readUint32, readUint64, writeUint32, writeUint64 } from "@quorate/base";
+import {
+  concatBytes,
+  EMPTY_BYTES,
+  OWN_MEMORY,
+  readUint32,
+  readUint64,
+  writeUint32,
+  writeUint64,
+} from "@quorate/base";
 import { readLease, writeLease } from "@quorate/lease";
 import { ByteReader } from "./byte-reader";
 import { type ByteWriter, varintBytes } from "./byte-writer";
-import { NO_LEASE, type Event, type KeyValue, type Revision } from "./types";
+import { NO_LEASE, type Event, type KeyValue, type Revision, type ValuePlace } from "./types";
 
 /*
  * A row of `event` holds all or some of the events of one applied batch. The event of a large value has its own row, and rows of
  * `latest` and `history` refer to that row.
  *
  *    key    main revision of the first event (8 bytes, big endian); its sub revision (4 bytes) follows if not 0
- *    value  format (1 byte), then events, each:
+ *    value  format (1 byte); in format 4 the `ValuePlace` of the superseded version (4 bytes each); then events, each:
  *           flags, key length, key,
  *           [main - superseded revision]                       if it superseded a version
  *           [size of the row of history that it made]          if it made one; missing in format 1
@@ -21,7 +29,11 @@ import { NO_LEASE, type Event, type KeyValue, type Revision } from "./types";
 const FORMAT = 2;
 /** The row has one event, and a version refers to its value. Compaction deletes such a row together with the version. */
 const VALUE_FORMAT = 3;
-const FORMATS_READ: readonly (number | undefined)[] = [1, FORMAT, VALUE_FORMAT];
+/** The same, with the place of the superseded value. The place isn't part of the event, because members may differ in it. */
+const LINKED_FORMAT = 4;
+const FORMATS_READ: readonly (number | undefined)[] = [1, FORMAT, VALUE_FORMAT, LINKED_FORMAT];
+const LINKED_HEAD_BYTES = 9;
+export const HEAD_BYTES_MAX = LINKED_HEAD_BYTES;
 
 const DELETE = 1;
 const FIRST = 2;
@@ -57,8 +69,10 @@ type EventPlace = Omit<Event, "kind" | "kv">;
 export function valueRowBytes(
   kv: KeyValue,
   { main, sub, supersededRevision, historyBytes }: EventPlace,
+  supersededValue: ValuePlace | undefined,
 ): number {
-  let bytes = eventRowKeyBytes(sub) + 1 + 1 + varintBytes(kv.key.length) + kv.key.length;
+  let bytes =
+    eventRowKeyBytes(sub) + headBytesOf(supersededValue) + 1 + varintBytes(kv.key.length) + kv.key.length;
   if (supersededRevision !== 0) bytes += varintBytes(main - supersededRevision);
   if (historyBytes !== 0) bytes += varintBytes(historyBytes);
   if (kv.createRevision !== main) bytes += varintBytes(main - kv.createRevision);
@@ -85,8 +99,8 @@ function eventRowKeyBytes(sub: number): number {
   return sub === 0 ? 8 : 12;
 }
 
-export function eventRowKey(main: Revision, sub: number): Uint8Array {
-  const key = new Uint8Array(eventRowKeyBytes(sub));
+export function eventRowKey(main: Revision, sub: number, memory = OWN_MEMORY): Uint8Array {
+  const key = memory.take(eventRowKeyBytes(sub));
   writeUint64(key, 0, main);
   if (sub !== 0) writeUint32(key, 8, sub);
   return key;
@@ -97,30 +111,55 @@ export function mainOfEventRowKey(key: Uint8Array): Revision {
   return readUint64(key, 0) as Revision;
 }
 
+export function subOfEventRowKey(key: Uint8Array): number {
+  return key.length > 8 ? readUint32(key, 8) : 0;
+}
+
+/** The bytes of a row before its first event. */
+export function headBytesOf(supersededValue: ValuePlace | undefined): number {
+  return supersededValue === undefined ? 1 : LINKED_HEAD_BYTES;
+}
+
 /**
- * Makes a row from encoded events, with a copy of them.
- *
  * @param holdsValue A version refers to the value of the only event.
+ * @param supersededValue Only for a row that holds a value.
  */
-export function eventRow(events: Uint8Array, holdsValue = false): Uint8Array {
-  const row = new Uint8Array(1 + events.length);
-  row[0] = holdsValue ? VALUE_FORMAT : FORMAT;
-  row.set(events, 1);
-  return row;
+export function writeHead(
+  row: Uint8Array,
+  holdsValue: boolean,
+  supersededValue: ValuePlace | undefined,
+): void {
+  if (supersededValue === undefined) {
+    row[0] = holdsValue ? VALUE_FORMAT : FORMAT;
+    return;
+  }
+  row[0] = LINKED_FORMAT;
+  writeUint32(row, 1, supersededValue.sub);
+  writeUint32(row, 5, supersededValue.rowBytes);
+}
+
+/** Makes a row from encoded events, with a copy of them. No version refers to it. */
+export function eventRow(events: Uint8Array): Uint8Array {
+  return concatBytes([Uint8Array.of(FORMAT), events]);
 }
 
 /** True if a version refers to the value of the only event. */
 export function holdsValue(row: Uint8Array): boolean {
-  return row[0] === VALUE_FORMAT;
+  return row[0] === VALUE_FORMAT || row[0] === LINKED_FORMAT;
+}
+
+/** Where the value is that the only event of the row has superseded; `undefined` if the row doesn't tell. */
+export function supersededValueOf(row: Uint8Array): ValuePlace | undefined {
+  return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
 }
 
 /** All events of a row, in order. Keys and values are views into the row. */
 export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
   const events: Event[] = [];
   if (!FORMATS_READ.includes(row[0])) throw new EventFormatError(row[0]);
-  const reader = new ByteReader(row, 1);
+  const reader = new ByteReader(row, row[0] === LINKED_FORMAT ? LINKED_HEAD_BYTES : 1);
   let main = mainOfEventRowKey(key) as number;
-  let sub = key.length > 8 ? readUint32(key, 8) : 0;
+  let sub = subOfEventRowKey(key);
   while (!reader.atEnd) {
     const flags = reader.byte();
     if (events.length > 0) {
@@ -167,6 +206,6 @@ export class EventFormatError extends Error {
   readonly code = "event-format";
 
   constructor(readonly format: number | undefined) {
-    super(`Cannot read an event row of format ${format}: this version knows formats up to ${VALUE_FORMAT}`);
+    super(`Cannot read an event row of format ${format}: this version knows formats up to ${LINKED_FORMAT}`);
   }
 }

@@ -51,6 +51,7 @@ export {
   ALL_VALUES_INLINE,
   LARGE_VALUES_IN_EVENTS,
   LARGE_VALUES_IN_HISTORY,
+  UPDATES_IN_EVENTS,
   type ValueLayout,
 } from "./value-layout";
 export { VersionRows, type VersionRow } from "./version-rows";

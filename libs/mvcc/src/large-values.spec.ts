@@ -22,7 +22,7 @@ import {
 } from "../testing/requests";
 import { holds } from "./compare";
 import type { Event, KeyValue, RangeRequest } from "./types";
-import { LARGE_VALUES_IN_EVENTS } from "./value-layout";
+import { LARGE_VALUES_IN_EVENTS, UPDATES_IN_EVENTS } from "./value-layout";
 
 const { inlineBytesMax } = LARGE_VALUES_IN_EVENTS;
 const zero = Uint8Array.of(0);
@@ -69,13 +69,55 @@ function compact(
   do {
     const batch = store.store.batch();
     const before = store.bytes;
-    const step = compactEvents(store, batch, progress, revision(at), { budget, inlineBytesMax });
+    const step = compactEvents(store, batch, progress, revision(at), {
+      budget,
+      inlineBytesMax: store.layout.updatedInlineBytesMax,
+    });
     batch.write({ sync: false });
     expect(step.freedBytes).toBe(before - store.bytes);
     progress = step.progress;
   } while (progress.done < at);
   return progress;
 }
+
+describe("a small value of an updated key", () => {
+  const { updatedInlineBytesMax } = UPDATES_IN_EVENTS;
+
+  function put(store: MvccFixture, value: string): void {
+    store.write((session) => ["a", "b"].forEach((key) => session.put(putRequest(key, value))));
+  }
+
+  it.each([
+    [updatedInlineBytesMax, ["event", "history", "latest"]],
+    [updatedInlineBytesMax + 1, ["event"]],
+  ])("of %d bytes is stored in %j", (length, expected) => {
+    const store = new MvccFixture();
+    store.layout = UPDATES_IN_EVENTS;
+    const value = "x".repeat(length);
+    for (const each of ["first", value, value]) put(store, each);
+    const columns = (["event", "history", "latest"] as const).filter((column) => {
+      using rows = store.scan(column, bytes(""), undefined);
+      for (let row = rows.next(); row !== undefined; row = rows.next())
+        if (textOf(row.value).includes(value)) return true;
+      return false;
+    });
+    expect(columns).toEqual(expected);
+    expect(shownAt(store, { revision: revision(3) })).toEqual([`a=${value}`, `b=${value}`]);
+  });
+
+  it("is compacted without a lookup, unless its key was deleted", () => {
+    const store = new MvccFixture();
+    store.layout = UPDATES_IN_EVENTS;
+    for (const letter of "uvwxy") put(store, letter.repeat(256));
+    store.lookups = [];
+    const progress = compact(store, NO_COMPACTION, store.revision);
+    expect(store.lookups).toEqual([]);
+    store.write((session) => session.deleteRange(deleteRequest(zero, zero)));
+    put(store, "z");
+    compact(store, progress, store.revision);
+    expect(store.bytes).toBeLessThan(256);
+  });
+});
 
 describe("a large value", () => {
   it.each([
@@ -319,6 +361,7 @@ describe("the row of a version with a large value", () => {
       superseded: revisions,
       created: revisions,
       historyBytes: fc.oneof(fc.constant(0), fc.nat({ max: 2 ** 32 })),
+      supersededValue: fc.option(fc.record({ sub: fc.nat(), rowBytes: fc.nat() }), { nil: undefined }),
     });
     fc.assert(
       fc.property(
@@ -333,12 +376,13 @@ describe("the row of a version with a large value", () => {
             lease: lease(rest.lease),
           };
           const supersededRevision = revision(superseded < main ? superseded : 0);
+          const { supersededValue } = rest;
           const put: Event = { kind: "put", main: revision(main), sub, kv, supersededRevision, historyBytes };
           const recorder = new EventRecorder({ rowBytesMax: 1 });
-          recorder.append(put, { holdsValue: true, droppedSub: undefined });
+          recorder.append(put, { holdsValue: true, droppedSub: undefined, supersededValue });
           let isHeld = false;
           const size = recorder.flush({ put: (_column, _key, row) => void (isHeld = holdsValue(row)) });
-          expect([isHeld, valueRowBytes(kv, put)]).toEqual([true, size]);
+          expect([isHeld, valueRowBytes(kv, put, supersededValue)]).toEqual([true, size]);
         },
       ),
     );

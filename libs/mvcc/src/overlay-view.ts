@@ -29,7 +29,7 @@ import {
   valueBytesOfLatest,
   valueOfLatest,
 } from "./latest-row";
-import { eventRowKey, valueRowBytes } from "./event-row";
+import { mainOfEventRowKey, subOfEventRowKey, valueRowBytes } from "./event-row";
 import { ExpectedEntries } from "./expected-entries";
 import { isBefore } from "./key-range";
 import { MergedRows, type BatchCost } from "./merged-rows";
@@ -37,7 +37,7 @@ import { RemovedKeys } from "./removed-keys";
 import type { RowCache } from "./row-cache";
 import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "./sorted-rows";
 import type { KeyCount } from "./key-counts";
-import type { KeyValue, Revision } from "./types";
+import type { KeyValue, Revision, ValuePlace } from "./types";
 import { ALL_VALUES_INLINE } from "./value-layout";
 import type { CountOptions, MvccColumn, ReadView, Row, RowIterator, ScanOptions, WriteBatch } from "./view";
 
@@ -46,6 +46,14 @@ const LOOKUPS_MAX = 1000;
 
 /** After this many keys, a range delete empties the cache, which is faster than to look for each key in it. */
 const NAMED_DELETIONS_MAX = 30;
+
+/** Memory for the rows of all batches. Clearing a new chunk for each batch would cost more than a put. */
+const ROWS = new ByteArena();
+/** Memory for a row of `history` on its way into the batch, which copies it at once. */
+const SCRATCH_KEY = new ScratchMemory();
+const SCRATCH_ROW = new ScratchMemory();
+
+const INLINE: ValuePlace = { sub: 0, rowBytes: 0 };
 
 /** What a command does with the keys that it deletes. */
 export interface Deletion {
@@ -73,6 +81,9 @@ export class LatestEntry implements ChangedLatestRow {
   historyBytes = 0;
   /** See `ValueChange`. */
   droppedSub: number | undefined;
+  supersededValue: ValuePlace | undefined;
+  /** The key's row before `changedIn`. */
+  supersededRow: Uint8Array | undefined;
   /** The last row of `history` with a separate value that this batch has put. */
   separate: SeparateRow | undefined;
   /** The batch has the deletion of the stored row already. */
@@ -111,17 +122,16 @@ class SupersededRow implements ChangedRow {
     readonly userKey: Uint8Array,
     readonly latest: Uint8Array,
     readonly superseding: Revision,
-    readonly memory: Allocator,
     /** The batch has the row already. */
     readonly isWritten: boolean,
   ) {}
 
   get key(): Uint8Array {
-    return this.keyIn(this.memory);
+    return this.keyIn(ROWS);
   }
 
   get row(): Uint8Array {
-    return this.rowIn(this.memory);
+    return this.rowIn(ROWS);
   }
 
   keyIn(memory: Allocator): Uint8Array {
@@ -165,14 +175,10 @@ export class OverlayView implements ReadView {
   readonly #history = new SortedRows<HistoryRow>();
   /** The rows of `#history` with separate values, by key. */
   readonly #separate = new Map<string, SeparateRow>();
-  /** Large values that this batch has put, by the key of their event row. */
-  readonly #largeValues = new Map<string, Uint8Array>();
+  /** Large values that this batch has put, by main and sub revision. */
+  readonly #largeValues = new Map<Revision, Uint8Array[]>();
   /** The first main revision that changed something. */
   #firstMain: Revision | undefined;
-  /** Memory for the rows of the batch. */
-  readonly arena = new ByteArena();
-  /** Memory for rows of `history` that commands of this batch read. */
-  readonly #passing = new ByteArena();
   /** Where the next values are stored. Updates and deletes neither read nor move large ones. */
   layout = ALL_VALUES_INLINE;
   readonly #early: EarlyWrites | undefined;
@@ -180,8 +186,6 @@ export class OverlayView implements ReadView {
   #deletedKeys = 0;
   /** The keys of large deletions that have no entry. */
   #removed = new RemovedKeys();
-  readonly #scratchKey = new ScratchMemory();
-  readonly #scratchRow = new ScratchMemory();
   /** By how many bytes the store grows through the early writes. */
   #earlyGrowth = 0;
   readonly cost: BatchCost = { rows: 0, bytes: 0 };
@@ -361,7 +365,7 @@ export class OverlayView implements ReadView {
   #deleteStored(key: Uint8Array, row: Uint8Array, { main, stored }: Deletion): void {
     const { batch } = this.#early!;
     batch.del("latest", key);
-    const superseded = new SupersededRow(key, row, main, this.#passing, true);
+    const superseded = new SupersededRow(key, row, main, true);
     this.#earlyGrowth += this.#writeSuperseded(superseded, batch) - key.length - row.length;
     this.#removed.add(key, liveBytesOf(key, row), main);
     this.cost.rows += 1;
@@ -374,7 +378,7 @@ export class OverlayView implements ReadView {
     const name = binaryString(key);
     const known = this.#entries.get(name);
     if (known !== undefined) return known;
-    const entry = new LatestEntry(this.arena.copy(key), value);
+    const entry = new LatestEntry(ROWS.copy(key), value);
     this.#entries.set(name, entry);
     return entry;
   }
@@ -386,24 +390,25 @@ export class OverlayView implements ReadView {
    * @returns The value that the batch keeps: a copy, unless it is large.
    */
   put(entry: LatestEntry, kv: KeyValue, sub: number): Uint8Array {
-    const { arena } = this;
     const { createRevision: create, modRevision: main, version, lease, value } = kv;
     this.#supersede(entry, main);
-    if (value.length <= this.layout.inlineBytesMax) {
-      const row = encodeLatest(create, main, version, lease, value, arena);
+    if (value.length <= (version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax)) {
+      const row = encodeLatest(create, main, version, lease, value, ROWS);
       this.#set(entry, main, row);
       return valueOfLatest(row);
     }
     if (this.layout.largeValuesIn === "history") {
-      const row = encodeSeparateLatest(create, main, version, lease, value.length, arena);
-      const separate = encodeSeparateVersion(create, version, lease, value, arena);
+      const row = encodeSeparateLatest(create, main, version, lease, value.length, ROWS);
+      const separate = encodeSeparateVersion(create, version, lease, value, ROWS);
       this.#set(entry, main, row, separate);
       return valueOfHistory(separate);
     }
-    const { supersededRevision, historyBytes } = entry;
-    const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes });
-    this.#set(entry, main, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, arena));
-    this.#largeValues.set(binaryString(eventRowKey(main, sub)), value);
+    const { supersededRevision, historyBytes, supersededValue } = entry;
+    const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
+    this.#set(entry, main, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS));
+    let values = this.#largeValues.get(main);
+    if (values === undefined) this.#largeValues.set(main, (values = []));
+    values[sub] = value;
     return value;
   }
 
@@ -418,6 +423,7 @@ export class OverlayView implements ReadView {
     this.#firstMain ??= main;
     entry.historyBytes = 0;
     entry.droppedSub = undefined;
+    entry.supersededValue = undefined;
     if (entry.changedIn === main) {
       // A version that begins and ends within `main` is never visible, so it gets no row.
       if (row !== undefined && isReferring(row)) entry.droppedSub = referenceOf(row).sub;
@@ -426,9 +432,12 @@ export class OverlayView implements ReadView {
     invariant(entry.changedIn < main, "revisions of a key only rise", { changedIn: entry.changedIn, main });
     entry.changedIn = main;
     entry.supersededRevision = row === undefined ? (0 as Revision) : modOfLatest(row);
+    entry.supersededRow = row;
     if (row === undefined) return;
+    if (this.layout.linksValues && !isSeparate(row))
+      entry.supersededValue = isReferring(row) ? referenceOf(row) : INLINE;
     entry.historyBytes = historyBytesOf(entry.key, valueBytesOfLatest(row));
-    this.#history.add(new SupersededRow(entry.key, row, main, this.#passing, isWritten));
+    this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
   }
 
   /** @param separate The row of `history` with the value, if the value is separate. */
@@ -453,8 +462,8 @@ export class OverlayView implements ReadView {
 
   /** @returns The bytes of the row. */
   #writeSuperseded(superseded: SupersededRow, batch: WriteBatch): number {
-    const key = superseded.keyIn(this.#scratchKey);
-    const row = superseded.rowIn(this.#scratchRow);
+    const key = superseded.keyIn(SCRATCH_KEY);
+    const row = superseded.rowIn(SCRATCH_ROW);
     batch.put("history", key, row);
     return key.length + row.length;
   }
@@ -529,7 +538,7 @@ export class OverlayView implements ReadView {
 
   /** Only the value at the end of the row is real. */
   #valueRow(key: Uint8Array): Uint8Array | undefined {
-    const value = this.#largeValues.get(binaryString(key));
+    const value = this.#largeValues.get(mainOfEventRowKey(key))?.[subOfEventRowKey(key)];
     if (value === undefined) return undefined;
     const row = new Uint8Array(1 + value.length);
     row.set(value, 1);
@@ -572,7 +581,7 @@ export class OverlayView implements ReadView {
 
   /** Copies the row: the engine reuses its memory at the next call. */
   #kept(row: Uint8Array | undefined): Uint8Array | undefined {
-    return row === undefined ? undefined : this.arena.copy(row);
+    return row === undefined ? undefined : ROWS.copy(row);
   }
 
   #changesOf(column: MvccColumn): SortedRows<ChangedRow> {

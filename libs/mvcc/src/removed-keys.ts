@@ -9,7 +9,7 @@ import type { Revision } from "./types";
  * than its deletion.
  */
 export class RemovedKeys {
-  readonly #bytes = new ByteWriter();
+  readonly #bytes = new ByteWriter(0);
   /** Where each key ends. */
   readonly #ends: number[] = [];
   /** The bytes of each key with its value. */

@@ -50,7 +50,8 @@ export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion
 /** The version in a row of `history`. The result refers to `key` and `row`. */
 export function versionInHistory(key: Uint8Array, modRevision: Revision, row: Uint8Array): StoredVersion {
   const value = isReferringHistory(row) ? valueInEvent(modRevision, row) : valueOfHistory(row);
-  return { key, modRevision, value, ...versionFieldsOfHistory(row) };
+  const { createRevision, version, lease } = versionFieldsOfHistory(row);
+  return { key, createRevision, modRevision, version, value, lease };
 }
 
 function valueInEvent(modRevision: Revision, row: Uint8Array): UnreadValue {
@@ -69,28 +70,42 @@ export function withValue(view: ReadView, version: StoredVersion): KeyValue {
 
 /** {@link withValue} for many versions with one lookup for each column. All values are in memory at once. */
 export function withValues(view: ReadView, versions: readonly StoredVersion[]): KeyValue[] {
-  const values = new Map<UnreadValue, Uint8Array>();
-  for (const column of ["event", "history"] as const) {
-    const unread: UnreadValue[] = [];
-    for (const { value } of versions)
-      if (value instanceof UnreadValue && value.column === column) unread.push(value);
-    if (unread.length === 0) continue;
-    const keys = unread.map(({ rowKey }) => rowKey);
-    const lasting = column === "event" ? view.getLastingEvents?.(keys) : undefined;
-    const rows = lasting ?? view.getMany(column, keys);
-    for (const [at, value] of unread.entries()) {
-      const row = rows[at];
-      invariant(row !== undefined && row.length > value.length, "a large value is in its row", { column });
-      const bytes = row.subarray(row.length - value.length);
-      values.set(value, lasting === undefined ? copyOf(bytes) : bytes);
-    }
+  const read = versions.slice();
+  readValues(view, "event", read);
+  readValues(view, "history", read);
+  return read as KeyValue[];
+}
+
+/** Replaces the versions whose values are in `column`. */
+function readValues(view: ReadView, column: UnreadValue["column"], versions: StoredVersion[]): void {
+  const keys: Uint8Array[] = [];
+  for (const { value } of versions) if (isUnreadIn(column, value)) keys.push(value.rowKey);
+  if (keys.length === 0) return;
+  const lasting = column === "event" ? view.getLastingEvents?.(keys) : undefined;
+  const rows = lasting ?? view.getMany(column, keys);
+  for (let at = 0, next = 0; next < keys.length; at += 1) {
+    const version = versions[at]!;
+    const { value } = version;
+    if (!isUnreadIn(column, value)) continue;
+    const row = rows[next++];
+    invariant(row !== undefined && row.length > value.length, "a large value is in its row");
+    const bytes = row.subarray(row.length - value.length);
+    versions[at] = keyValueOf(version, lasting === undefined ? copyOf(bytes) : bytes);
   }
-  return versions.map((version) =>
-    isRead(version) ? version : { ...version, value: values.get(version.value as UnreadValue)! },
-  );
+}
+
+function isUnreadIn(column: UnreadValue["column"], value: StoredVersion["value"]): value is UnreadValue {
+  return value instanceof UnreadValue && value.column === column;
+}
+
+function keyValueOf(
+  { key, createRevision, modRevision, version, lease }: StoredVersion,
+  value: Uint8Array,
+): KeyValue {
+  return { key, createRevision, modRevision, version, value, lease };
 }
 
 /** The version without a large value, which is not read. Smaller values may be there. */
 export function withoutLargeValue(version: StoredVersion): KeyValue {
-  return isRead(version) ? version : { ...version, value: EMPTY_BYTES };
+  return isRead(version) ? version : keyValueOf(version, EMPTY_BYTES);
 }

@@ -9,8 +9,8 @@ import {
   modOfHistoryKey,
   supersedingOf,
 } from "./history-row";
-import { referenceOf } from "./latest-row";
-import type { Event } from "./types";
+import { REFERENCE_BYTES, referenceOf } from "./latest-row";
+import type { Event, ValuePlace } from "./types";
 import type { MvccColumn, ReadView } from "./view";
 
 /** Rows that one call looks up, and their bytes as the events tell them. Rows of earlier builds hold the values. */
@@ -29,8 +29,8 @@ export interface SupersededRows {
 const NO_ROWS: SupersededRows = { rows: [], bytes: 0, readBytes: 0 };
 
 /**
- * Finds the rows of the versions that events superseded, for compaction. Most events tell the size of the only row. If the value may
- * be large, the row in `history` must be read, many with one call.
+ * Finds the rows of the versions that events superseded, for compaction. Most events tell them and their size. Otherwise the
+ * row in `history` must be read, many with one call.
  */
 export class SupersededVersions {
   /** Versions that have been looked up, by key in `history`. */
@@ -48,16 +48,16 @@ export class SupersededVersions {
    * Returns the rows of the version that `events[at]` superseded. They are returned once, and never again.
    *
    * @param events Later ones are looked up in advance.
+   * @param value Where the superseded value is, if the row of the event tells it.
    */
-  take(events: readonly Event[], at: number): SupersededRows {
+  take(events: readonly Event[], at: number, value: ValuePlace | undefined): SupersededRows {
     const event = events[at]!;
     const key = keyOf(event);
     const name = binaryString(key);
     // A key that changes twice in one revision supersedes the same version twice.
     if (this.#taken.has(name)) return NO_ROWS;
     this.#taken.add(name);
-    if (!this.#needsLookup(event))
-      return { rows: [["history", key]], bytes: event.historyBytes, readBytes: 0 };
+    if (value !== undefined || !this.#needsLookup(event)) return toldRows(event, key, value);
     if (!this.#found.has(name)) this.#lookUp(events, at);
     const found = this.#found.get(name)!;
     this.#found.delete(name);
@@ -90,6 +90,19 @@ export class SupersededVersions {
 
 function keyOf({ kv, supersededRevision }: Event): Uint8Array {
   return historyKey(kv.key, supersededRevision);
+}
+
+/** The rows of a superseded version, as its event tells them. */
+function toldRows(
+  { kv, supersededRevision, historyBytes }: Event,
+  key: Uint8Array,
+  value: ValuePlace | undefined,
+): SupersededRows {
+  if (value === undefined || value.rowBytes === 0)
+    return { rows: [["history", key]], bytes: historyBytes, readBytes: 0 };
+  const { sub, rowBytes } = value;
+  const rows = [["history", key] as const, ["event", eventRowKey(supersededRevision, sub)] as const];
+  return { rows, bytes: historyBytesOf(kv.key, REFERENCE_BYTES) + rowBytes, readBytes: 0 };
 }
 
 /** @param row `undefined` if an earlier step has deleted the version. */

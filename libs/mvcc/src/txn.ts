@@ -121,9 +121,9 @@ class PathCheck {
  */
 export function runTxn(store: TxnStore, txn: TxnRequest, path: TxnPath, isAnswered = true): TxnResponse {
   const run = new PathRun(store, path);
-  const response = isAnswered ? run.run(txn) : run.change(txn);
+  const { succeeded, responses } = isAnswered ? run.run(txn) : run.change(txn);
   // Only the outermost response has the store's revision in its header. In nested ones it is empty.
-  return { ...response, revision: store.visibleRevision };
+  return { revision: store.visibleRevision, succeeded, responses };
 }
 
 class PathRun {

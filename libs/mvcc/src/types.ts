@@ -32,6 +32,13 @@ export interface Event {
   readonly historyBytes: number;
 }
 
+/** The event row that holds the value of a version. Its main revision is the mod revision of the version. */
+export interface ValuePlace {
+  readonly sub: number;
+  /** Size of the row, key and value. 0: there is no such row, because the value is inline. */
+  readonly rowBytes: number;
+}
+
 /**
  * The requested keys. Without `rangeEnd`: exactly `key`. If `rangeEnd` is empty or one zero byte: all keys from `key` on. Otherwise
  * key <= k < rangeEnd, which may be empty.

@@ -1,19 +1,30 @@
-import { binaryString, copyOf } from "@quorate/base";
+import { binaryString, copyOf, Deque } from "@quorate/base";
+import { mainOfEventRowKey } from "./event-row";
 import type { KeyCount } from "./key-counts";
 import type { CountOptions, MvccColumn, ReadView, RowIterator, ScanOptions } from "./view";
 
 /** Heap bytes of a row besides its value. */
-const ROW_BYTES = 150;
+const ROW_BYTES = 200;
 /** Larger rows would drive out many others, and a lookup costs little in comparison to what is done with them. */
 const CACHED_ROW_BYTES_MAX = 64 * 1024;
+
+type Name = number | string;
+
+interface KeptRow {
+  readonly name: Name;
+  readonly row: Uint8Array;
+  /** It was read again since it last joined the queue. Then it joins once more instead of being dropped. */
+  isUsed: boolean;
+}
 
 /**
  * A view that keeps the event rows of large values that were read, because most ranges are requested again. These rows never change,
  * and nobody asks for one after its version was deleted.
  */
 export class ValueCache implements ReadView {
-  /** Ordered by last use. */
-  readonly #rows = new Map<string, Uint8Array>();
+  readonly #rows = new Map<Name, KeptRow>();
+  /** Oldest first. */
+  readonly #ages = new Deque<KeptRow>();
   #bytes = 0;
 
   /** @param bytesMax Heap memory for kept rows. 0 turns this off. */
@@ -28,7 +39,7 @@ export class ValueCache implements ReadView {
 
   getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     if (column !== "event" || this.bytesMax === 0) return this.view.getMany(column, keys);
-    const names = keys.map(binaryString);
+    const names = keys.map(nameOf);
     const rows = names.map((name) => this.#use(name));
     const missing = keys.filter((_key, at) => rows[at] === undefined);
     if (missing.length === 0) return rows;
@@ -53,24 +64,35 @@ export class ValueCache implements ReadView {
     return this.view.countKeys?.(from, to, options);
   }
 
-  #use(name: string): Uint8Array | undefined {
-    const row = this.#rows.get(name);
-    if (row === undefined) return undefined;
-    this.#rows.delete(name);
-    this.#rows.set(name, row);
-    return row;
+  #use(name: Name): Uint8Array | undefined {
+    const kept = this.#rows.get(name);
+    if (kept !== undefined) kept.isUsed = true;
+    return kept?.row;
   }
 
-  #keep(name: string, row: Uint8Array | undefined): Uint8Array | undefined {
+  #keep(name: Name, row: Uint8Array | undefined): Uint8Array | undefined {
     if (row === undefined || row.length > CACHED_ROW_BYTES_MAX) return row;
-    const kept = copyOf(row);
+    const known = this.#use(name); // one call may ask for a row twice
+    if (known !== undefined) return known;
+    const kept = { name, row: copyOf(row), isUsed: false };
     this.#rows.set(name, kept);
-    this.#bytes += ROW_BYTES + kept.length;
-    for (const [oldest, { length }] of this.#rows) {
-      if (this.#bytes <= this.bytesMax) break;
-      this.#rows.delete(oldest);
-      this.#bytes -= ROW_BYTES + length;
-    }
-    return kept;
+    this.#ages.push(kept);
+    this.#bytes += ROW_BYTES + row.length;
+    while (this.#bytes > this.bytesMax) this.#age(this.#ages.shift()!);
+    return kept.row;
   }
+
+  #age(oldest: KeptRow): void {
+    if (oldest.isUsed) {
+      oldest.isUsed = false;
+      return this.#ages.push(oldest);
+    }
+    this.#rows.delete(oldest.name);
+    this.#bytes -= ROW_BYTES + oldest.row.length;
+  }
+}
+
+/** Most keys are only a main revision, and a number is much cheaper to look up than a string. */
+function nameOf(key: Uint8Array): Name {
+  return key.length === 8 ? mainOfEventRowKey(key) : binaryString(key);
 }

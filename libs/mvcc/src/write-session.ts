@@ -1,3 +1,4 @@
+import { copyOf } from "@quorate/base";
 import type { StoreRevisions } from "./checks";
 import type { EventRecorder } from "./event-recorder";
 import { decodeEventRow, tombstone } from "./event-row";
@@ -69,6 +70,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   readonly #recorder: EventRecorder;
   readonly #attachments: LeaseAttachments;
   readonly #events: Event[] = [];
+  readonly #supersededRows: (Uint8Array | undefined)[] = [];
   /** Deletes that have no object in `#events`, because there are too many. */
   #earlyDeletes = 0;
   /** The rows of all events, if `#events` lacks some. */
@@ -107,6 +109,11 @@ export class WriteSession implements TxnStore, StoreRevisions {
   get events(): readonly Event[] {
     if (this.#earlyDeletes === 0) return this.#events;
     return this.#eventRows.flatMap(({ key, value }) => decodeEventRow(key, value));
+  }
+
+  /** For each of `events`: the row of `latest` that it superseded. Empty after a large deletion. */
+  get supersededRows(): readonly (Uint8Array | undefined)[] {
+    return this.#earlyDeletes === 0 ? this.#supersededRows : [];
   }
 
   get counts(): ChangeCounts {
@@ -213,7 +220,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const growth = this.#overlay.flush(batch);
     if (this.#earlyDeletes === 0) return growth + this.#recorder.flush(batch);
     const put = (column: "event", key: Uint8Array, value: Uint8Array): void => {
-      this.#eventRows.push({ key, value });
+      this.#eventRows.push({ key: copyOf(key), value: copyOf(value) });
       batch.put(column, key, value);
     };
     return growth + this.#recorder.flush({ put });
@@ -256,6 +263,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
       historyBytes: entry.historyBytes,
     };
     this.#events.push(event);
+    this.#supersededRows.push(entry.supersededRow);
     this.#recorder.append(event, entry);
     this.#changes += 1;
   }

@@ -17,7 +17,12 @@ export class AppliedBatch implements ApplyResult {
   readonly #session: WriteSession;
 
   constructor(
-    { outcomes, leases, effectHashes, membership }: Omit<ApplyResult, "events" | "counts" | "changed">,
+    {
+      outcomes,
+      leases,
+      effectHashes,
+      membership,
+    }: Omit<ApplyResult, "events" | "supersededRows" | "counts" | "changed">,
     session: WriteSession,
   ) {
     this.outcomes = outcomes;
@@ -30,6 +35,10 @@ export class AppliedBatch implements ApplyResult {
 
   get changed(): ApplyResult["changed"] {
     return this.#session.changedRows;
+  }
+
+  get supersededRows(): ApplyResult["supersededRows"] {
+    return this.#session.supersededRows;
   }
 
   get events(): readonly Event[] {

@@ -13,7 +13,7 @@
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The highest version that this build can apply. */
-export const CLUSTER_VERSION_MAX = 7;
+export const CLUSTER_VERSION_MAX = 8;
 
 /** A member works only beside builds that can apply at least this version. Stored data may have any version. */
 export const PEER_VERSION_MIN = 6;
@@ -43,6 +43,8 @@ export const SINCE = {
   logInTwoColumns: 6,
   /** The key of tokens can be set while authentication is on. */
   tokenKey: 7,
+  /** Small values of updated keys are only in their event rows, too: state format 4. */
+  updatesInEvents: 8,
 } as const;
 
 /**

@@ -1,4 +1,4 @@
-import { assertNever, crc32, writeUint64 } from "@quorate/base";
+import { assertNever, crc32, ScratchMemory, writeUint64 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { CommandOutcome, StateError } from "./types";
 
@@ -21,6 +21,7 @@ export interface EntryEffects {
 }
 
 const HEADER_BYTES = 24;
+const FRAMES = new ScratchMemory();
 
 /**
  * The effect hash after an entry, computed from the hash before it. Members with different hashes at the same index have diverged.
@@ -28,7 +29,7 @@ const HEADER_BYTES = 24;
  */
 export function chainEffects(before: number, effects: EntryEffects): number {
   const { outcomes } = effects;
-  const frame = new Uint8Array(HEADER_BYTES + outcomes.length);
+  const frame = FRAMES.take(HEADER_BYTES + outcomes.length);
   writeUint64(frame, 0, effects.index);
   writeUint64(frame, 8, effects.revision);
   writeUint64(frame, 16, effects.compactRevision + 1);

@@ -21,8 +21,8 @@ const habits = fc.record({
   batch: fc.integer({ min: 1, max: 5 }),
   compaction: fc.constantFrom(0, 1, 3, 1000),
   eventRowBytesMax: fc.constantFrom(1, 60, 1 << 20),
-  /** The entries from which on members write state formats 2 and 3. */
-  upgrades: fc.tuple(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 20 })),
+  /** The entries from which on members write state formats 2 to 4. */
+  upgrades: fc.array(fc.integer({ min: 0, max: 20 }), { minLength: 3, maxLength: 3 }),
 });
 type Habits = typeof habits extends fc.Arbitrary<infer T> ? T : never;
 
@@ -61,7 +61,7 @@ describe("HashKV", () => {
   it("covers the state at its beginning, also if the store changes before it ends", () => {
     const steps = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 });
     fc.assert(
-      fc.property(logs, logs, steps, fc.constantFrom(2, 3), (before, after, works, format) => {
+      fc.property(logs, logs, steps, fc.constantFrom(2, 3, 4), (before, after, works, format) => {
         const state = new StateFixture();
         state.upgrade(format, 1);
         const apply = (log: typeof before): void => {

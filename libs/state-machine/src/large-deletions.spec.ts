@@ -75,7 +75,7 @@ function resultOf(earlyWritesAfter: number, format: number, commands: readonly C
 describe("a deletion that writes its rows at once", () => {
   for (const [deletion, first] of DELETIONS)
     it.each(LATER)(`gives the same result as any other: ${deletion}, then %s`, (_later, second) => {
-      for (const format of [2, 3]) {
+      for (const format of [2, 3, 4]) {
         const expected = resultOf(1000, format, [first, second]);
         for (const after of [0, 1, 3]) expect(resultOf(after, format, [first, second])).toEqual(expected);
       }

@@ -169,6 +169,7 @@ const CHANGE_BYTES = 25;
 
 /** Lease changes in the form that the effect hash covers. It doesn't depend on batches. */
 export function encodeLeaseChanges(changes: readonly LeaseChange[]): Uint8Array {
+  if (changes.length === 0) return EMPTY_BYTES;
   const bytes = new Uint8Array(changes.length * CHANGE_BYTES);
   for (const [at, change] of changes.entries()) {
     const offset = at * CHANGE_BYTES;

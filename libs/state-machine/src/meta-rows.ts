@@ -4,6 +4,7 @@ import {
   maxOf,
   readUint32,
   readUint64,
+  ScratchMemory,
   utf8,
   writeUint32,
   writeUint64,
@@ -15,6 +16,7 @@ import {
   NO_COMPACTION,
   type CompactionProgress,
   type Revision,
+  UPDATES_IN_EVENTS,
   type ValueLayout,
 } from "@quorate/mvcc";
 import { assertKnownFormat, CLUSTER_VERSION_FIRST, SINCE } from "./cluster-version";
@@ -44,17 +46,24 @@ export const STATE_FORMATS: StateFormats = new Map([
   [1, CLUSTER_VERSION_FIRST],
   [2, SINCE.separateValues],
   [3, SINCE.valuesInEvents],
+  [4, SINCE.updatesInEvents],
 ]);
 
 /**
  * Where a store of this format keeps the values that are written from now on.
  *
- * @param inlineBytesMax For tests, because their values are small.
+ * @param inlineBytesMax For tests, because their values are small. From format 4 on, first versions may be twice as long.
  */
 export function valueLayoutOf(format: number, inlineBytesMax?: number): ValueLayout {
   if (format === 1) return ALL_VALUES_INLINE;
-  const layout = format === 2 ? LARGE_VALUES_IN_HISTORY : LARGE_VALUES_IN_EVENTS;
-  return { ...layout, ...(inlineBytesMax !== undefined && { inlineBytesMax }) };
+  const layout =
+    format === 2 ? LARGE_VALUES_IN_HISTORY : format === 3 ? LARGE_VALUES_IN_EVENTS : UPDATES_IN_EVENTS;
+  if (inlineBytesMax === undefined) return layout;
+  return {
+    ...layout,
+    inlineBytesMax: format > 3 ? 2 * inlineBytesMax : inlineBytesMax,
+    updatedInlineBytesMax: inlineBytesMax,
+  };
 }
 
 /** The newest format that this build reads. */
@@ -67,6 +76,8 @@ const SIZE = utf8("size");
 const SIZE_BYTES = 8;
 const APPLIED_BYTES = 36;
 const COMPACTION_HEADER_BYTES = 20;
+/** For the rows that each batch has. A batch copies them at once. */
+const ROWS = new ScratchMemory();
 
 /** The position of an empty store. */
 const FRESH: AppliedPosition = {
@@ -79,8 +90,9 @@ const FRESH: AppliedPosition = {
 
 /** The format in which members write under a cluster version. Until that version rises, the previous build can read the store. */
 export function stateFormatAt(clusterVersion: number, formats = STATE_FORMATS): number {
-  const written = [...formats].filter(([, since]) => clusterVersion >= since);
-  return maxOf(written.map(([format]) => format));
+  let newest = 0;
+  for (const [format, since] of formats) if (clusterVersion >= since) newest = Math.max(newest, format);
+  return newest;
 }
 
 /**
@@ -120,7 +132,7 @@ export function compactRevisionBytes(applied: Uint8Array): Uint8Array {
 }
 
 export function storePosition(batch: StateBatch, position: AppliedPosition): void {
-  const row = new Uint8Array(APPLIED_BYTES);
+  const row = ROWS.take(APPLIED_BYTES);
   writeUint64(row, 0, position.index);
   writeUint64(row, 8, position.term);
   writeUint64(row, 16, position.revision);
@@ -139,7 +151,7 @@ export function loadStoredBytes(view: StateView): number | undefined {
 
 export function storeStoredBytes(batch: StateBatch, bytes: number): void {
   invariant(bytes >= 0, "a store is never smaller than empty", { bytes });
-  const row = new Uint8Array(SIZE_BYTES);
+  const row = ROWS.take(SIZE_BYTES);
   writeUint64(row, 0, bytes);
   batch.put("meta", SIZE, row);
 }

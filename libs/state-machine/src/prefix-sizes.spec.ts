@@ -88,7 +88,7 @@ describe("the sizes of a prefix", () => {
     expect(lineOf(measure(fixture, "k").total)).toBe("k 3000 3315000");
   });
 
-  it.each([1, 2, 3])("follow every change in state format %d", (format) => {
+  it.each([1, 2, 3, 4])("follow every change in state format %d", (format) => {
     fc.assert(
       fc.property(logs, (log) => {
         const fixture = new StateFixture({ earlyWritesAfter: 1 });

@@ -167,7 +167,7 @@ const steps = [
     .map((command) => new Read(command)),
   fc.constant(new ApplyBatch([ALL_CLEAR])),
   fc.boolean().map((isOld) => new Restart(isOld)),
-  fc.constantFrom(2, 3).map((format) => new Upgrade(format)),
+  fc.constantFrom(2, 3, 4).map((format) => new Upgrade(format)),
   fc.integer({ min: 1, max: 6 }).map((budget) => new CompactStep(budget)),
 ];
 
@@ -200,7 +200,7 @@ describe("StateMachine", () => {
       fc.property(
         logs,
         fc.nat({ max: 30 }),
-        fc.constantFrom(1, 2, 3),
+        fc.constantFrom(1, 2, 3, 4),
         earlyWrites,
         (log, rows, format, earlyWritesAfter) => {
           const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
@@ -231,7 +231,7 @@ describe("StateMachine", () => {
       fc.property(
         logs,
         splits,
-        fc.constantFrom(1, 2, 3),
+        fc.constantFrom(1, 2, 3, 4),
         earlyWrites,
         (log, sizes, format, earlyWritesAfter) => {
           const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());

@@ -69,6 +69,7 @@ describe("StateMachine", () => {
       counts: { puts: 0, deletes: 0 },
       leases: [],
       effectHashes: [],
+      supersededRows: [],
     });
     expect(state.machine.position).toBe(position);
     const { outcomes, events } = state.apply([first, { index: 2, term: 3, commands: [put("b")] }]);

@@ -12,7 +12,6 @@ import {
   CountedView,
   EVENT_ROW_BYTES,
   EventRecorder,
-  LARGE_VALUES_IN_EVENTS,
   isDeletionTooLarge,
   isReadOnlyTxn,
   isTxnTooLarge,
@@ -38,6 +37,7 @@ import {
   type Revision,
   type TxnRequest,
   type TxnStore,
+  UPDATES_IN_EVENTS,
   ValueCache,
   type ValueLayout,
   type PrefixSizes,
@@ -49,7 +49,7 @@ import { AppliedBatch } from "./applied-batch";
 import { Auth } from "./auth-row";
 import { CLUSTER_VERSION_MAX, SINCE } from "./cluster-version";
 import { refusalOfCommand, refusalOfRead, type CallerAccess } from "./command-access";
-import { chainEffects, type EntryEffects } from "./effect-hash";
+import { chainEffects } from "./effect-hash";
 import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
 import { lastRevisionRefusal } from "./last-revision";
 import { encodeLeaseChanges, LeaseSession } from "./lease-session";
@@ -110,6 +110,7 @@ export interface StateMachineOptions {
 
 const NOTHING_APPLIED = {
   events: [],
+  supersededRows: [],
   changed: [],
   counts: { puts: 0, deletes: 0 },
   leases: [],
@@ -147,6 +148,7 @@ export class StateMachine {
   readonly #earlyWritesAfter: number;
   /** The format that the store is marked with; `undefined`: none yet. */
   #format: number | undefined;
+  readonly #readableBytes = (): number => this.#storedBytes + this.#recorder.length;
 
   /** @throws {UnsupportedVersionError} A newer build wrote the store, or its cluster is at a newer version. */
   constructor(options: StateMachineOptions, dependencies: StateMachineDependencies) {
@@ -223,6 +225,16 @@ export class StateMachine {
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
     const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, first).map(() => []);
     const effectHashes: number[] = [];
+    const store: CommandStore = {
+      session,
+      leases,
+      membership,
+      alarms: this.#alarms,
+      auth: this.#auth,
+      storedBytes: this.#readableBytes,
+      entry: entries[first]!,
+      isAnswered: true,
+    };
     let position = this.#position;
     let prefetchedTo = first;
     for (let at = first; at < entries.length; at += 1) {
@@ -241,20 +253,16 @@ export class StateMachine {
       const alarmsFrom = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
       session.layout = this.#valueLayout(membership.membership);
-      const storedBytes = (): number => this.#storedBytes + this.#recorder.length;
-      const store = {
-        session,
-        leases,
-        membership,
-        entry,
-        alarms: this.#alarms,
-        auth: this.#auth,
-        storedBytes,
-        isAnswered: answered?.has(entry.index) ?? true,
-      };
+      store.entry = entry;
+      store.isAnswered = answered?.has(entry.index) ?? true;
       const entryOutcomes = entry.commands.map((command) => run(store, command));
       outcomes.push(entryOutcomes);
-      position = positionAfter(position, entry, session, {
+      const { index, term } = entry;
+      const { revision, compactRevision } = session;
+      const effectHash = chainEffects(position.effectHash, {
+        index,
+        revision,
+        compactRevision,
         outcomes: entryOutcomes,
         events: this.#recorder.encoded(eventsFrom),
         leases: encodeLeaseChanges(leases.changes.slice(leasesFrom)),
@@ -262,7 +270,8 @@ export class StateMachine {
         membership: membership.takeEffects(),
         auth: this.#auth.encodedSince(authBefore),
       });
-      effectHashes.push(position.effectHash);
+      position = { index, term, revision, compactRevision, effectHash };
+      effectHashes.push(effectHash);
       const { rows, bytes } = session.cost;
       if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) break;
     }
@@ -391,7 +400,7 @@ export class StateMachine {
     if (this.#compaction.done >= compactRevision) return false;
     const step = compactEvents(this.#view, batch, this.#compaction, compactRevision, {
       budget,
-      inlineBytesMax: this.#inlineBytesMax ?? LARGE_VALUES_IN_EVENTS.inlineBytesMax,
+      inlineBytesMax: this.#inlineBytesMax ?? UPDATES_IN_EVENTS.updatedInlineBytesMax,
     });
     this.#compaction = step.progress;
     this.#storedBytes -= step.freedBytes;
@@ -478,8 +487,9 @@ interface CommandStore extends LeaseStore {
   readonly membership: MembershipSession;
   /** At least the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
+  entry: CommittedEntry;
   /** Somebody waits for the answer. Whether a command fails must not depend on this. */
-  readonly isAnswered: boolean;
+  isAnswered: boolean;
 }
 
 function unlimited(): RangeBudget {
@@ -585,18 +595,6 @@ function runCompact(session: WriteSession, revision: Revision): CommandOutcome {
 
 function failed(error: StateError): CommandOutcome {
   return { ok: false, error };
-}
-
-function positionAfter(
-  before: AppliedPosition,
-  entry: CommittedEntry,
-  session: WriteSession,
-  effects: Omit<EntryEffects, "index" | "revision" | "compactRevision">,
-): AppliedPosition {
-  const { revision, compactRevision } = session;
-  const place = { index: entry.index, revision, compactRevision };
-  const effectHash = chainEffects(before.effectHash, { ...place, ...effects });
-  return { index: entry.index, term: entry.term, revision, compactRevision, effectHash };
 }
 
 function readOnly(view: ReadView, visibleRevision: Revision): TxnStore {

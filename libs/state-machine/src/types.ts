@@ -193,6 +193,8 @@ export interface ApplyResult {
   readonly outcomes: readonly (readonly CommandOutcome[])[];
   /** All changes of the batch, ordered by (main, sub). Those of a large deletion are decoded at each access. */
   readonly events: readonly Event[];
+  /** See `WriteSession.supersededRows`. */
+  readonly supersededRows: readonly (Uint8Array | undefined)[];
   readonly counts: ChangeCounts;
   /** The keys that have changed, in no particular order. Cheaper than `events`. */
   readonly changed: Iterable<{ readonly key: Uint8Array }>;

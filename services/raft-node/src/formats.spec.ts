@@ -31,12 +31,12 @@ describe("the formats of this build", () => {
   it("are these", () => {
     expect(FORMATS).toEqual({
       log: 2,
-      state: 3,
+      state: 4,
       anchor: 1,
       snapshot: 1,
       peers: 2,
       founding: 1,
-      clusterVersion: 7,
+      clusterVersion: 8,
     });
   });
 });

@@ -59,7 +59,7 @@ describe("a state that is loaded from an etcd store", () => {
         logs,
         fc.nat({ max: 60 }),
         fc.nat({ max: 24 }),
-        fc.constantFrom(1, 3, 5),
+        fc.constantFrom(1, 3, 5, 8),
         (log, done, later, clusterVersion) => {
           const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
           const entries = lists.map((list, at): CommittedEntry => ({

@@ -33,7 +33,7 @@ const backups = fc.array(fc.tuple(fc.integer({ min: 0, max: 12 }), habits), { mi
 /** Values up to this length stay in `latest`. */
 const INLINE_BYTES = 1;
 /** A state format, and the entry from which on members write it: for all, some or none of the values. */
-const upgrades = fc.tuple(fc.constantFrom(2, 3), fc.constantFrom(0, 3, 8, Number.POSITIVE_INFINITY));
+const upgrades = fc.tuple(fc.constantFrom(2, 3, 4), fc.constantFrom(0, 3, 8, Number.POSITIVE_INFINITY));
 type Upgrade = readonly [format: number, from: number];
 
 function member(

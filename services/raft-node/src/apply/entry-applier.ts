@@ -151,14 +151,15 @@ export class EntryApplier {
       before: this.#appliedIndex,
       first,
     });
-    const answered = new Set(all.flatMap((message) => message.answered.map(({ index }) => index)));
+    const answered = new Set<number>();
+    for (const message of all) for (const { index } of message.answered) answered.add(index);
     let decoded: CommittedEntry[] | undefined;
-    for (let rest = all; rest.length > 0;) {
+    for (let rest = all; ;) {
       const { position: before } = state.stateMachine;
       const startedAt = clock.now();
       let result: ApplyResult;
       try {
-        decoded ??= all.flatMap((message) => message.entries.map((entry) => this.#committed(entry)));
+        decoded ??= this.#decode(all);
         result = state.stateMachine.apply(decoded, this.#batch, { costMax: BATCH_COST_MAX, answered });
       } catch (error) {
         if (!isRequestFault(error)) throw error;
@@ -166,13 +167,20 @@ export class EntryApplier {
         state.reload();
         return { error: asError(error), messages: rest };
       }
+      if (result.outcomes.length === decoded.length)
+        return void this.#write({ messages: rest, entries: decoded, result, before }, startedAt);
       const entries = decoded.slice(0, result.outcomes.length);
       const [messages, later] = splitAfter(rest, entries.length);
       this.#write({ messages, entries, result, before }, startedAt);
       decoded = decoded.slice(entries.length);
       rest = later;
     }
-    return undefined;
+  }
+
+  #decode(messages: readonly ApplyMessage[]): CommittedEntry[] {
+    const decoded: CommittedEntry[] = [];
+    for (const { entries } of messages) for (const entry of entries) decoded.push(this.#committed(entry));
+    return decoded;
   }
 
   #write(batch: Applied, startedAt: number): void {
@@ -197,7 +205,8 @@ export class EntryApplier {
   }
 
   #tellVoided(entries: readonly CommittedEntry[]): void {
-    const { index, voided } = this.#decided ?? NOTHING_DECIDED;
+    if (this.#decided === undefined) return;
+    const { index, voided } = this.#decided;
     if (!entries.some((entry) => entry.index === index)) return;
     this.#decided = undefined;
     if (voided.size > 0)

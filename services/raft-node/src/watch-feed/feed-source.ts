@@ -10,7 +10,7 @@ import { changedPrefixes } from "./changed-prefixes";
 import type { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
 
-type AppliedEvents = Pick<ApplyResult, "events" | "counts" | "changed">;
+type AppliedEvents = Pick<ApplyResult, "events" | "supersededRows" | "counts" | "changed">;
 type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;
 
 /**
@@ -62,7 +62,10 @@ export class FeedSource {
     try {
       const { events } = applied;
       if (!fitsFeed(store, events, compactRevision, FEED_BYTES_MAX)) return undefined;
-      return encodeFeedBatch({ ...span, bare: false }, withPreviousOf(store, events, compactRevision));
+      return encodeFeedBatch(
+        { ...span, bare: false },
+        withPreviousOf(store, events, compactRevision, applied.supersededRows),
+      );
     } catch (error) {
       answerFailed(this.dependencies.reports, "a feed batch", error);
       return undefined;

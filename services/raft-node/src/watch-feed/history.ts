@@ -1,5 +1,5 @@
 import { previousKeyValue, previousKeyValues, readEvents, type Event, type Revision } from "@quorate/mvcc";
-import type { AppliedPosition, StateView } from "@quorate/state-machine";
+import type { AppliedPosition, ApplyResult, StateView } from "@quorate/state-machine";
 import {
   encodeHistoryCompacted,
   encodeHistoryEvents,
@@ -80,8 +80,9 @@ export function withPreviousOf(
   view: StateView,
   events: readonly Event[],
   compactRevision: Revision,
+  supersededRows?: ApplyResult["supersededRows"],
 ): FedEvent[] {
-  const previous = previousKeyValues(view, events, compactRevision);
+  const previous = previousKeyValues(view, events, compactRevision, supersededRows);
   return events.map((event, at) => ({ event, prevKv: previous[at] }));
 }
 
