@@ -66,6 +66,8 @@ spec:
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:
+          add:
+            - DAC_OVERRIDE
           drop:
             - ALL
         runAsGroup: 0

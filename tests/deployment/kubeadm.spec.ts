@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { writeFile, chmod, chown } from "node:fs/promises";
 import { join } from "node:path";
 import { testCertificate, testKey } from "@quorate/testing";
 import { parse } from "yaml";
@@ -23,6 +23,7 @@ interface StaticPod {
     readonly containers: readonly [
       {
         readonly command: readonly string[];
+        readonly securityContext: { readonly capabilities: { readonly add?: readonly string[] } };
         readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
       } & Readonly<Record<"startupProbe" | "readinessProbe" | "livenessProbe", Probe>>,
     ];
@@ -51,6 +52,16 @@ const nodeConfiguration = [
   },
   { apiVersion: "kubeadm.k8s.io/v1beta4", kind: "ClusterConfiguration", kubernetesVersion: "v1.34.0" },
 ];
+
+/** As root, gives the folder to another user, as hardened nodes do. @returns The command for Node with the pod's capabilities. */
+async function asInPod(dataDir: string): Promise<readonly string[]> {
+  if (process.getuid?.() !== 0 || findProgram("setpriv") === undefined) return [nodeExecutable];
+  await chown(dataDir, 2379, 2379);
+  await chmod(dataDir, 0o700);
+  const { add = [] } = manifest.spec.containers[0].securityContext.capabilities;
+  const kept = ["-all", ...add.map((name) => `+${name.toLowerCase()}`)].join();
+  return ["setpriv", "--no-new-privs", `--bounding-set=${kept}`, "--inh-caps=-all", nodeExecutable];
+}
 
 describe("the static pod of kubeadm", () => {
   (findProgram("kubeadm") === undefined ? it.skip : it)("is what kubeadm makes of the patch", async () => {
@@ -102,9 +113,10 @@ describe("the static pod of kubeadm", () => {
     const args = flags.map((flag) =>
       replaced.reduce((text, [pattern, value]) => text.replace(pattern, value), flag),
     );
+    const [program, ...launch] = await asInPod(place.path);
     const child = spawn(
-      nodeExecutable,
-      [serviceMain("quorate"), "member", ...args, `--listen-nats-url=nats://127.0.0.1:${nats}`],
+      program!,
+      [...launch, serviceMain("quorate"), "member", ...args, `--listen-nats-url=nats://127.0.0.1:${nats}`],
       { stdio: ["ignore", "pipe", "pipe"] },
     );
     const output = new CapturedOutput(child);

@@ -15,6 +15,8 @@
     runAsGroup: 0
     allowPrivilegeEscalation: false
     capabilities:
+      # Hardened nodes give the data folder to etcd:etcd, with the mode 700.
+      add: [DAC_OVERRIDE]
       drop: [ALL]
 # Time for a member to transfer its leadership and stop its broker.
 - op: add
