@@ -248,7 +248,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     subjects,
     natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((entry) => ({
       ...entry,
-      call: metered(entry.call, meters.ofNats(entry.service, entry.method)),
+      call: metered(entry.call, meters.ofNats(entry.service, entry.method, entry.rpc)),
     })),
     failed,
   );

@@ -159,6 +159,8 @@ export class GatewayMetrics {
         histogram,
         { step },
       );
+    for (const [type, durations] of Object.entries(this.gateway.activity.transactions))
+      durations.showIn(registry, type);
     const senders = Object.entries({ write: proposer, ...readers });
     const samples = (key: "batches" | "calls"): readonly Sample[] =>
       senders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));

@@ -151,6 +151,8 @@ describe("the pages of a gateway", () => {
         `grpc_server_handled_total{${kv},grpc_method="Put",grpc_code="InvalidArgument"} 1`,
         `grpc_server_handled_total{${kv},grpc_method="Range",grpc_code="InvalidArgument"} 1`,
         `grpc_server_handling_seconds_count{${kv},grpc_method="Put"} 2`,
+        'etcd_server_request_duration_seconds_count{success="true",type="Put"} 1',
+        'etcd_server_request_duration_seconds_bucket{success="false",type="Put",le="8.192"} 1',
         'quorate_gateway_batches_total{kind="write"} 1',
         "etcd_debugging_mvcc_current_revision 7",
         "etcd_mvcc_db_total_size_in_bytes 4096",
@@ -159,5 +161,14 @@ describe("the pages of a gateway", () => {
         "etcd_server_health_success 1",
       ]),
     );
+  });
+
+  it("times a transaction that only reads apart from one that writes", async () => {
+    const range = '{"success":[{"request_range":{"key":"aw=="}}]}';
+    for (const body of [range, range, range.replace("request_range", "request_put")])
+      await api.post("/v3/kv/txn", body);
+    const { text } = await api.get("/metrics");
+    expect(text).toContain('etcd_server_request_duration_seconds_count{success="true",type="ReadonlyTxn"} 2');
+    expect(text).toContain('etcd_server_request_duration_seconds_count{success="true",type="Txn"} 1');
   });
 });

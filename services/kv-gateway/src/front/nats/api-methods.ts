@@ -15,6 +15,8 @@ export interface NatsMethod {
   readonly call: ApiMethod;
   /** The message names, for JSON. `undefined`: only protobuf is taken, because JSON would only wrap encoded bytes. */
   readonly json: Pick<RpcSchema, "request" | "response"> | undefined;
+  /** The name in gRPC, if there is one. */
+  readonly rpc?: string;
 }
 
 /** NATS only, so no proto file declares it as an operation. */
@@ -46,7 +48,7 @@ export function natsMethods(
       login,
       audit,
     );
-    return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name) }];
+    return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name), rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
     const audited = audit?.method(batchOperation(kind), kv.methodOf(kind)) ?? kv.methodOf(kind);

@@ -18,6 +18,7 @@ import { memberWaitsOf } from "@quorate/wire";
 import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";
 import { NamedTotals, NAMES_MAX } from "./named-totals";
 import { NO_NAME, PREFIX_BYTES_MAX, PrefixNames } from "./prefix-names";
+import { RequestDurations } from "./request-durations";
 import { Tally } from "./tally";
 
 /** etcd's default for `--warning-apply-duration`. */
@@ -44,6 +45,8 @@ class OpenSecond {
 export class ActivityMeter implements CallListener {
   /** Seconds from the arrival of a request until it was sent to a member, and from then until its end. */
   readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };
+  /** By etcd's types. */
+  readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals() };
   readonly #prefixes: PrefixNames;
   #open = new OpenSecond(-Infinity);
@@ -79,6 +82,11 @@ export class ActivityMeter implements CallListener {
       second.longestMs = ms;
       if (ms >= SLOW_MS) second.slowest = { ...describe(call, now), at: second.at };
     }
+    if (call.kind === "txn")
+      (call.isWrite ? this.transactions.Txn : this.transactions.ReadonlyTxn).observe(
+        ms / 1000,
+        outcome?.kind === "ok",
+      );
     const { tallies } = second;
     tallies.connections.add(address, writes, bytes).key ??= keyOf(call);
     tallies.hosts.add(this.#hostOf(address), writes, bytes);

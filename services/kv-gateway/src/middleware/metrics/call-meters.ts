@@ -11,6 +11,7 @@ import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
 import type { ApiMethod } from "../../call/api-method";
 import { statusOf } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";
+import { RequestDurations, requestTypeOf } from "./request-durations";
 
 /** The names of go-grpc-prometheus, which etcd's dashboards and alerts use. */
 const RPC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
@@ -19,6 +20,7 @@ const NATS_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: f
 /** The meters of a gateway, one for each method. HTTP/JSON calls count as gRPC calls, because etcd's JSON gateway makes gRPC calls. */
 export class CallMeters {
   readonly #rpcs = new Map<string, CallMeter>();
+  readonly #durations = new Map<string, RequestDurations>();
   readonly #bytes: Pick<MessageCounters, "receivedBytes" | "sentBytes">;
 
   constructor(private readonly dependencies: CallMeterDependencies) {
@@ -39,7 +41,7 @@ export class CallMeters {
   ofRpc(name: string): CallMeter {
     let meter = this.#rpcs.get(name);
     if (meter === undefined) {
-      meter = new CallMeter(RPC_NAMES, labelsOf(name), this.dependencies);
+      meter = new CallMeter(RPC_NAMES, labelsOf(name), this.#dependenciesOf(name));
       this.#rpcs.set(name, meter);
     }
     return meter;
@@ -57,8 +59,20 @@ export class CallMeters {
   }
 
   /** Call it only once for each method: it makes a new meter. */
-  ofNats(service: string, method: string): CallMeter {
-    return new CallMeter(NATS_NAMES, { service, method }, this.dependencies);
+  ofNats(service: string, method: string, rpc = ""): CallMeter {
+    return new CallMeter(NATS_NAMES, { service, method }, this.#dependenciesOf(rpc));
+  }
+
+  /** As in etcd, a type of requests is shown from its first call on. */
+  #dependenciesOf(rpc: string): CallMeterDependencies {
+    const type = requestTypeOf(rpc);
+    if (type === undefined) return this.dependencies;
+    const durations = (): RequestDurations => {
+      if (!this.#durations.has(type))
+        this.#durations.set(type, new RequestDurations().showIn(this.dependencies.registry, type));
+      return this.#durations.get(type)!;
+    };
+    return { ...this.dependencies, durations };
   }
 }
 
@@ -83,6 +97,8 @@ export interface CallMetricNames {
 export interface CallMeterDependencies {
   readonly registry: MetricRegistry;
   readonly clock: Clock;
+  /** Called once, if etcd times this method. */
+  readonly durations?: () => RequestDurations;
 }
 
 /** Counts the calls of one method: how many started, ended with which code, and how long they took. */
@@ -90,6 +106,7 @@ export class CallMeter {
   readonly #started: Counter;
   readonly #seconds: Histogram;
   readonly #handled: Counter[] = [];
+  #durations: RequestDurations | undefined;
 
   constructor(
     private readonly names: CallMetricNames,
@@ -116,7 +133,9 @@ export class CallMeter {
   }
 
   end(startedAt: Instant, code: number): void {
-    this.#seconds.observe((this.dependencies.clock.now() - startedAt) / 1000);
+    const seconds = (this.dependencies.clock.now() - startedAt) / 1000;
+    this.#seconds.observe(seconds);
+    (this.#durations ??= this.dependencies.durations?.())?.observe(seconds, code === GrpcCode.OK);
     this.#handledAs(code).value += 1;
   }
 
