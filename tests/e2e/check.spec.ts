@@ -81,7 +81,7 @@ describe("quorate check", () => {
 
     const other = await findings("member", ...flags(), "--initial-cluster-token", "other");
     expect(of(other.found, "data directory").text).toContain("belongs to a member of the cluster stacked");
-    expect(other.exitCode).toBe(1);
+    expect([of(other.found, "data directory").state, other.exitCode]).toEqual(["warning", 0]);
   }, 120_000);
 
   it("compares certificates with the advertised addresses, and counts the members", async () => {

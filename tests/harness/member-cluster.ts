@@ -121,6 +121,11 @@ export class MemberCluster implements AsyncDisposable {
     return this.plans.find((plan) => plan.name === name)!;
   }
 
+  /** Changes how the member is started from now on. */
+  replan(name: string, changes: Pick<MemberPlan, "flags" | "environment">): void {
+    Object.assign(this.planOf(name), changes);
+  }
+
   /** The cluster's name, as its native clients use it. */
   get name(): string {
     return TOKEN;

@@ -9,7 +9,7 @@ export { applicationLogins, keepOrWriteCredentials, writeNewCredentials } from "
 export { NatsEntrance } from "./entrance/nats-entrance";
 export { reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
-export { dialPeer } from "./peers/dial-peer";
+export { Greetings } from "./peers/greeting";
 export { reasonInFiles, directRoutes } from "./peers/direct-routes";
 export {
   usesGeneratedCertificates,

@@ -65,7 +65,7 @@ export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | 
       (canRemove
         ? `Or start the voters that are down, and then remove it: quorate member remove ${ids[0]}. If none of them can come, `
         : "It can't be removed without a majority. If it will never come, ") +
-      `${survivor} once with --force-new-cluster, and from then on with a new --initial-cluster-token (a raft-node: a new --cluster ` +
+      `${survivor} once with --force-new-cluster (a raft-node also needs a new --cluster ` +
       "and --cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which costs no majority.",
   };
 }

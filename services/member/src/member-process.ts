@@ -19,7 +19,10 @@ import {
 } from "./settings/service-options";
 import { writeMember, type MemberIdentity } from "./folder/member-file";
 import { MemberIdentification } from "./identity/member-identification";
-import type { MemberOptions } from "./options/member-options";
+import type { StartOptions } from "./identity/plan-cluster";
+import { etcdClusterTag } from "./joining/broker-names";
+import { OtherNameError } from "./joining/shared-name";
+import { givenDirectory } from "./folder/member-directory";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
 import type { NatsPorts } from "./broker/nats-port";
 import type { ServiceNotices } from "./status/service-notices";
@@ -48,7 +51,7 @@ export class MemberProcess {
   readonly #identification: MemberIdentification;
 
   constructor(
-    private readonly options: MemberOptions,
+    private readonly options: StartOptions,
     private readonly dependencies: MemberProcessDependencies,
   ) {
     this.#logger = dependencies.logger;
@@ -60,11 +63,17 @@ export class MemberProcess {
    * Starts the broker, and finds out which member this is. Waits for the other founders of a new cluster.
    *
    * @returns The raft-node with the services for clients. It ends the process when the member ends.
+   * @throws {OtherNameError} Everything is stopped again.
    */
   async start(): Promise<NodeProcess> {
     const stored = this.#identification.stored();
     if (this.options.natsUrl === undefined) this.#broker = await this.#startBroker(stored);
-    const identity = await this.#identification.identify(stored);
+    const identity = await this.#identification.identify(stored).catch(async (error: unknown) => {
+      if (!(error instanceof OtherNameError)) throw error;
+      await this.#identification[Symbol.asyncDispose]();
+      await this.#broker?.stop();
+      throw error;
+    });
     return this.#createNode(identity);
   }
 
@@ -78,9 +87,12 @@ export class MemberProcess {
       });
     for (const { text, url, remedy } of natsWeaknesses(this.options))
       this.#logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
+    const isForced = this.options.forcedClusterId !== undefined;
+    const isOfEtcd = settings.dataDir !== givenDirectory(this.options);
     const broker = await startMemberBroker(this.options, {
       settings,
-      peers: stored?.peers ?? [],
+      peers: isForced ? [] : (stored?.peers ?? []),
+      tag: stored !== undefined && isOfEtcd && !isForced ? etcdClusterTag(stored.clusterId) : "",
       // A direct connection has no certificate. Its secret came through the brokers.
       revoked: () => this.#direct?.renew(),
       logger: this.#logger,
@@ -105,7 +117,8 @@ export class MemberProcess {
     this.#direct = direct;
     const shortWay: ShortWay = { join: (link) => exchange.join(direct?.join(link) ?? link) };
     const failed = (error: BrokerDeniedError): void => member.denied(error);
-    const member: NodeProcess = new NodeProcess(nodeOptionsOf(this.options, this.#settings, identity), {
+    const options = { ...this.options, forceNewCluster: this.options.forcedClusterId !== undefined };
+    const member: NodeProcess = new NodeProcess(nodeOptionsOf(options, this.#settings, identity), {
       logger,
       tracing,
       shortWay,

@@ -7,11 +7,13 @@ import {
   type Logger,
   explained,
 } from "@quorate/service";
-import { EXIT, startExitCode } from "@quorate/raft-node";
+import { EXIT, startExitCode, type NodeProcess } from "@quorate/raft-node";
 import { givenDirectory } from "./folder/member-directory";
 import { settleFolder } from "./takeover/settle-folder";
-import { parseMemberOptions } from "./options/member-options";
-import { MemberProcess } from "./member-process";
+import { parseMemberOptions, type MemberOptions } from "./options/member-options";
+import { MemberProcess, type MemberProcessDependencies } from "./member-process";
+import { named, planCluster } from "./identity/plan-cluster";
+import { OtherNameError } from "./joining/shared-name";
 import { NatsPorts } from "./broker/nats-port";
 import { checkOwnAddresses } from "./check/addresses";
 import { ServiceNotices } from "./status/service-notices";
@@ -21,7 +23,12 @@ import { StoredMemberError } from "./folder/member-file";
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
   let given = optionsOfProcess(() => parseMemberOptions(argv, env));
-  const { name, logLevel, logOutputs, logFormat } = given.options;
+  const {
+    name,
+    logLevel,
+    logOutputs,
+    logFormat = given.options.logger === "zap" ? "json" : undefined,
+  } = given.options;
   const pretty = logFormat === undefined ? undefined : logFormat === "console";
   const logger = createLogger({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
   dieOfStopSignal();
@@ -41,13 +48,32 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
         ? { ...given.options, ...(await natsPorts.choose(given.options, given.choosesNatsPort)) }
         : given.options;
     await checkOwnAddresses(options);
-    const node = await new MemberProcess(options, { logger, notices, natsPorts }).start();
+    const node = await startMember(options, { logger, notices, natsPorts });
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
     unwatch();
     await node.run();
   } catch (error) {
     refuse(error);
+  }
+}
+
+async function startMember(
+  options: MemberOptions,
+  dependencies: MemberProcessDependencies,
+): Promise<NodeProcess> {
+  const { logger } = dependencies;
+  let plan = await planCluster(options, logger);
+  for (;;) {
+    try {
+      return await new MemberProcess({ ...options, ...plan }, dependencies).start();
+    } catch (error) {
+      if (!(error instanceof OtherNameError)) throw error;
+      logger.info("the members have different tokens, so this one takes the name of another", {
+        cluster: error.cluster,
+      });
+      plan = { ...named(error.cluster), hasYielded: error.hasYielded };
+    }
   }
 }
 

@@ -44,6 +44,8 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
    * `startup/force-new-cluster/`.
    */
   readonly forceNewCluster: boolean;
+  /** It is part of `quorate member`. That keeps former members away, and ignores a `--force-new-cluster` that was left in place. */
+  readonly isInMember?: boolean;
   /** The entry whose failing requests the operator voids. See `apply/`. */
   readonly voidEntry?: number | undefined;
   readonly clientUrls: readonly string[];

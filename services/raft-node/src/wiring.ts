@@ -216,7 +216,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     })),
     version: QUORATE_VERSION,
     unsafeOptions: [
-      ...(options.forceNewCluster ? ["--force-new-cluster"] : []),
+      ...(options.forceNewCluster && options.isInMember !== true ? ["--force-new-cluster"] : []),
       ...(options.voidEntry === undefined ? [] : [`--void-entry ${options.voidEntry}`]),
     ],
     clusterVersionMax: CLUSTER_VERSION_MAX,

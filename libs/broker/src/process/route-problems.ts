@@ -1,5 +1,8 @@
 /** What a broker says when the other side of a route speaks HTTP. Routes have no login, so that is what "authentication" means there. */
 const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
+const OTHER_CLUSTER = /cluster name "(.*)" does not match "(.*)"/;
+/** Follows the line that names both clusters. */
+const CONFLICT = /cluster name from remote server conflicts|Cluster Name Conflict/;
 const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
 /** The parts of a line that differ between two attempts. */
 const ATTEMPT = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
@@ -17,6 +20,7 @@ export class RouteProblems {
 
   /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
   judge(line: string, now: number): RouteProblem | undefined {
+    if (CONFLICT.test(line)) return { level: "debug", text: line };
     const problem = problemIn(line);
     if (problem === undefined) return undefined;
     if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < REPEAT_MS)
@@ -30,5 +34,11 @@ export class RouteProblems {
 function problemIn(line: string): RouteProblem | undefined {
   if (SPEAKS_HTTP.test(line))
     return { level: "info", text: "a peer speaks HTTP, as etcd does. It is reached once it runs as Quorate" };
+  const names = OTHER_CLUSTER.exec(line)?.slice(1).sort().join(" and ");
+  if (names !== undefined)
+    return {
+      level: "warn",
+      text: `a peer is kept out, because the clusters differ: ${names}. --force-new-cluster adds the new id to a name`,
+    };
   return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT, "") } : undefined;
 }

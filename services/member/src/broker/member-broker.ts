@@ -15,6 +15,7 @@ import {
   NatsEntrance,
 } from "@quorate/broker";
 import { writeBrokerConfig } from "../folder/broker-files";
+import type { StartOptions } from "../identity/plan-cluster";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
@@ -27,6 +28,8 @@ export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
+  /** Added to the broker's own name, which other members see before they connect. */
+  readonly tag: string;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
   readonly revoked: () => void;
@@ -34,7 +37,7 @@ export interface MemberBrokerDependencies {
 
 /** Starts this member's own broker. */
 export async function startMemberBroker(
-  options: MemberOptions,
+  options: StartOptions,
   dependencies: MemberBrokerDependencies,
 ): Promise<MemberBroker> {
   const { settings, logger } = dependencies;
@@ -48,11 +51,12 @@ export async function startMemberBroker(
   const config = writeBrokerConfig(
     settings.dataDir,
     {
-      name: options.name,
+      name: options.name + dependencies.tag,
+      cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
       advertisedUrl: entrance?.advertisedUrl,
       entranceUrl: options.natsEntranceUrl,
-      routes: { cluster: options.cluster, ...routes.plan },
+      routes: { cluster: options.brokerCluster, ...routes.plan },
     },
     { natsClients: options.natsClients, anonymousPassword: entrance?.password },
   );

@@ -68,11 +68,13 @@ export class PeerKeeper implements Disposable {
   }
 }
 
-/** `member update` takes any text, and a broker doesn't start with a route that it can't parse. */
 function usableUrls(members: readonly Pick<NodeMember, "peerUrls">[]): string[] {
-  const isAddress = (url: string): boolean =>
-    /^https?:\/\/[\w.:[\]-]+:\d+\/?$/.test(url) && URL.canParse(url);
-  return members
-    .flatMap(({ peerUrls }) => peerUrls)
-    .filter((url) => isAddress(url) || socketPathOf(url) !== undefined);
+  return members.flatMap(({ peerUrls }) => peerUrls).filter(isUsableUrl);
+}
+
+/** `member update` takes any text, and a broker doesn't start with a route that it can't parse. */
+export function isUsableUrl(url: string): boolean {
+  return (
+    (/^https?:\/\/[\w.:[\]-]+:\d+\/?$/.test(url) && URL.canParse(url)) || socketPathOf(url) !== undefined
+  );
 }

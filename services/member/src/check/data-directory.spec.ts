@@ -43,11 +43,14 @@ describe("checkDataDirectory", () => {
     expect(checkDataDirectory(data)[0]?.text).toContain("is that of m1, which has run");
   });
 
-  it("refuses the directory of another member or another cluster", async () => {
+  it("refuses the directory of another member, and warns of another token", async () => {
     await isOf("m2", "c");
     expect(errors()).toContain("belongs to the member m2");
     await isOf("m1", "other");
-    expect(errors()).toContain("belongs to a member of the cluster other");
+    expect(checkDataDirectory(data)[0]).toMatchObject({
+      state: "warning",
+      text: expect.stringContaining("belongs to a member of the cluster other") as string,
+    });
   });
 
   it("refuses a fenced member, and a damaged identity", () => {

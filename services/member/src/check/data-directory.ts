@@ -72,13 +72,6 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
     const stored = readMember(dir);
     if (stored === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
     const { name, cluster, hasRun } = stored;
-    if (cluster !== member.cluster)
-      return [
-        failure(SUBJECT, {
-          text: `${dir} belongs to a member of the cluster ${cluster}, and --initial-cluster-token is ${member.cluster}`,
-          remedy: "Correct the token, or use another --data-dir.",
-        }),
-      ];
     if (name !== member.name)
       return [
         failure(SUBJECT, {
@@ -89,7 +82,10 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
     const end = hasRun ? anchorOf(nodeDir)?.last : undefined;
     // An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index.
     const logEnd = end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
-    return [ok(SUBJECT, `${dir} is that of ${name}${hasRun ? ", which has run" : ""}${logEnd}`)];
+    const own = ok(SUBJECT, `${dir} is that of ${name}${hasRun ? ", which has run" : ""}${logEnd}`);
+    if (cluster === member.cluster) return [own];
+    const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
+    return [warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }), own];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/operating/disasters.md." })];
   }

@@ -41,7 +41,7 @@ describe("checkPeers", () => {
   it("expects no other member in a new cluster, and all others once one runs", async () => {
     const running = await addressOf(createServer((socket) => socket.write("INFO {}\r\n")));
     const found = (urls: readonly string[]): ReturnType<typeof checkPeers> =>
-      checkPeers({ urls, options: OPTIONS });
+      checkPeers({ urls, options: { listenPeerUrls: [ABSENT] } });
     expect(await found([ABSENT, ABSENT])).toMatchObject([{ state: "ok" }]);
     expect(await found([`http://${running}`, ABSENT])).toMatchObject([{ state: "ok" }, { state: "warning" }]);
     expect(await found([])).toEqual([]);

@@ -1,7 +1,6 @@
-import { startTimer } from "@quorate/base";
-import { isEncryptedUrl, TlsFilesError } from "@quorate/service";
-import type { TlsDialer } from "@quorate/tls";
-import { dialPeer, reasonInFiles, reasonForRelay, type PeerOptions, peerDialerOf } from "@quorate/broker";
+import { messageOf } from "@quorate/base";
+import { TlsFilesError } from "@quorate/service";
+import { Greetings, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
 import { filesFinding, ok, warning, type Finding, ANSWER_MS } from "./finding";
 
 export interface PlannedPeers {
@@ -28,15 +27,16 @@ const ABSENT = new Set([
  * other.
  */
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
-  let tls: TlsDialer | undefined;
+  let greetings: Greetings;
   try {
     if (reasonForRelay(options, urls) === undefined) reasonInFiles(options);
-    if (urls.some(isEncryptedUrl)) tls = peerDialerOf(options);
+    greetings = new Greetings(options, urls);
   } catch (error) {
     if (error instanceof TlsFilesError) return [filesFinding(error)];
     throw error;
   }
-  const problems = await Promise.all(urls.map((url) => problemOf(url, tls)));
+  const found = await Promise.all(urls.map((url) => greetings.of(url, ANSWER_MS)));
+  const problems = found.map((greeting) => ("server" in greeting ? undefined : greeting));
   const isAbsent = (problem: NodeJS.ErrnoException | undefined): boolean => ABSENT.has(problem?.code ?? "");
   if (urls.length > 0 && problems.every(isAbsent))
     return [
@@ -47,31 +47,12 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
     if (problem === undefined) return ok(SUBJECT, `${url} answers`);
     if (isAbsent(problem))
       return warning(SUBJECT, {
-        text: `${url}: no answer (${problem.message}), while others answer`,
+        text: `${url}: no answer (${messageOf(problem)}), while others answer`,
         remedy: "Check that this member runs, and that no firewall blocks the connection.",
       });
     return warning(SUBJECT, {
-      text: `${url}: it answers, but can't be used (${problem.message})`,
+      text: `${url}: it answers, but can't be used (${messageOf(problem)})`,
       remedy: "Compare the peer URLs, certificates and CAs of both members.",
     });
-  });
-}
-
-/** Waits for the first words of the member's broker. */
-function problemOf(url: string, tls: TlsDialer | undefined): Promise<NodeJS.ErrnoException | undefined> {
-  return new Promise((resolve) => {
-    const end = (problem?: Error): void => {
-      timer.cancel();
-      socket.destroy();
-      resolve(problem);
-    };
-    const socket = dialPeer(url, tls, () => undefined);
-    const timer = startTimer(ANSWER_MS, () =>
-      end(Object.assign(new Error("no answer in time"), { code: "ETIMEDOUT" })),
-    );
-    socket.on("error", end).once("close", () => end(new Error("it closed the connection")));
-    socket.once("data", (words: Buffer) =>
-      end(words.toString("latin1").startsWith("INFO ") ? undefined : new Error("it is no NATS server")),
-    );
   });
 }

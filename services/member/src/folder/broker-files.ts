@@ -42,7 +42,7 @@ export interface ApplicationAccess {
  */
 export function writeBrokerConfig(
   dataDir: string,
-  plan: BrokerPlan & { readonly routes: RoutesPlan },
+  plan: BrokerPlan & { readonly cluster?: string; readonly routes: RoutesPlan },
   { natsClients, anonymousPassword }: ApplicationAccess = {},
 ): string {
   const applications = natsClients === undefined ? [] : applicationLogins(natsClients);
@@ -53,7 +53,7 @@ export function writeBrokerConfig(
     publicKey: writeNewCredentials(join(folder, `${login.name}.nkey`)),
   }));
   const users: BrokerUsers = {
-    cluster: parseClusterName(plan.routes.cluster),
+    cluster: parseClusterName(plan.cluster ?? plan.routes.cluster),
     logins: [...logins, ...applications],
     allowsAnonymous: natsClients === undefined && anonymousPassword !== undefined,
     anonymousPassword,

@@ -9,7 +9,7 @@ export interface MemberIdentity {
   readonly name: string;
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** Name of the cluster: its `--initial-cluster-token`. */
+  /** Name of the cluster: its founders' `--initial-cluster-token`. */
   readonly cluster: string;
   /** Decides how the first start creates the data. */
   readonly origin: "founder" | "joined";
@@ -17,6 +17,11 @@ export interface MemberIdentity {
   readonly hasRun: boolean;
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
+  /**
+   * The last start had `--force-new-cluster`, with this token. `clusterId`, in hex, is the member's own once the flag has done its work.
+   * `null`: it had no such flag. Earlier builds don't note it.
+   */
+  readonly forced?: { readonly clusterId: string; readonly token: string | undefined } | null;
 }
 
 export const MEMBER_FILE = "member.json";

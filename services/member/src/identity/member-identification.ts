@@ -1,4 +1,5 @@
-import { pause, systemClock } from "@quorate/base";
+import { Greetings } from "@quorate/broker";
+import { pause, systemClock, hexId } from "@quorate/base";
 import { Founders, hasBegun, prepareFounding, writeFoundingRecord } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
@@ -12,10 +13,11 @@ import { tryToMark } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { clusterViewOf } from "../joining/cluster-view";
 import { readMember, writeMember, type MemberIdentity, StoredMemberError } from "../folder/member-file";
-import { foundedClusterId, founderId } from "../folder/member-ids";
+import { isUsableUrl } from "../broker/peer-keeper";
+import { SharedName } from "../joining/shared-name";
 import { advertisedPeerUrls } from "../options/founder-check";
-import type { MemberOptions } from "../options/member-options";
 import type { MemberSettings } from "../settings/service-options";
+import type { StartOptions } from "./plan-cluster";
 
 /**
  * Time that the only founder waits for other brokers to connect, in milliseconds since its start. Members that were added later
@@ -36,7 +38,7 @@ export class MemberIdentification implements AsyncDisposable {
   #etcd: EtcdFolder | undefined;
 
   constructor(
-    private readonly options: MemberOptions,
+    private readonly options: StartOptions,
     private readonly settings: MemberSettings,
     private readonly logger: Logger,
   ) {
@@ -61,18 +63,24 @@ export class MemberIdentification implements AsyncDisposable {
 
   /** Returns the stored identity. At the first start, the cluster or the other founders determine it. */
   async identify(stored: MemberIdentity | undefined): Promise<MemberIdentity> {
-    const { name, cluster, forceNewCluster } = this.options;
+    const { name, cluster } = this.options;
     const { dataDir, nodeDir } = this.settings;
-    if (stored !== undefined && (stored.hasRun || hasBegun(nodeDir))) {
-      if (!forceNewCluster) return stored;
-      const clusterId = foundedClusterId([stored.memberId, founderId([cluster], cluster)]);
-      return { ...stored, clusterId, cluster };
-    }
-    if (this.#etcd !== undefined) return this.#takeOver(this.#etcd, stored!);
+    if (stored !== undefined && (stored.hasRun || hasBegun(nodeDir))) return this.#forcedOrNot(stored);
+    if (this.#etcd !== undefined) return this.#forcedOrNot(await this.#takeOver(this.#etcd, stored!));
     const { agreement: _, ...admission } = await this.#admit();
-    const identity = { name, cluster, hasRun: false, peers: [], ...admission };
+    const identity = await this.#forcedOrNot({ name, cluster, hasRun: false, peers: [], ...admission });
     await writeMember(dataDir, identity);
     return identity;
+  }
+
+  /** Notes whether this start has `--force-new-cluster`. A new id is on disk before the raft-node writes it into the log. */
+  async #forcedOrNot(identity: MemberIdentity): Promise<MemberIdentity> {
+    const { cluster, givenCluster: token, forceNewCluster, forcedClusterId } = this.options;
+    if (!forceNewCluster) return { ...identity, forced: null };
+    const noted = { ...identity, forced: { clusterId: hexId(forcedClusterId ?? identity.clusterId), token } };
+    if (forcedClusterId === undefined) return noted;
+    await writeMember(this.settings.dataDir, noted);
+    return { ...noted, cluster, clusterId: forcedClusterId, peers: [] };
   }
 
   /** Reads the data of etcd if this member has none of its own. @returns `undefined` if there are none to take over. */
@@ -93,9 +101,17 @@ export class MemberIdentification implements AsyncDisposable {
   async #takeOver(folder: EtcdFolder, given: MemberIdentity): Promise<MemberIdentity> {
     const { name, cluster, electionTimeout: electionTimeoutMs } = this.options;
     const { dataDir, nodeDir } = this.settings;
+    const { forcedClusterId, natsUrl, hasYielded = false } = this.options;
+    const isAlone = forcedClusterId !== undefined;
+    const peerUrls = isAlone || natsUrl !== undefined ? [] : given.peers.filter(isUsableUrl);
+    using sharedName = new SharedName(
+      { cluster, clusterId: folder.clusterId, peerUrls, hasYielded },
+      { greetings: new Greetings(this.options, peerUrls), clock: systemClock },
+    );
     const takeover = new Takeover(
-      { name, cluster, folder, dataDir, nodeDir, electionTimeoutMs },
+      { name, cluster, folder, dataDir, nodeDir, electionTimeoutMs, isAlone },
       {
+        checkName: () => sharedName.check(),
         clock: systemClock,
         logger: this.logger,
         connect: async () => {
@@ -179,28 +195,12 @@ export class MemberIdentification implements AsyncDisposable {
     );
   }
 
+  /** A founder's id depends on the token, and the other founders may know it already. */
   #mustFit(stored: MemberIdentity | undefined): void {
-    const { cluster, forceNewCluster } = this.options;
-    if (stored === undefined) {
-      if (forceNewCluster && etcdDirectory(this.options) !== undefined)
-        throw new StoredMemberError(
-          "--force-new-cluster needs a member that has run as Quorate, and this folder has only data of etcd. Start etcd once with this flag and " +
-            "stop it. Then start this member without the flag.",
-        );
-      if (forceNewCluster)
-        throw new StoredMemberError(
-          `--force-new-cluster needs a member that has run before, and ${this.settings.dataDir} is empty.`,
-        );
-      return;
-    }
-    const isOther = stored.cluster !== cluster;
-    if (isOther && !forceNewCluster)
-      throw new StoredMemberError(
-        `${this.settings.dataDir} belongs to a member of the cluster ${stored.cluster}, not of ${cluster} (--initial-cluster-token).`,
-      );
-    if (forceNewCluster && !isOther)
-      throw new StoredMemberError(
-        "--force-new-cluster makes another cluster, which needs another name. Give a new --initial-cluster-token, now and at every later start.",
-      );
+    const { cluster, forcedClusterId } = this.options;
+    if (stored?.origin !== "founder" || stored.cluster === cluster || forcedClusterId !== undefined) return;
+    throw new StoredMemberError(
+      `${this.settings.dataDir} belongs to a member of the cluster ${stored.cluster}, not of ${cluster} (--initial-cluster-token).`,
+    );
   }
 }

@@ -151,7 +151,7 @@ export async function admitJoining(
     if (clock.now() - loggedAt >= LOG_EVERY_MS) {
       loggedAt = clock.now();
       logger.info(
-        "waiting for the cluster, which knows the id of this member. --initial-cluster-token must be that of the other members",
+        "waiting for the cluster, which knows the id of this member. With --nats-url, --initial-cluster-token must be that of the other members",
       );
     }
     await pause(RETRY_MS, clock);

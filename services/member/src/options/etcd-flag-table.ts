@@ -109,7 +109,7 @@ export const ETCD_FLAGS = {
     "initial-cluster-state": works("text"),
     "initial-cluster-token": works(
       "text",
-      "It must be the same at all members and at every start, because it names the cluster on the brokers.",
+      "It also names the cluster on the brokers. Members that join or take over learn the name from the others.",
     ),
     "advertise-client-urls": works("text", "`--listen-client-urls` unless given."),
     discovery: discovery("text"),
@@ -193,7 +193,7 @@ export const ETCD_FLAGS = {
     "log-outputs": works("text", "Standard output unless given, not standard error."),
     "log-output": works("text", "", "log-outputs"),
     "log-format": works("text", "Text in a terminal, JSON elsewhere, unless given."),
-    logger: ignored("text", "there is one logger"),
+    logger: works("text", "`zap` gives JSON, unless `--log-format` is given."),
     debug: works("switch", "The same as `--log-level debug`.", "log-level"),
     "log-package-levels": ignored("text", "use --log-level"),
     "disable-log-sampling": ignored("switch", "all lines are always written"),
@@ -216,7 +216,10 @@ export const ETCD_FLAGS = {
     "downgrade-check-time": ignored("duration", "there are no downgrades"),
   },
   Unsafe: {
-    "force-new-cluster": works("switch", "It needs a new `--initial-cluster-token`, which then stays."),
+    "force-new-cluster": works(
+      "switch",
+      "It works once, until a start without it. The cluster gets a new id.",
+    ),
     "unsafe-no-fsync": ignored("switch", "a write is always synced before it is acknowledged"),
   },
   "Proxy of etcd 2": {

@@ -91,13 +91,13 @@ export const MEMBER_OPTIONS = {
   initialClusterToken: {
     schema: matching(/.*/s, "any text"),
     description:
-      "Names the cluster, and keeps clusters apart. It is part of every NATS subject; from a token with other characters than letters, digits, _ and -, or more than 64, a name is made, which the log shows",
+      "Names a new cluster, and keeps clusters apart. It is part of every NATS subject; from a token with other characters than letters, digits, _ and -, or more than 64, a name is made, which the log shows",
     default: "etcd-cluster",
   },
   forceNewCluster: {
     schema: onOrOff(),
     description:
-      "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --initial-cluster-token",
+      "UNSAFE, after a majority was lost for good: this survivor becomes the only member of a new cluster. Left in place, it does nothing",
     default: false,
   },
   listenNatsUrl: {
@@ -260,6 +260,10 @@ export const MEMBER_OPTIONS = {
     schema: listOf(text()),
     description: "Where logs go: stdout, stderr, or paths of files, to which they are appended",
     default: ["stdout"],
+  },
+  logger: {
+    schema: oneOf("zap", "capnslog").optional(),
+    description: "etcd's choice of a logger: with zap, the logs are JSON in a terminal too",
   },
   logFormat: {
     schema: oneOf("json", "console").optional(),

@@ -70,8 +70,10 @@ const parse = defineOptions({
 
 export type MemberOptions = ReturnType<typeof parse> &
   NatsAccess & {
-    /** Name of the cluster in subjects and on the brokers. Made from `initialClusterToken`, from which etcd makes only ids. */
+    /** Name of the cluster in subjects and on the brokers: the stored one, or else that of `initialClusterToken`. */
     readonly cluster: string;
+    /** The name that `initialClusterToken` stands for, if it was given. */
+    readonly givenCluster: string | undefined;
   };
 
 export interface ParsedMemberOptions {
@@ -165,9 +167,8 @@ function finish(
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
       dataDir: dataDirOf(options),
       ...natsAccessOf(options),
-      cluster:
-        (hasToken || options.forceNewCluster ? undefined : storedCluster(options)) ??
-        clusterNameOf(options.initialClusterToken),
+      cluster: storedCluster(options) ?? clusterNameOf(options.initialClusterToken),
+      givenCluster: hasToken ? clusterNameOf(options.initialClusterToken) : undefined,
     },
     choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
     warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],

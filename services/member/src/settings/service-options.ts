@@ -103,6 +103,7 @@ export function nodeOptionsOf(
     initialCluster: isFounder ? founders : [],
     initialClusterState: hasRun ? "existing" : origin === "joined" ? "join" : "new",
     forceNewCluster: options.forceNewCluster,
+    isInMember: true,
     clientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
     peerUrls: advertisedPeerUrls(options),
     listenMetricsUrl: [],

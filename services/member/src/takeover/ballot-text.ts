@@ -6,6 +6,7 @@ import type { Acceptor, Ballot, BallotQuestion, Choice, Report } from "./ballot"
 interface ChoiceText {
   readonly source: string;
   readonly directories: Readonly<Record<string, string>>;
+  readonly cluster?: string | undefined;
 }
 
 interface BallotText {
@@ -110,15 +111,17 @@ function ballotOf({ round, proposer }: BallotText): Ballot {
   return { round, proposer: parseHexId(proposer) };
 }
 
-function choiceText({ source, directories }: Choice): ChoiceText {
+function choiceText({ source, directories, cluster }: Choice): ChoiceText {
   return {
+    cluster,
     source: hexId(source),
     directories: Object.fromEntries([...directories].map(([id, directory]) => [hexId(id), directory])),
   };
 }
 
-function choiceOf({ source, directories }: ChoiceText): Choice {
+function choiceOf({ source, directories, cluster }: ChoiceText): Choice {
   return {
+    cluster,
     source: parseHexId(source),
     directories: new Map(Object.entries(directories).map(([id, directory]) => [parseHexId(id), directory])),
   };

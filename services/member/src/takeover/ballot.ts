@@ -18,6 +18,8 @@ export interface Choice {
   readonly source: bigint;
   /** The data directories of the members that took part. A member with another directory has lost what it had since then. */
   readonly directories: ReadonlyMap<bigint, string>;
+  /** The name of the new cluster. The members may have different tokens. Earlier builds don't note it. */
+  readonly cluster?: string | undefined;
 }
 
 /** What a member has promised to the others. It must be on disk before an answer leaves. */
@@ -37,6 +39,8 @@ export interface Report {
   /** See `EtcdFolder.voters`. */
   readonly voters: readonly (readonly bigint[])[];
   readonly acceptor: Acceptor;
+  /** The name of the cluster. Only the own report has it. */
+  readonly cluster?: string;
 }
 
 export const NO_BALLOT: Ballot = { round: 0, proposer: 0n };
@@ -106,6 +110,7 @@ export function choiceFor(promises: readonly Report[]): Choice {
   return {
     source: newestOf(promises)!.memberId,
     directories: new Map(promises.map(({ memberId, directoryId }) => [memberId, directoryId])),
+    cluster: promises.find(({ cluster }) => cluster !== undefined)?.cluster,
   };
 }
 

@@ -7,10 +7,10 @@ import { continueCluster, prepareFounding } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { ClusterView, JoiningView } from "../joining/admission";
+import { OtherNameError } from "../joining/shared-name";
 import { StoredMemberError } from "../folder/member-file";
 import {
   answerBallot,
-  choiceFor,
   missingVoters,
   proposeSource,
   type BallotQuestion,
@@ -33,6 +33,8 @@ export interface TakeoverOptions {
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
   readonly electionTimeoutMs: number;
+  /** `--force-new-cluster`: this member's data count, whatever the others have. */
+  readonly isAlone?: boolean;
 }
 
 export interface TakeoverDependencies {
@@ -42,6 +44,8 @@ export interface TakeoverDependencies {
     readonly subjects: Subjects;
     readonly cluster: ClusterView & JoiningView;
   }>;
+  /** Called while no choice is known. @throws {OtherNameError} The other members are under another name. */
+  readonly checkName?: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -83,8 +87,9 @@ export class Takeover {
    */
   async run(): Promise<"source" | "joined"> {
     const others = this.#folder.members.all.map(({ id }) => id).filter((id) => id !== this.#folder.memberId);
-    if (others.length === 0) {
-      this.#keepChoice(choiceFor([this.#report]));
+    if (others.length === 0 || this.options.isAlone === true) {
+      const source = this.#folder.memberId;
+      this.#keepChoice({ source, directories: new Map([[source, this.#directoryId]]) });
       await this.#convert();
       return "source";
     }
@@ -105,6 +110,7 @@ export class Takeover {
         await this.#convert();
         return "source";
       }
+      if (this.#choice === undefined) this.dependencies.checkName?.();
       this.#logWaiting(answers);
       await pause(PAUSE_MS, this.dependencies.clock);
     }
@@ -116,7 +122,14 @@ export class Takeover {
 
   get #report(): Report {
     const { memberId, last, voters } = this.#folder;
-    return { memberId, directoryId: this.#directoryId, last, voters, acceptor: this.#record.acceptor };
+    return {
+      memberId,
+      directoryId: this.#directoryId,
+      last,
+      voters,
+      acceptor: this.#record.acceptor,
+      cluster: this.options.cluster,
+    };
   }
 
   #answer(question: BallotQuestion): { readonly report: Report; readonly agrees: boolean } {
@@ -127,6 +140,8 @@ export class Takeover {
 
   #keepChoice(chosen: Choice): void {
     this.#keep({ ...this.#record, acceptor: { ...this.#record.acceptor, chosen } });
+    const { cluster = this.options.cluster } = chosen;
+    if (cluster !== this.options.cluster) throw new OtherNameError(cluster);
   }
 
   #keep(record: TakeoverRecord): void {
@@ -160,7 +175,7 @@ export class Takeover {
     if (stranger !== undefined)
       throw new StoredMemberError(
         `Cannot take over the data of ${String(this.#folder)}: ${this.#nameOf(stranger.id)} runs in the cluster ` +
-          `${hexId(stranger.clusterId!)}. Give each cluster an --initial-cluster-token of its own.`,
+          `${hexId(stranger.clusterId!)}. If that was made with --force-new-cluster, add this member again. Otherwise give each cluster an --initial-cluster-token of its own.`,
       );
     if (running.length === 0) return false;
     if (this.#choice?.source === memberId) throw this.#lostData();
@@ -255,7 +270,7 @@ export class Takeover {
     missing.sort();
     return missing.length === 0
       ? "waiting for the other members to agree who has the newest data of etcd"
-      : `waiting for ${missing.join(", ")}: a majority of the members must show how new their data of etcd are. All must run with the same --initial-cluster-token`;
+      : `waiting for ${missing.join(", ")}: a majority of the members must show how new their data of etcd are. Switch them to Quorate, too`;
   }
 
   #nameOf(id: bigint): string {

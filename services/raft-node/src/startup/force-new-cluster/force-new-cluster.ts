@@ -23,7 +23,7 @@ import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
  * @throws {StorageIdentityError} it is not possible or not allowed. Nothing was changed.
  */
 export async function forceNewCluster(
-  options: Pick<NodeOptions, "name" | "memberId" | "cluster" | "clusterId" | "dataDir">,
+  options: Pick<NodeOptions, "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "isInMember">,
   self: NodeMember,
   { logger }: { readonly logger: Logger },
 ): Promise<void> {
@@ -42,7 +42,13 @@ export async function forceNewCluster(
 
   const plan = planNewCluster(
     { start: log.start, position },
-    { clusterId, clusterName: cluster, member: self, tokenKey: getsKey ? drawTokenKey() : undefined },
+    {
+      clusterId,
+      clusterName: cluster,
+      mayKeepName: options.isInMember,
+      member: self,
+      tokenKey: getsKey ? drawTokenKey() : undefined,
+    },
   );
   switch (plan.kind) {
     case "refused":
@@ -61,7 +67,7 @@ export async function forceNewCluster(
       const lost = membership.members.filter(({ id }) => id !== memberId);
       return logger.error(
         "--force-new-cluster: this member is the only one of a new cluster now. Writes that only the other members held are lost. " +
-          "Writes that this member held without an acknowledgement have taken effect. Remove the option before the next start, and add new members. Never " +
+          "Writes that this member held without an acknowledgement have taken effect. Remove the option, and add new members. Never " +
           "start the old members again. Keep their data until you are sure that nothing is missing here, because they may hold newer writes",
         {
           cluster,

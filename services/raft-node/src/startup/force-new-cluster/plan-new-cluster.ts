@@ -8,6 +8,8 @@ import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@q
 export interface NewClusterRequest {
   readonly clusterId: bigint;
   readonly clusterName: string;
+  /** The brokers don't connect to those of the former members. */
+  readonly mayKeepName?: boolean | undefined;
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
   /** Replaces the key of tokens, which the old members have too. */
@@ -44,9 +46,8 @@ export type NewClusterPlan =
  * one. So the change goes through the log like any other: it is applied at its place, hashed, and sent to members that
  * join later.
  *
- * The new cluster has its own id and name. Because of the id, messages and snapshots of the old cluster are rejected.
- * The name is part of every subject. So gateways and clients of this cluster don't hear the old members, even if all of
- * them come back and elect a leader.
+ * The new cluster has its own id, so messages and snapshots of the old cluster are rejected. It also has its own name, which is part of
+ * every subject, or its own brokers. So its gateways and clients don't hear the old members, even if these come back and elect a leader.
  */
 export function planNewCluster(
   { start, position }: SurvivorState,
@@ -59,7 +60,7 @@ export function planNewCluster(
       ? { kind: "refused", why: "it needs a new --cluster-id, which no process has ever used" }
       : { kind: "done", from: identity.refoundedFrom };
   }
-  if (identity.clusterName === clusterName)
+  if (identity.clusterName === clusterName && request.mayKeepName !== true)
     return {
       kind: "refused",
       why: "it needs a new --cluster: under the old name the other members could still answer clients",

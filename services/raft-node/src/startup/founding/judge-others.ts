@@ -62,7 +62,7 @@ export function supersededText(
   return (
     `${describeCopies(inOtherCluster)} began another cluster named ${cluster}, without the data of ${name} ` +
     `(revision ${copy.revision}, raft index ${copy.lastIndex}). These data are kept, and may be the only copy. To go on with them, ` +
-    "start this member with --force-new-cluster and a new cluster name; writes that only the others had are missing there. " +
+    "start this member with --force-new-cluster (a raft-node also needs a new cluster name); writes that only the others had are missing there. " +
     "Delete them only if you want to give them up for good"
   );
 }

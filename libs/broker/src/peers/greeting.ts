@@ -1,0 +1,67 @@
+import { isEncryptedUrl } from "@quorate/service";
+import { startTimer } from "@quorate/base";
+import type { TlsDialer } from "@quorate/tls";
+import { dialPeer } from "./dial-peer";
+import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
+import { peerDialerOf } from "./peer-tls";
+
+/** What a broker says first to whoever connects to its peer URL. */
+export interface Greeting {
+  /** It accepts only brokers with the same name of their cluster. */
+  readonly cluster: string;
+  readonly server: string;
+}
+
+/** A greeting has a few hundred bytes. */
+const GREETING_BYTES_MAX = 64 * 1024;
+
+/** Listens to the brokers of other members without joining them. Their certificates are checked as for any connection between members. */
+export class Greetings {
+  readonly #tls: TlsDialer | undefined;
+  readonly #encryptsAll: boolean;
+
+  /** @param urls All that will be asked. @throws {TlsFilesError} */
+  constructor(options: PeerOptions, urls: readonly string[]) {
+    this.#encryptsAll = encryptsPlainUrls(options) && reasonForRelay(options, urls) === undefined;
+    const isEncrypted = this.#encryptsAll || urls.some(isEncryptedUrl);
+    this.#tls = isEncrypted ? peerDialerOf(options) : undefined;
+  }
+
+  /** Resolves with an error if no broker greets there. etcd says nothing, so that takes `withinMs`. */
+  of(peerUrl: string, withinMs: number): Promise<Greeting | Error> {
+    return new Promise((resolve) => {
+      const url = this.#encryptsAll ? peerUrl.replace(/^http:/, "https:") : peerUrl;
+      const socket = dialPeer(url, this.#tls, () => undefined);
+      const end = (found: Greeting | Error): void => {
+        timer.cancel();
+        socket.destroy();
+        resolve(found);
+      };
+      const timer = startTimer(withinMs, () =>
+        end(socket.connecting ? timedOut() : new Error("it says nothing: it may be etcd, or expect TLS")),
+      );
+      let text = "";
+      socket.on("error", end).once("close", () => end(new Error("it closed the connection")));
+      socket.on("data", (words: Buffer) => {
+        text += words.toString("latin1");
+        const isOther = !text.startsWith("INFO ".slice(0, text.length));
+        if (isOther || text.includes("\n") || text.length > GREETING_BYTES_MAX) end(greetingIn(text));
+      });
+    });
+  }
+}
+
+function timedOut(): Error {
+  return Object.assign(new Error("no answer in time"), { code: "ETIMEDOUT" });
+}
+
+function greetingIn(text: string): Greeting | Error {
+  try {
+    const info = JSON.parse(/^INFO (.*)/.exec(text)?.[1] ?? "") as Readonly<
+      Record<string, string | undefined>
+    >;
+    return { cluster: String(info["cluster"] ?? ""), server: String(info["server_name"] ?? "") };
+  } catch {
+    return new Error("it is no NATS server");
+  }
+}

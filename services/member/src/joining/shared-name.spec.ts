@@ -1,0 +1,51 @@
+import { VirtualTime } from "@quorate/base";
+import { brokerClusterOf, clusterOfBrokers, drawClusterId, etcdClusterTag } from "./broker-names";
+import { OtherNameError, SharedName } from "./shared-name";
+
+/** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
+async function namesOf(own: string, peer: string, { clusterId = 7n, hasYielded = false } = {}) {
+  const clock = new VirtualTime();
+  const greeting = Promise.resolve({ cluster: peer, server: `m2${etcdClusterTag(clusterId)}` });
+  using name = new SharedName(
+    { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], hasYielded },
+    { greetings: { of: () => greeting }, clock },
+  );
+  await greeting;
+  return [0, 3000].map((ms) => {
+    clock.advance(ms);
+    try {
+      return (name.check(), own);
+    } catch (error) {
+      return (error as OtherNameError).cluster;
+    }
+  });
+}
+
+describe("a member that takes over beside one with another token", () => {
+  it.each([
+    ["goes over to an earlier name at once", ["b", "a"], {}, ["a", "a"]],
+    ["leaves the default at once", ["etcd-cluster", "prod"], {}, ["prod", "prod"]],
+    ["yields to a later name that lasts", ["a", "b"], {}, ["a", "b"]],
+    ["does not go back at once after that", ["b", "a"], { hasYielded: true }, ["b", "a"]],
+    ["never takes the name of another cluster", ["b", "a"], { clusterId: 8n }, ["b", "b"]],
+  ] as const)("%s", async (_what, [own, peer], options, names) => {
+    expect(await namesOf(own, peer, options)).toEqual(names);
+  });
+});
+
+describe("the name by which brokers know each other", () => {
+  it("has the cluster's id only after --force-new-cluster with the same token", () => {
+    const forced = drawClusterId(true);
+    expect(brokerClusterOf("prod", forced)).toBe(`prod~${forced.toString(16)}`);
+    expect(clusterOfBrokers(brokerClusterOf("prod", forced))).toBe("prod");
+    expect(brokerClusterOf("prod", 0x1933b2ecef7efad7n)).toBe("prod");
+  });
+
+  it("is recognized in the data of every later build", () => {
+    expect(brokerClusterOf("b", 0x7c460e5580372483n)).toBe("b~7c460e5580372483");
+  });
+
+  it("is refused if it would change subjects or the broker's configuration", () => {
+    expect(["", "a.>", 'a"\n', "a~x"].map(clusterOfBrokers)).toEqual(Array(4).fill(undefined));
+  });
+});
