@@ -10,7 +10,7 @@ const { isMainThread, threadId } = require("node:worker_threads");
 
 const root = dirname(__dirname);
 const FOLDER = join(root, "node_modules/.cache/code");
-const BUNDLE = /^services\/[\w-]+\/dist\/(?:main|threads\/[\w-]+-thread)\.js$/;
+const BUNDLE = /^services\/[\w-]+\/dist\/(?:main|[\w-]+\.part|threads\/[\w-]+-thread)\.js$/;
 /** Most processes are killed, so they can't save at their end. */
 const SAVE_AFTER_MS = 3000;
 /** The share of processes that add what they have compiled to an existing cache. */
@@ -20,7 +20,8 @@ const FLAGS_HASH = [12, 16];
 
 if (isMainThread) {
   // The tests keep all cores busy, so the helper threads of a collection only wait for each other.
-  setFlagsFromString("--no-parallel-scavenge");
+  // V8 would refuse the bytecode that comes with the commands after a change of flags, so the program loads first.
+  process.nextTick(setFlagsFromString, "--no-parallel-scavenge");
   // Eight seconds after the start, V8 shrinks every heap by two full collections. Most processes end soon afterwards. The flag comes
   // late, because it would keep starting threads from using Node's precompiled modules.
   setTimeout(() => setFlagsFromString("--memory-reducer-gc-count=0"), 6000).unref();

@@ -1,11 +1,11 @@
-// Bundles each program into one file, so that the image needs no node_modules.
+// Bundles each program with all that it imports, so that the image needs no node_modules.
 //   node infra/images/bundle-programs.mjs FOLDER     for the Dockerfile beside this
 import { chmodSync, copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
-import { bundle, PROGRAMS, root, THREADS } from "../scripts/bundle-programs.mjs";
+import { bundleWithParts, PROGRAMS, root, THREADS } from "../scripts/bundle-programs.mjs";
 
 /** Their folder in the image. */
 const PROGRAMS_FOLDER = "opt/quorate";
@@ -47,17 +47,21 @@ export async function bundlePrograms(folder) {
   const programs = join(folder, "programs", PROGRAMS_FOLDER);
   const entryPoints = Object.fromEntries([
     ...PROGRAMS.map((name) => [name, `services/${name}/src/main.ts`]),
-    ...Object.entries(THREADS),
     ["quorate-health", "infra/images/health.mjs"],
   ]);
-  const packages = await bundle(entryPoints, programs, {
-    banner: { js: "#!/usr/local/bin/node" },
-    loader: { ".node": "copy" },
-    assetNames: "[name]",
-    // Its module for `import` can't be part of a bundle of this format.
-    alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
-    plugins: [rocksdbBinding, koffiBinding],
-  });
+  const packages = await bundleWithParts(
+    { programs: entryPoints, threads: THREADS },
+    programs,
+    { parts: programs, seenFromProgram: "." },
+    {
+      banner: { js: "#!/usr/local/bin/node" },
+      loader: { ".node": "copy" },
+      assetNames: "[name]",
+      // Its module for `import` can't be part of a bundle of this format.
+      alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
+      plugins: [rocksdbBinding, koffiBinding],
+    },
+  );
   copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
   writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences());
   const commands = join(folder, "programs/usr/local/bin");

@@ -81,4 +81,4 @@ function withDirectImports(source) {
   });
 }
 
-module.exports = { withDirectImports };
+module.exports = { specifiersIn, withDirectImports };

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -42,13 +42,27 @@ describe("what a release brings along", () => {
 
   it("has the licence of each package in the bundles", () => {
     const licences = read("services/quorate/dist/THIRD-PARTY-LICENSES.txt");
-    const comments = read("services/quorate/dist/main.js").matchAll(
-      /^\/\/ (?:\S*\/)?node_modules\/((?:@[^/]+\/)?[^/]+)/gm,
+    const parts = readdirSync(join(repositoryRoot, "services/quorate/dist")).filter((name) =>
+      name.endsWith(".part.js"),
     );
-    // The page is minified, so it has no such comments.
-    const names = [...new Set([...comments].map(([, name]) => name!)), "preact"];
+    // A bundle names the file of each module that runs on demand. The others are samples of the rest, the last of the page.
+    const paths = parts.flatMap((part) => [
+      ...read(`services/quorate/dist/${part}`).matchAll(/"node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\//g),
+    ]);
+    const names = [
+      ...new Set(paths.map(([, name]) => name!)),
+      "zod",
+      "@aws-sdk/client-s3",
+      "@peculiar/asn1-x509",
+      "preact",
+    ];
     expect(names.length).toBeGreaterThan(50);
     expect(names.filter((name) => !licences.includes(`=\n${name} `))).toEqual([]);
+  });
+
+  it("has the licences of the packages in the client library", () => {
+    const licences = read("libs/client/dist/package/THIRD-PARTY-LICENSES.txt");
+    expect(licences.match(/(?<==\n)\S+(?= \d)/g)).toEqual(["long", "protobufjs"]);
   });
 
   it(

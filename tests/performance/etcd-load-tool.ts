@@ -1,8 +1,7 @@
 import { run } from "../harness/child-process";
 import { endedChildrenCpuSeconds } from "../harness/process-usage";
-import { measureSettled, type Loaded } from "./measure-scenario";
+import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
 import { RANGE_KEYS, TXN_OPERATIONS } from "./operations";
-import type { Suite } from "./stacked-suite";
 import { fillTargets } from "./stacked-targets";
 
 interface ToolScenario {

@@ -6,8 +6,7 @@ import { finished } from "node:stream/promises";
 
 import { ControlPlane } from "../clients/kubernetes/control-plane";
 import { percentile } from "./load";
-import { measureSettled, type Loaded } from "./measure-scenario";
-import type { Suite } from "./stacked-suite";
+import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
 import type { StackedTarget } from "./stacked-targets";
 
 type Verb = "create" | "update" | "get" | "delete";

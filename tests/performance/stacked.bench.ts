@@ -4,9 +4,8 @@ import { parseArgs } from "node:util";
 import { processUsage } from "../harness/process-usage";
 import { etcdLoadTool } from "./etcd-load-tool";
 import { kubernetesLoad } from "./kubernetes-load";
-import { FAILED, ownGenerator, type ScenarioFigures } from "./measure-scenario";
+import { FAILED, ownGenerator, type Measure, type ScenarioFigures } from "./measure-scenario";
 import { pairedFigure } from "./paired-figures";
-import type { Measure } from "./stacked-suite";
 import { MEMBERS, startStackedTargets, type StackedTarget } from "./stacked-targets";
 import { textTable } from "./text-table";
 

@@ -4,8 +4,11 @@ import { crc32 as nativeCrc32 } from "node:zlib";
  * CRC-32 (IEEE 802.3) of `bytes`. With the checksum of earlier data as `seed`, the result covers both. Applications run the client
  * library on Node 20 before 20.15, too, which doesn't have it.
  */
-export const crc32: (bytes: Uint8Array, seed?: number) => number =
-  (nativeCrc32 as typeof nativeCrc32 | undefined) ?? portableCrc32;
+export function crc32(bytes: Uint8Array, seed?: number): number {
+  return (chosenCrc32 ??= (nativeCrc32 as typeof nativeCrc32 | undefined) ?? portableCrc32)(bytes, seed);
+}
+
+let chosenCrc32: typeof crc32 | undefined;
 
 /** The same in JavaScript. */
 export function portableCrc32(bytes: Uint8Array, seed = 0): number {
@@ -20,10 +23,11 @@ let crc32Tables: Int32Array | undefined;
  * JavaScript, because Node has only CRC-32.
  */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
-  return slicedCrc(CRC32C, bytes, seed);
+  crc32cTables ??= tablesFor(0x82f63b78);
+  return slicedCrc(crc32cTables, bytes, seed);
 }
 
-const CRC32C = tablesFor(0x82f63b78);
+let crc32cTables: Int32Array | undefined;
 
 /** Handles eight bytes per round, each with its own table. This is three times as fast as one by one. */
 function slicedCrc(tables: Int32Array, bytes: Uint8Array, seed: number): number {

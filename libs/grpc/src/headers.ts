@@ -1,13 +1,11 @@
-import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { ACCEPTED_ENCODINGS } from "./messages";
 import { type GrpcStatus, GrpcCode } from "./status";
 
-const { HTTP2_HEADER_STATUS, HTTP2_HEADER_CONTENT_TYPE, HTTP2_HEADER_METHOD } = constants;
-
 /** The headers of every answer. All answers share this object, so don't change it. */
 export const RESPONSE_HEADERS: OutgoingHttpHeaders = {
-  [HTTP2_HEADER_STATUS]: 200,
-  [HTTP2_HEADER_CONTENT_TYPE]: "application/grpc",
+  ":status": 200,
+  "content-type": "application/grpc",
   "grpc-accept-encoding": ACCEPTED_ENCODINGS,
 };
 
@@ -42,7 +40,7 @@ export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
   if (code !== undefined)
     return { code: Number(code), message: decodeStatusMessage(String(headers["grpc-message"] ?? "")) };
-  const http = headers[HTTP2_HEADER_STATUS];
+  const http = headers[":status"];
   if (http === undefined || Number(http) === 200) return undefined;
   return { code: GrpcCode.UNKNOWN, message: `the server answers with HTTP status ${String(http)}` };
 }
@@ -56,8 +54,8 @@ function decodeStatusMessage(text: string): string {
 }
 
 export function isGrpc(headers: IncomingHttpHeaders): boolean {
-  const type = String(headers[HTTP2_HEADER_CONTENT_TYPE]);
-  return headers[HTTP2_HEADER_METHOD] === "POST" && type.startsWith("application/grpc");
+  const type = String(headers["content-type"]);
+  return headers[":method"] === "POST" && type.startsWith("application/grpc");
 }
 
 const MS_OF_UNIT: Readonly<Record<string, number>> = {

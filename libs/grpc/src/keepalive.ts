@@ -1,6 +1,6 @@
-import { constants } from "node:http2";
 import type { Clock, Timer, Instant } from "@quorate/base";
 import type { Http2Connection } from "./http2/connection";
+import { ErrorCode } from "./http2/frames";
 
 /** etcd's `--grpc-keepalive-*`, in milliseconds. */
 export interface KeepaliveOptions {
@@ -49,7 +49,7 @@ function limitPings(connection: Http2Connection, clock: Clock, minMs: number): v
     if (connection.answerFrames > answerFrames) guard.sent();
     answerFrames = connection.answerFrames;
     if (!guard.pinged(clock.now(), connection.streamCount > 0) || connection.destroyed) return;
-    connection.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, Buffer.from("too_many_pings"));
+    connection.goaway(ErrorCode.ENHANCE_YOUR_CALM, Buffer.from("too_many_pings"));
     connection.destroy();
   });
 }

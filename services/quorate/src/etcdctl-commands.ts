@@ -13,31 +13,32 @@ import {
   moveLeaderCommand,
   statusCommand,
 } from "./admin/members/member-commands";
-import { undeleteCommand } from "./admin/restore/undelete-command";
 import { watchCommand } from "./client/watch-command";
 import { compactCommand, delCommand, getCommand, putCommand, txnCommand } from "./client/key-commands";
+import { ETCDCTL_COMMANDS, type EtcdctlCommand } from "./choose-start";
+
+const MAKERS: Readonly<Record<EtcdctlCommand, () => Command>> = {
+  put: putCommand,
+  get: getCommand,
+  del: delCommand,
+  txn: txnCommand,
+  watch: watchCommand,
+  history: historyCommand,
+  lease: leaseCommand,
+  lock: lockCommand,
+  elect: electCommand,
+  compact: compactCommand,
+  status: statusCommand,
+  members: () => memberListCommand("members"),
+  member: memberCommand,
+  "move-leader": moveLeaderCommand,
+  alarm: alarmCommand,
+  user: userCommand,
+  role: roleCommand,
+  auth: authCommand,
+};
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
-export function kvCommands(): Command[] {
-  return [
-    putCommand(),
-    getCommand(),
-    delCommand(),
-    txnCommand(),
-    watchCommand(),
-    historyCommand(),
-    undeleteCommand(),
-    leaseCommand(),
-    lockCommand(),
-    electCommand(),
-    compactCommand(),
-    statusCommand(),
-    memberListCommand("members"),
-    memberCommand(),
-    moveLeaderCommand(),
-    alarmCommand(),
-    userCommand(),
-    roleCommand(),
-    authCommand(),
-  ];
+export function kvCommands(isWanted: (name: string) => boolean = () => true): Command[] {
+  return ETCDCTL_COMMANDS.filter(isWanted).map((name) => MAKERS[name]());
 }

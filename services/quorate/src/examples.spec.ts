@@ -10,6 +10,7 @@ import { exportCommand } from "./admin/export/export-command";
 import { importCommand } from "./admin/import/import-command";
 import { topCommand } from "./admin/inspect/top-command";
 import { usageCommand } from "./admin/inspect/usage-command";
+import { undeleteCommand } from "./admin/restore/undelete-command";
 import { kvCommands } from "./etcdctl-commands";
 import { restoreCommand } from "./admin/restore/restore-command";
 
@@ -20,6 +21,7 @@ describe("the examples in the help", () => {
     exportCommand(),
     importCommand(),
     restoreCommand(),
+    undeleteCommand(),
     backupCommand(),
     certsCommand(),
     auditCommand(),

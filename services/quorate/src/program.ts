@@ -1,8 +1,6 @@
-import { QUORATE_VERSION } from "@quorate/service";
-import { Command } from "commander";
-import { addExamples } from "./examples";
+import type { Command } from "commander";
+import { programOf } from "./program-of";
 import { explainUsageErrors } from "./usage-errors";
-import { checkTextArguments } from "./terminal/word-bytes";
 
 /** Large commands. Each is loaded only when it is called, because loading all of them takes longer than reading a key. */
 const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
@@ -14,6 +12,7 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   export: async () => (await import("./admin/export/export-command.js")).exportCommand(),
   import: async () => (await import("./admin/import/import-command.js")).importCommand(),
   restore: async () => (await import("./admin/restore/restore-command.js")).restoreCommand(),
+  undelete: async () => (await import("./admin/restore/undelete-command.js")).undeleteCommand(),
   doctor: async () => (await import("./admin/doctor/doctor-command.js")).doctorCommand(),
   top: async () => (await import("./admin/inspect/top-command.js")).topCommand(),
   usage: async () => (await import("./admin/inspect/usage-command.js")).usageCommand(),
@@ -36,13 +35,7 @@ async function commandsFor(name: string | undefined): Promise<Command[]> {
  * @param name The command that is called. The help text, the completion and unknown names need all commands.
  */
 export async function quorateProgram(name?: string): Promise<Command> {
-  const program = new Command("quorate")
-    .description("Runs Quorate, and reads, writes and administers a cluster.")
-    .version(QUORATE_VERSION)
-    .enablePositionalOptions()
-    .hook("preAction", (_program, command) => checkTextArguments(command));
-  for (const command of await commandsFor(name)) program.addCommand(command);
-  addExamples(program);
+  const program = programOf(await commandsFor(name));
   if (name === undefined || /^(?:complet|help|-)/.test(name)) await addCompletion(program);
   explainUsageErrors(program);
   return program;

@@ -53,7 +53,7 @@ export class SdkTracer implements Tracer {
     const span = this.#tracer.startSpan(
       name,
       {
-        kind: KINDS[options?.kind ?? "internal"],
+        kind: SpanKind[KINDS[options?.kind ?? "internal"]],
         attributes: attributes?.() ?? {},
         links: (options?.links ?? [])
           .flatMap((link) => spanContextOf(link) ?? [])
@@ -96,12 +96,13 @@ class SdkSpan implements Span {
   }
 }
 
-const KINDS: Readonly<Record<NonNullable<SpanOptions["kind"]>, SpanKind>> = {
-  internal: SpanKind.INTERNAL,
-  server: SpanKind.SERVER,
-  client: SpanKind.CLIENT,
-  producer: SpanKind.PRODUCER,
-  consumer: SpanKind.CONSUMER,
+/** By name, because a program loads OpenTelemetry at the first use of one of its values. */
+const KINDS: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof SpanKind>> = {
+  internal: "INTERNAL",
+  server: "SERVER",
+  client: "CLIENT",
+  producer: "PRODUCER",
+  consumer: "CONSUMER",
 };
 
 function parentContext(parent: TraceContext | undefined): Context {

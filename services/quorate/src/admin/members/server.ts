@@ -1,2 +1,4 @@
 // A dynamic import of the package itself would make every command load all that the package exports.
-export { runMember } from "@quorate/member";
+import { runMember } from "@quorate/member";
+
+export { runMember };

@@ -1,0 +1,40 @@
+import { etcdctlWords } from "./endpoints/etcdctl-words";
+
+/** The commands for a running cluster, in the order of the help text. */
+export const ETCDCTL_COMMANDS = [
+  ...["put", "get", "del", "txn", "watch", "history", "lease", "lock", "elect", "compact"],
+  ...["status", "members", "member", "move-leader", "alarm", "user", "role", "auth"],
+] as const;
+
+export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
+
+/** How much of the program a command line needs. `any` can run them all, but loads the most. */
+export type Start =
+  { readonly kind: "member"; readonly flags: readonly string[] } | { readonly kind: "etcdctl" | "any" };
+
+/** The last four are commands of etcdctl, for which Quorate names its own. */
+const OF_SMALL_PART = [
+  ...[...ETCDCTL_COMMANDS, "version", "--version", "-V"],
+  ...["endpoint", "snapshot", "defrag", "make-mirror"],
+];
+
+/** Words that the parser of commands answers or refuses itself. The last has bytes that aren't UTF-8. */
+const FOR_THE_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
+
+export function chooseStart(given: readonly string[]): Start {
+  const [name, ...rest] = etcdctlWords(given);
+  const [next = "run"] = rest;
+  if (
+    name === "member" &&
+    (next === "run" || next.startsWith("-")) &&
+    !rest.some((word) => FOR_THE_PARSER.test(word))
+  )
+    return { kind: "member", flags: next === "run" ? rest.slice(1) : rest };
+  const isSmall = asksForHelp(name) ? rest.length === 0 : OF_SMALL_PART.some((one) => one === name);
+  return { kind: isSmall ? "etcdctl" : "any" };
+}
+
+/** Whether the first word of a command line asks for a help text. */
+export function asksForHelp(name: string | undefined): boolean {
+  return name === undefined || ["--help", "-h", "help"].includes(name);
+}

@@ -1,0 +1,81 @@
+import { printable, asError, isDiskFull } from "@quorate/base";
+import { QuorateError } from "@quorate/client";
+import type { Command } from "commander";
+import { CommandError, RelayedError } from "./terminal/command-error";
+import { etcdctlWords } from "./endpoints/etcdctl-words";
+import type { ConnectionFlags } from "./connection/cluster-address";
+import { explained, systemReason } from "@quorate/service";
+import { exitCodeOf } from "./terminal/interruption";
+import { givenWords } from "./terminal/word-bytes";
+
+/** The flags of the command that runs. */
+let flags: ConnectionFlags = {};
+
+/** Takes the name of the command that is called. */
+type ProgramMaker = (name: string | undefined) => Command | Promise<Command>;
+
+/** Runs the command line of this process, and reports its failure. */
+export function runProgram(makeProgram: ProgramMaker): void {
+  process.stdout.on("error", endForLostOutput);
+  parseAndRun(makeProgram).catch(reportFailure);
+}
+
+async function parseAndRun(makeProgram: ProgramMaker): Promise<void> {
+  const given = etcdctlWords(givenWords());
+  // Other users of the machine can see the arguments of every process.
+  if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
+  const words = given[0] === "version" ? ["--version"] : given;
+  const program = await makeProgram(words[0]);
+  program.hook("preAction", (_program, command) => {
+    flags = command.opts<ConnectionFlags>();
+  });
+  await program.parseAsync(words, { from: "user" });
+}
+
+function mayHoldPassword(word: string): boolean {
+  return word === "user" || /^--(?:user|password|new-user-password)\b/.test(word);
+}
+
+/** After `| head` has ended, other programs end by SIGPIPE. Node would print a stack trace. */
+function endForLostOutput(error: NodeJS.ErrnoException): void {
+  const isHandledByCommand = process.stdout.listenerCount("error") > 1;
+  if (isHandledByCommand) return;
+  if (error.code === "EPIPE") process.exit(exitCodeOf("SIGPIPE"));
+  console.error(`Error: Cannot write the output: ${systemReason(error)}.`);
+  process.exit(1);
+}
+
+export async function reportFailure(thrown: unknown): Promise<void> {
+  const error = asError(thrown);
+  console.error(await describe(error));
+  process.exitCode = error instanceof CommandError ? error.exitCode : 1;
+}
+
+async function describe(error: Error): Promise<string> {
+  if (error instanceof QuorateError) {
+    const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
+    const text = `Error: ${error.code}: ${printable(error.message)}${hint}`;
+    // Loaded only after a failure.
+    const { adviceOn, needsLook } = await import("./connection/error-advice.js");
+    const { reasonForNoAnswer } = await import("./connection/no-answer.js");
+    const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
+    return advice === undefined ? text : `${text}\n${printable(advice)}`;
+  }
+  if (error instanceof CommandError) {
+    if (!(error instanceof RelayedError)) return `Error: ${error.message}`;
+    const { adviceOn } = await import("./connection/error-advice.js");
+    return [`Error: ${error.message}`, adviceOn(error) ?? []].flat().join("\n");
+  }
+  const { code, syscall, path } = error as NodeJS.ErrnoException;
+  if (code === "EPIPE") return "Error: Cannot write everything, because the reader has closed the pipe.";
+  if (syscall !== undefined && path !== undefined)
+    return printable(`Error: Cannot use ${path}: ${systemReason(error, path)}.`);
+  if (syscall !== undefined || isDiskFull(error)) return printable(`Error: ${explained(error)}`);
+  // The stack helps to find the cause of an unexpected error.
+  const { message, stack = "" } = error;
+  const text = stack.includes(message) ? stack : `Error: ${message}${/\n {4}at .*/s.exec(stack)?.[0] ?? ""}`;
+  return text
+    .split(/\n(?= {4}at )/)
+    .map(printable)
+    .join("\n");
+}
