@@ -1,9 +1,13 @@
 import { Deque, invariant } from "@quorate/base";
 import type { RaftEffect } from "./effect";
+import { entrySize } from "./log/entry-size";
 import type { RaftLog } from "./log/raft-log";
 import type { LogIndex } from "./types";
 
-/** One batch is applied while the next one waits. More batches would only use memory and make each batch smaller. */
+/**
+ * One batch is applied while the next one waits. Small batches don't count as long as they are smaller than one full
+ * batch together, because the shell may join them.
+ */
 const APPLIES_OUTSTANDING_MAX = 2;
 
 /**
@@ -17,8 +21,9 @@ export class Applier {
   #handed: LogIndex;
   #isWhole: boolean;
   #isPaused = false;
-  /** The last index of each batch that isn't reported as applied yet. */
-  readonly #outstanding = new Deque<LogIndex>();
+  /** The batches that aren't reported as applied yet, each with the bytes that were handed over before it. */
+  readonly #outstanding = new Deque<{ readonly last: LogIndex; readonly bytesBefore: number }>();
+  #bytesHanded = 0;
 
   constructor(
     options: { readonly applyBytesMax: number },
@@ -41,12 +46,12 @@ export class Applier {
     return this.#applied;
   }
 
-  /** The `apply` effect of this turn, if there are entries to apply and fewer than two batches are outstanding. */
+  /** The `apply` effect of this turn, if there are entries to apply and not too many are outstanding. */
   take(): RaftEffect | undefined {
     if (!this.#isWhole) return undefined;
     const to = Math.min(this.#log.settledCommit, this.#log.durable) as LogIndex;
     if (this.#handed >= to) return undefined;
-    if (this.#outstanding.size >= APPLIES_OUTSTANDING_MAX && !this.#isPaused) return undefined;
+    if (this.#isBusy) return undefined;
     const entries = this.#log.entries((this.#handed + 1) as LogIndex, to, this.#bytesMax);
     if (entries === undefined) return undefined; // the log is fetching them
     const last = entries[entries.length - 1]!.index;
@@ -55,7 +60,8 @@ export class Applier {
     });
     invariant(last <= to, "only committed and durable entries are applied", { last, to });
     this.#handed = last;
-    if (!this.#isPaused) this.#outstanding.push(last);
+    if (!this.#isPaused) this.#outstanding.push({ last, bytesBefore: this.#bytesHanded });
+    for (const entry of entries) this.#bytesHanded += entrySize(entry);
     return { kind: "apply", entries };
   }
 
@@ -104,12 +110,11 @@ export class Applier {
       applied: this.#applied,
     });
     this.#applied = index;
-    for (
-      let last = this.#outstanding.peek();
-      last !== undefined && last <= index;
-      last = this.#outstanding.peek()
-    ) {
-      this.#outstanding.shift();
-    }
+    while ((this.#outstanding.peek()?.last ?? Infinity) <= index) this.#outstanding.shift();
+  }
+
+  get #isBusy(): boolean {
+    if (this.#outstanding.size < APPLIES_OUTSTANDING_MAX) return false;
+    return this.#bytesHanded - this.#outstanding.peek()!.bytesBefore >= this.#bytesMax;
   }
 }

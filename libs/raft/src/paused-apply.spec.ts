@@ -1,10 +1,11 @@
 import { append, logOf } from "../testing/log-fixtures";
 import { at, LoneMember, member, term } from "../testing/lone-member";
+import { entrySize } from "./log/entry-size";
 
 const log = logOf([1, 1, 1, 1]);
 
-function follower(): LoneMember {
-  const lone = new LoneMember({ log, commit: 0, term: 1 });
+function follower(applyBytesMax?: number): LoneMember {
+  const lone = new LoneMember({ log, commit: 0, term: 1, ...(applyBytesMax && { applyBytesMax }) });
   lone.holdsApplies = true;
   return lone;
 }
@@ -35,15 +36,16 @@ describe("a member that can't apply an entry", () => {
     expect(lone.status.applied).toBe(4);
   });
 
-  it("gets any number of later batches, while an applying member gets at most two at a time", () => {
-    const seen = (isPaused: boolean): number => {
-      const lone = follower();
+  it("gets any number of later batches, while an applying member gets two, or as many as fill one", () => {
+    const seen = (isPaused: boolean, applyBytesMax: number): number => {
+      const lone = follower(applyBytesMax);
       if (isPaused) lone.step(paused(0));
       for (const index of [1, 2, 3, 4]) commit(lone, index);
       return handedOver(lone).length;
     };
-    expect(seen(true)).toBe(4);
-    expect(seen(false)).toBe(2);
+    expect(seen(true, 1)).toBe(4);
+    expect(seen(false, 1)).toBe(2);
+    expect(seen(false, 3 * entrySize(log[0]!))).toBe(3);
   });
 
   it("asks the leader for a snapshot although its log is complete, and installs it if it is newer", () => {

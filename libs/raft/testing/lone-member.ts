@@ -28,6 +28,7 @@ export interface LoneMemberOptions {
   readonly repairUntil?: EntryId | undefined;
   readonly seed?: number;
   readonly uncommittedBytesMax?: number;
+  readonly applyBytesMax?: number;
   readonly logKeepBytesMax?: number;
 }
 
@@ -64,6 +65,7 @@ export class LoneMember {
       {
         ...RAFT_DEFAULTS,
         memberId: member(1),
+        applyBytesMax: options.applyBytesMax ?? RAFT_DEFAULTS.applyBytesMax,
         logKeepBytesMax: options.logKeepBytesMax ?? RAFT_DEFAULTS.logKeepBytesMax,
         uncommittedBytesMax: options.uncommittedBytesMax ?? RAFT_DEFAULTS.uncommittedBytesMax,
       },

@@ -1,4 +1,4 @@
-import { systemClock } from "@quorate/base";
+import { promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate/transport";
@@ -112,7 +112,7 @@ export class MemberProcess {
     // Answers of the fan-out here don't go through the broker. So its deliveries mustn't either, or the answers would overtake them.
     const isOwn = (subject: string): boolean => answererOf(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
-    const exchange = new ProcessExchange({ isOwn }, { scheduler: { post: queueMicrotask } });
+    const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });
     const direct = memberDirectWay(this.options.directConnections, directHosts(this.options), { logger });
     this.#direct = direct;
     const shortWay: ShortWay = { join: (link) => exchange.join(direct?.join(link) ?? link) };

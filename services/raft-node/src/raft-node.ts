@@ -14,6 +14,7 @@ import {
   type ConsensusDependencies,
   type ConsensusOptions,
 } from "./consensus/consensus";
+import { HeldApplies } from "./consensus/held-applies";
 import type { LogWriterReport } from "./messages/log-writer-messages";
 import type { NodeView, RaftMessage } from "./messages/raft-messages";
 import type { PeerTraffic } from "./meters/peer-traffic";
@@ -100,6 +101,7 @@ const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 15_000 };
  *   `#report` to `FeedServer`, which publishes them.
  */
 export class RaftNode {
+  readonly #applier: HeldApplies;
   readonly #lessor: ActorRef<LessorMessage>;
   readonly #expiredLeases = new ExpiredLeases();
   readonly #quota: QuotaActor;
@@ -130,7 +132,8 @@ export class RaftNode {
     private readonly options: RaftNodeOptions,
     private readonly dependencies: RaftNodeDependencies,
   ) {
-    const { transport, feedTransport, subjects, applier, clock, scheduler, logger, tracer } = dependencies;
+    const { transport, feedTransport, subjects, clock, scheduler, logger, tracer } = dependencies;
+    const applier = (this.#applier = new HeldApplies(dependencies));
     const { start, position, membership, condition, damaged, removed } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
@@ -257,6 +260,7 @@ export class RaftNode {
     this.#slowTicker[Symbol.dispose]();
     this.#compactionTicker?.[Symbol.dispose]();
     this.#consensus.close();
+    this.#applier.stop();
   }
 
   /** For metrics. */
@@ -349,6 +353,7 @@ export class RaftNode {
   #createConsensus(): Consensus {
     return new Consensus(this.options, {
       ...this.dependencies,
+      applier: this.#applier,
       ticked: () => this.#slowTicker.nudge(),
       lessor: this.#lessor,
       quota: this.#quota,

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { systemClock, systemScheduler } from "@quorate/base";
+import { promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { RAFT_DEFAULTS } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { explainFence, fenceOf } from "@quorate/storage";
@@ -174,6 +174,7 @@ function createNode(
     ...connections,
     clock: systemClock,
     scheduler: systemScheduler,
+    raftScheduler: promptScheduler,
     prng: electionPrng(options.memberId, data.bootNonce),
     logger,
     tracer,

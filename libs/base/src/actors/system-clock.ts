@@ -9,3 +9,6 @@ export const systemClock: Clock = {
 
 /** Runs a task after pending I/O was handled. So all events of one poll of the event loop share a turn. */
 export const systemScheduler: Scheduler = { post: (task) => void setImmediate(task) };
+
+/** Runs a task as soon as the present event is handled. That saves a turn of the event loop, but no I/O comes between. */
+export const promptScheduler: Scheduler = { post: (task) => process.nextTick(task) };

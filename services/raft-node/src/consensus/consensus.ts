@@ -73,6 +73,8 @@ export interface ConsensusDependencies
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  /** Runs the turns of the Raft loop. Default: `scheduler`. */
+  readonly raftScheduler?: Scheduler;
   readonly prng: Prng;
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -153,7 +155,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#raft = this.#createRaftActor();
     this.#mailbox = new Mailbox(
       { name: `raft ${hexId(raft.memberId)}`, capacity: MAILBOX_CAPACITY, turnMax: TURN_MAX },
-      { actor: this.#raft, scheduler },
+      { actor: this.#raft, scheduler: dependencies.raftScheduler ?? scheduler },
     );
     this.#ticker = new Ticker(
       { intervalMs: tickMs },

@@ -1,67 +1,231 @@
-import type { Term } from "@quorate/raft";
-import {
-  packEntries,
-  unpackEntries,
-  type PackedEntries,
-  packLeases,
-  unpackLeases,
-  type PackedLeases,
-} from "./packing";
-import type { Posted } from "./thread-ref";
-import type { ApplierMessage, ApplierReport, PendingAnswer } from "../messages/applier-messages";
+import type { Revision } from "@quorate/mvcc";
+import type { LogIndex, MemberId, Term } from "@quorate/raft";
+import type {
+  Answer,
+  ApplierMessage,
+  ApplierReport,
+  ApplyMessage,
+  PendingAnswer,
+} from "../messages/applier-messages";
+import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
+import type { LaneCodec, Packed } from "./lane";
+import { packLeases, readEntries, unpackLeases, writeEntries, type PackedLeases } from "./packing";
+import type { RecordReader, RecordWriter } from "./records";
 
-/** Messages that are posted to the applier thread. Entries are packed. */
-export type PostedApplierMessage =
-  | {
-      readonly kind: "apply";
-      readonly raftTerm: Term;
-      readonly answered: readonly PendingAnswer[];
-      readonly packed: PackedEntries;
-    }
-  | Exclude<ApplierMessage, { kind: "apply" }>;
-
-export type PostedReport =
-  | Exclude<ApplierReport, { kind: "lease-list" | "together" }>
-  | { readonly kind: "together"; readonly reports: readonly PostedReport[] }
+type Report<Kind> = Extract<ApplierReport, { kind: Kind }>;
+type PackedReport =
+  | Exclude<ApplierReport, { kind: "lease-list" }>
   | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases };
 
-export function packApplierMessage(message: ApplierMessage): Posted<PostedApplierMessage> {
-  switch (message.kind) {
-    case "apply": {
-      const packed = packEntries(message.entries);
-      const { raftTerm, answered } = message;
-      return { value: { kind: "apply", raftTerm, answered, packed }, transfer: [packed.data.buffer] };
+/** The first number of a record. */
+const [APPLY, READ, APPLIED, ANSWERS, READ_ANSWER, FEED] = [0, 1, 2, 3, 4, 5];
+/** Larger answers and events move to the other thread with their buffers, which costs less than copying them. */
+const COPIED_BYTES_MAX = 16 * 1024;
+const NONE: readonly never[] = [];
+
+const MESSAGES: LaneCodec<ApplierMessage> = {
+  write(message, record) {
+    if (message.kind === "apply") writeApply(message, record);
+    else if (message.kind === "read") {
+      record.number(READ);
+      record.number(message.id);
+      record.number(message.minIndex);
+      record.number(message.raftTerm);
+      record.bytes(message.request);
+    } else return false;
+    return true;
+  },
+  read: (record) =>
+    record.number() === APPLY
+      ? readApply(record)
+      : {
+          kind: "read",
+          id: record.number(),
+          minIndex: record.number() as LogIndex,
+          raftTerm: record.number() as Term,
+          request: record.bytes(),
+        },
+  pack(message) {
+    switch (message.kind) {
+      case "memory":
+        return { value: message, transfer: [message.memory] };
+      case "history": // the request has a buffer of its own
+        return { value: message, transfer: [message.request.buffer as ArrayBuffer] };
+      case "snapshot-write":
+        return { value: message, transfer: [message.chunk.buffer as ArrayBuffer] };
+      default:
+        return { value: message, transfer: [] };
     }
+  },
+  unpack: (message) => message,
+};
 
-    case "memory":
-      return { value: message, transfer: [message.memory] };
-    case "history":
-      // The request has a buffer of its own, which moves to the other thread.
-      return { value: message, transfer: [message.request.buffer as ArrayBuffer] };
+const REPORTS: LaneCodec<ApplierReport> = {
+  write(report, record) {
+    switch (report.kind) {
+      case "applied":
+        return writeApplied(report, record);
+      case "answers":
+        return writeAnswers(report.answers, record);
+      case "read-answer":
+        return writeReadAnswer(report, record);
+      case "feed":
+        return writeFeed(report, record);
+      default:
+        return false;
+    }
+  },
+  read(record) {
+    switch (record.number()) {
+      case APPLIED:
+        return readApplied(record);
+      case ANSWERS:
+        return readAnswers(record);
+      case READ_ANSWER:
+        return { kind: "read-answer", id: record.number(), index: record.number(), bytes: record.bytes() };
+      default:
+        return readFeed(record);
+    }
+  },
+  pack: packReport,
+  unpack: (packed: PackedReport) =>
+    packed.kind === "lease-list"
+      ? { kind: "lease-list", term: packed.term, leases: unpackLeases(packed.packed) }
+      : packed,
+};
 
-    case "snapshot-write":
-      return { value: message, transfer: [message.chunk.buffer as ArrayBuffer] };
-    default: // a read is copied too, because the reader thread may need its request
-      return { value: message, transfer: [] };
+export const APPLIER_CODECS = { messages: MESSAGES, reports: REPORTS };
+
+/** The reader gets only reads, and sends only their answers. */
+export const READER_CODECS = APPLIER_CODECS as {
+  readonly messages: LaneCodec<ReaderMessage>;
+  readonly reports: LaneCodec<ReaderReport>;
+};
+
+function writeApply({ raftTerm, answered, entries }: ApplyMessage, record: RecordWriter): void {
+  record.number(APPLY);
+  record.number(raftTerm);
+  record.number(answered.length);
+  for (const { index, answerAs } of answered) {
+    record.number(index);
+    record.id(answerAs);
   }
+  writeEntries(entries, record);
 }
 
-export function unpackApplierMessage(posted: PostedApplierMessage): ApplierMessage {
-  if (posted.kind !== "apply") return posted;
-  const { raftTerm, answered, packed } = posted;
-  return { kind: "apply", raftTerm, answered, entries: unpackEntries(packed) };
+function readApply(record: RecordReader): ApplyMessage {
+  const raftTerm = record.number() as Term;
+  const answered: PendingAnswer[] = [];
+  for (let left = record.number(); left > 0; left -= 1)
+    answered.push({ index: record.number() as LogIndex, answerAs: record.id() as MemberId | undefined });
+  return { kind: "apply", raftTerm, entries: readEntries(record), answered };
+}
+
+/** A report with leases, alarms or members is cloned. */
+function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
+  const { position, condition, effectHashes } = report;
+  if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
+    return false;
+  record.number(APPLIED);
+  record.number(effectHashes.length);
+  for (const hash of effectHashes) record.number(hash);
+  record.number(position.index);
+  record.number(position.term);
+  record.number(position.revision);
+  record.number(position.compactRevision);
+  record.number(position.effectHash);
+  record.number(report.databaseBytes);
+  record.number(condition.storedBytes);
+  record.number(Number(condition.isAuthEnabled));
+  record.number(condition.authVersion);
+  record.number(Number(report.isSyncing));
+  return true;
+}
+
+function readApplied(record: RecordReader): ApplierReport {
+  const effectHashes: number[] = [];
+  for (let left = record.number(); left > 0; left -= 1) effectHashes.push(record.number());
+  return {
+    kind: "applied",
+    position: {
+      index: record.number(),
+      term: record.number(),
+      revision: record.number() as Revision,
+      compactRevision: record.number() as Revision,
+      effectHash: record.number(),
+    },
+    databaseBytes: record.number(),
+    condition: {
+      storedBytes: record.number(),
+      alarms: NONE,
+      isAuthEnabled: record.number() === 1,
+      authVersion: record.number(),
+    },
+    leases: NONE,
+    effectHashes,
+    isSyncing: record.number() === 1,
+  };
+}
+
+function writeAnswers(answers: readonly Answer[], record: RecordWriter): boolean {
+  for (const { bytes } of answers) if (bytes.length > COPIED_BYTES_MAX) return false;
+  record.number(ANSWERS);
+  record.number(answers.length);
+  for (const { index, term, bytes } of answers) {
+    record.number(index);
+    record.number(term);
+    record.bytes(bytes);
+  }
+  return true;
+}
+
+function readAnswers(record: RecordReader): ApplierReport {
+  const answers: Answer[] = [];
+  for (let left = record.number(); left > 0; left -= 1)
+    answers.push({
+      index: record.number() as LogIndex,
+      term: record.number() as Term,
+      bytes: record.bytes(),
+    });
+  return { kind: "answers", answers };
+}
+
+function writeReadAnswer({ id, index, bytes }: Report<"read-answer">, record: RecordWriter): boolean {
+  if (bytes.length > COPIED_BYTES_MAX) return false;
+  record.number(READ_ANSWER);
+  record.number(id);
+  record.number(index);
+  record.bytes(bytes);
+  return true;
+}
+
+function writeFeed({ span, batch }: Report<"feed">, record: RecordWriter): boolean {
+  if (span.authVersion === undefined || (batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
+  record.number(FEED);
+  record.number(span.prevRevision);
+  record.number(span.revision);
+  record.number(span.compactRevision);
+  record.number(span.term);
+  record.number(span.authVersion);
+  record.number(Number(batch !== undefined));
+  if (batch !== undefined) record.bytes(batch);
+  return true;
+}
+
+function readFeed(record: RecordReader): ApplierReport {
+  const span = {
+    prevRevision: record.number() as Revision,
+    revision: record.number() as Revision,
+    compactRevision: record.number() as Revision,
+    term: record.number() as Term,
+    authVersion: record.number(),
+  };
+  return { kind: "feed", span, batch: record.number() === 1 ? record.bytes() : undefined };
 }
 
 /** Answers move to the other thread. They have buffers of their own, because a view into a larger buffer would copy all of it. */
-export function packApplierReport(report: ApplierReport): Posted<PostedReport> {
+function packReport(report: ApplierReport): Packed {
   switch (report.kind) {
-    case "together": {
-      const packed = report.reports.map(packApplierReport);
-      return {
-        value: { kind: "together", reports: packed.map(({ value }) => value) },
-        transfer: packed.flatMap(({ transfer }) => transfer),
-      };
-    }
     case "answers": {
       const answers = report.answers.map((answer) => ({ ...answer, bytes: ownBuffer(answer.bytes) }));
       return {
@@ -97,13 +261,6 @@ export function packApplierReport(report: ApplierReport): Posted<PostedReport> {
     default: // a chunk is copied too, because its view keeps it for a repeated request
       return { value: report, transfer: [] };
   }
-}
-
-export function unpackApplierReport(posted: PostedReport): ApplierReport {
-  if (posted.kind === "together")
-    return { kind: "together", reports: posted.reports.map(unpackApplierReport) };
-  if (posted.kind !== "lease-list") return posted;
-  return { kind: "lease-list", term: posted.term, leases: unpackLeases(posted.packed) };
 }
 
 /** Returns the bytes in a buffer of exactly their size. Copies them only if needed. */

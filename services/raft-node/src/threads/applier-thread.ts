@@ -1,5 +1,4 @@
-import { workerData } from "node:worker_threads";
-import { systemClock } from "@quorate/base";
+import { type ActorRef, systemClock } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
@@ -9,7 +8,8 @@ import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
 import { memtableBytesFor, openAppliedState } from "../disk/open-applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
-import { packApplierReport, unpackApplierMessage } from "./applier-port";
+import { APPLIER_CODECS } from "./applier-port";
+import type { ApplierReport } from "../messages/applier-messages";
 import { runThread } from "./thread-main";
 import type { ChunkOptions } from "../snapshots/held-views";
 
@@ -29,8 +29,10 @@ export interface ApplierThreadData {
   readonly options: Omit<ApplierOptions, "mayHaveAppliedUpTo"> & ChunkOptions;
 }
 
-void runThread("applier", unpackApplierMessage, packApplierReport, async (reports) => {
-  const data = workerData as ApplierThreadData;
+void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner) => {
+  const reports: ActorRef<ApplierReport> = {
+    tell: (report) => owner.tellAll(report.kind === "together" ? report.reports : [report]),
+  };
   const { directory, compacted, logEnd, options, share: memory } = data;
   const share = new DatabaseShare(memory);
   // Ends the access of the reader thread before this thread ends, also after an error.

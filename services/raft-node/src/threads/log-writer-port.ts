@@ -1,27 +1,11 @@
-import type { HardState, LogIndex, LogRestart } from "@quorate/raft";
+import type { HardState, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { LogStart } from "@quorate/storage";
 import type { WalDamage } from "@quorate/storage-rocksdb";
 import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import type { AnchorFindings } from "../log/log-end";
-import { packEntries, unpackEntries, type PackedEntries } from "./packing";
-import type { Posted } from "./thread-ref";
-
-/** Messages that are posted to the log writer thread. Entries are packed. */
-export type PostedLogWriterMessage =
-  | {
-      readonly kind: "write";
-      readonly id: number;
-      readonly restart: LogRestart | undefined;
-      readonly truncateFrom: LogIndex | undefined;
-      readonly hardState: HardState | undefined;
-      readonly packed: PackedEntries;
-    }
-  | Exclude<LogWriterMessage, { kind: "write" }>;
-
-export type PostedLogWriterReport =
-  | LogWriterBegun
-  | Exclude<LogWriterReport, { kind: "fetched" }>
-  | { readonly kind: "fetched"; readonly packed: PackedEntries; readonly from: LogIndex };
+import type { LaneCodec } from "./lane";
+import { readEntries, writeEntries } from "./packing";
+import type { RecordReader } from "./records";
 
 /** The contents of the log when it was opened. Nothing is written before a `begin`. */
 export interface LogFindings {
@@ -30,31 +14,61 @@ export interface LogFindings {
   readonly damagedWal: readonly WalDamage[];
 }
 
-export function packLogWriterMessage(message: LogWriterMessage): Posted<PostedLogWriterMessage> {
-  if (message.kind !== "write") return { value: message, transfer: [] };
-  const { restart, truncateFrom, hardState, entries } = message.write;
-  const packed = packEntries(entries);
-  return {
-    value: { kind: "write", id: message.id, restart, truncateFrom, hardState, packed },
-    transfer: [packed.data.buffer],
-  };
-}
+/** Writes are records, except the rare one that restarts the log. */
+const MESSAGES: LaneCodec<LogWriterMessage> = {
+  write(message, record) {
+    if (message.kind !== "write" || message.write.restart !== undefined) return false;
+    const { truncateFrom, hardState, entries } = message.write;
+    record.number(message.id);
+    record.optionalNumber(truncateFrom);
+    record.optionalNumber(hardState?.term);
+    if (hardState !== undefined) {
+      record.id(hardState.vote);
+      record.number(hardState.commit);
+    }
+    writeEntries(entries, record);
+    return true;
+  },
+  read: (record) => ({
+    kind: "write",
+    id: record.number(),
+    write: {
+      restart: undefined,
+      truncateFrom: record.optionalNumber() as LogIndex | undefined,
+      hardState: readHardState(record),
+      entries: readEntries(record),
+    },
+  }),
+  pack: (message) => ({ value: message, transfer: [] }),
+  unpack: (message) => message,
+};
 
-export function unpackLogWriterMessage(posted: PostedLogWriterMessage): LogWriterMessage {
-  if (posted.kind !== "write") return posted;
-  const { id, restart, truncateFrom, hardState, packed } = posted;
-  return { kind: "write", id, write: { restart, truncateFrom, hardState, entries: unpackEntries(packed) } };
-}
+const [PERSISTED, FETCHED] = [0, 1];
 
-export function packLogWriterReport(report: LogWriterReport | LogWriterBegun): Posted<PostedLogWriterReport> {
-  if (report.kind !== "fetched") return { value: report, transfer: [] };
-  const packed = packEntries(report.entries);
-  return { value: { kind: "fetched", from: report.from, packed }, transfer: [packed.data.buffer] };
-}
+const REPORTS: LaneCodec<LogWriterReport | LogWriterBegun> = {
+  write(report, record) {
+    if (report.kind === "persisted") {
+      record.number(PERSISTED);
+      record.number(report.id);
+    } else if (report.kind === "fetched") {
+      record.number(FETCHED);
+      record.number(report.from);
+      writeEntries(report.entries, record);
+    } else return false;
+    return true;
+  },
+  read: (record) =>
+    record.number() === PERSISTED
+      ? { kind: "persisted", id: record.number() }
+      : { kind: "fetched", from: record.number() as LogIndex, entries: readEntries(record) },
+  pack: (report) => ({ value: report, transfer: [] }),
+  unpack: (report) => report,
+};
 
-export function unpackLogWriterReport(
-  posted: Exclude<PostedLogWriterReport, LogWriterBegun>,
-): LogWriterReport {
-  if (posted.kind !== "fetched") return posted;
-  return { kind: "fetched", from: posted.from, entries: unpackEntries(posted.packed) };
+export const LOG_WRITER_CODECS = { messages: MESSAGES, reports: REPORTS };
+
+function readHardState(record: RecordReader): HardState | undefined {
+  const term = record.optionalNumber() as Term | undefined;
+  if (term === undefined) return undefined;
+  return { term, vote: record.id() as MemberId | undefined, commit: record.number() as LogIndex };
 }

@@ -1,4 +1,3 @@
-import { workerData } from "node:worker_threads";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity } from "@quorate/storage";
@@ -10,7 +9,7 @@ import { AnchorFile } from "../log/anchor-file";
 import { AnchorKeeper, type AnchorKeeperOptions } from "../log/anchor-keeper";
 import { ThreadMeters } from "../meters/thread-meters";
 import { ANCHOR_FILE, LOG_DIRECTORY, anchorFindings } from "../log/log-end";
-import { packLogWriterReport, unpackLogWriterMessage, type LogFindings } from "./log-writer-port";
+import { LOG_WRITER_CODECS, type LogFindings } from "./log-writer-port";
 import { runThread } from "./thread-main";
 
 /** The start data of the log writer thread. */
@@ -25,8 +24,8 @@ export interface LogWriterThreadData {
   readonly meters: SharedArrayBuffer;
 }
 
-void runThread("log-writer", unpackLogWriterMessage, packLogWriterReport, async (reports) => {
-  const { directory: member, create, options, expected, meters } = workerData as LogWriterThreadData;
+void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => {
+  const { directory: member, create, options, expected, meters } = data;
   const directory = join(member, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   const damagedWal = existsSync(directory) ? checkWal(directory) : [];

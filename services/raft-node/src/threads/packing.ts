@@ -1,55 +1,40 @@
 import type { Entry, EntryType, LogIndex, Term } from "@quorate/raft";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
+import type { RecordReader, RecordWriter } from "./records";
 
-/**
- * Consecutive entries as one transferable buffer and flat arrays. Posting the entries themselves would copy the whole
- * receive buffer behind each `data` view, once per entry.
- */
-export interface PackedEntries {
-  readonly first: LogIndex;
-  readonly terms: readonly Term[];
-  readonly types: readonly EntryType[];
-  readonly chains: readonly number[];
-  /** The end of each entry's data in `data`. */
-  readonly ends: readonly number[];
-  readonly data: Uint8Array<ArrayBuffer>;
+const ENTRY_TYPES: readonly EntryType[] = ["command", "empty", "configuration"];
+/** Term, type, chain hash and length of an entry, and the padding after its data. */
+const ENTRY_NUMBERS = 5;
+
+/** @param entries Consecutive entries. */
+export function writeEntries(entries: readonly Entry[], record: RecordWriter): void {
+  let bytes = 0;
+  for (const { data } of entries) bytes += data.length;
+  record.reserve(2 + ENTRY_NUMBERS * entries.length, bytes);
+  record.number(entries.length);
+  record.number(entries[0]?.index ?? 0);
+  for (const { term, type, chain, data } of entries) {
+    record.number(term);
+    record.number(ENTRY_TYPES.indexOf(type));
+    record.number(chain);
+    record.bytes(data);
+  }
 }
 
-export function packEntries(entries: readonly Entry[]): PackedEntries {
-  let length = 0;
-  for (const entry of entries) length += entry.data.length;
-  const data = new Uint8Array(length);
-  const ends = new Array<number>(entries.length);
-  let offset = 0;
-  entries.forEach((entry, at) => {
-    data.set(entry.data, offset);
-    offset += entry.data.length;
-    ends[at] = offset;
-  });
-  return {
-    first: entries[0]?.index ?? (0 as LogIndex),
-    terms: entries.map((entry) => entry.term),
-    types: entries.map((entry) => entry.type),
-    chains: entries.map((entry) => entry.chain),
-    ends,
-    data,
-  };
-}
-
-/** Returns the entries. Their data are views into the one buffer. */
-export function unpackEntries(packed: PackedEntries): Entry[] {
-  let start = 0;
-  return packed.ends.map((end, at) => {
-    const entry: Entry = {
-      index: (packed.first + at) as LogIndex,
-      term: packed.terms[at]!,
-      type: packed.types[at]!,
-      chain: packed.chains[at]!,
-      data: packed.data.subarray(start, end),
-    };
-    start = end;
-    return entry;
-  });
+export function readEntries(record: RecordReader): Entry[] {
+  const count = record.number();
+  const first = record.number();
+  const entries: Entry[] = [];
+  for (let at = 0; at < count; at += 1) {
+    entries.push({
+      index: (first + at) as LogIndex,
+      term: record.number() as Term,
+      type: ENTRY_TYPES[record.number()]!,
+      chain: record.number(),
+      data: record.bytes(),
+    });
+  }
+  return entries;
 }
 
 /** Leases as flat arrays that move between threads. Otherwise hundreds of thousands of objects would be copied one by one. */

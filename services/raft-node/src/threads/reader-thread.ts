@@ -1,9 +1,8 @@
-import { workerData } from "node:worker_threads";
 import { systemClock } from "@quorate/base";
 import type { StateColumn } from "@quorate/state-machine";
 import { DatabaseShare, SharedStoreReader } from "@quorate/storage-rocksdb";
-import { ReaderActor, type ReaderMessage, type ReaderOptions } from "../answers/reader-actor";
-import { packApplierReport } from "./applier-port";
+import { ReaderActor, type ReaderOptions } from "../answers/reader-actor";
+import { READER_CODECS } from "./applier-port";
 import { runThread } from "./thread-main";
 
 /** The start data of the reader thread. */
@@ -13,18 +12,12 @@ export interface ReaderThreadData {
   readonly options: ReaderOptions;
 }
 
-void runThread(
-  "reader",
-  (posted: ReaderMessage) => posted,
-  packApplierReport,
-  (reports) => {
-    const { share, options } = workerData as ReaderThreadData;
-    const store = new SharedStoreReader<StateColumn>(new DatabaseShare(share));
-    const actor = new ReaderActor(options, {
-      read: (work) => store.read(work),
-      reports,
-      clock: systemClock,
-    });
-    return Promise.resolve({ actor, started: {}, close: () => Promise.resolve() });
-  },
-);
+void runThread(READER_CODECS, ({ share, options }: ReaderThreadData, reports) => {
+  const store = new SharedStoreReader<StateColumn>(new DatabaseShare(share));
+  const actor = new ReaderActor(options, {
+    read: (work) => store.read(work),
+    reports,
+    clock: systemClock,
+  });
+  return Promise.resolve({ actor, started: {}, close: () => Promise.resolve() });
+});

@@ -8,17 +8,12 @@ import type { DatabaseShare } from "@quorate/storage-rocksdb";
 import { REUSED_BYTES_MIN } from "../answers/answer-memory";
 import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
 import { BACKGROUND_WORK_DEFAULTS } from "../apply/background-work";
-import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
+import type { LogWriterBegun, LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
-import { packApplierMessage, unpackApplierReport, type PostedReport } from "./applier-port";
+import { APPLIER_CODECS, READER_CODECS } from "./applier-port";
 import type { ApplierThreadData } from "./applier-thread";
-import {
-  packLogWriterMessage,
-  unpackLogWriterReport,
-  type LogFindings,
-  type PostedLogWriterReport,
-} from "./log-writer-port";
+import { LOG_WRITER_CODECS, type LogFindings } from "./log-writer-port";
 import type { LogWriterThreadData } from "./log-writer-thread";
 import type { ReaderThreadData } from "./reader-thread";
 import { ThreadRef } from "./thread-ref";
@@ -50,7 +45,7 @@ const SLICE = {
 /** The reader's heap in MiB. It answers little at a time, and keeps nothing. */
 const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
-export type LogWriterThread = ThreadRef<LogWriterMessage, PostedLogWriterReport, LogFindings>;
+export type LogWriterThread = ThreadRef<LogWriterMessage, LogWriterReport | LogWriterBegun, LogFindings>;
 
 export interface ApplierFindings {
   readonly position: AppliedPosition;
@@ -58,7 +53,7 @@ export interface ApplierFindings {
   readonly condition: StoreCondition;
 }
 
-export type ApplierThread = ThreadRef<ApplierMessage, PostedReport, ApplierFindings>;
+export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, ApplierFindings>;
 
 /** @param folder The folder of the compiled thread files. */
 export function startLogWriter(
@@ -89,8 +84,8 @@ export function startLogWriter(
   return new ThreadRef(
     { name: "log-writer", entry: join(folder, "log-writer-thread.js"), data },
     {
-      pack: packLogWriterMessage,
-      report: (posted) => (posted.kind === "begun" ? begun() : report(unpackLogWriterReport(posted))),
+      codecs: LOG_WRITER_CODECS,
+      report: (posted) => (posted.kind === "begun" ? begun() : report(posted)),
       failed,
     },
   );
@@ -137,11 +132,11 @@ export function startApplier(
   const applier: ApplierThread = new ThreadRef(
     { name: "applier", entry: join(folder, "applier-thread.js"), data },
     {
-      pack: packApplierMessage,
+      codecs: APPLIER_CODECS,
       report: (posted) => {
         if (posted.kind === "read-answer" && posted.bytes.length >= REUSED_BYTES_MIN)
           lendMemory(posted.bytes, (memory) => applier.tell({ kind: "memory", memory }));
-        report(unpackApplierReport(posted));
+        report(posted);
       },
       failed,
     },
@@ -164,7 +159,7 @@ export function startReader(
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
     { name: "reader", entry: join(folder, "reader-thread.js"), data, resourceLimits: READER_MEMORY },
     {
-      pack: (message) => ({ value: message, transfer: [] }),
+      codecs: READER_CODECS,
       report,
       failed: (error) => logger.warn("the reader thread has ended: reads wait for the applier", { error }),
       ended: () => share.readerEnded(),

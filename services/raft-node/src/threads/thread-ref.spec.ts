@@ -1,68 +1,86 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buildSync } from "esbuild";
+import type { LaneCodec } from "./lane";
 import { ThreadRef } from "./thread-ref";
 
-/** A thread that reports each message, until it is told to close. */
+/** A thread that reports each number, and fails at a negative one. Odd numbers are cloned. */
 const ECHO = `
-const { parentPort } = require("node:worker_threads");
-parentPort.on("message", (message) => {
-  if (message.kind !== "close") return parentPort.postMessage(message);
-  parentPort.postMessage({ kind: "closed" });
-  parentPort.close();
-});`;
+import { runThread } from "./thread-main";
+const codec = {
+  write: (n, record) => n % 2 === 0 && (record.number(n), true),
+  read: (record) => record.number(),
+  pack: (value) => ({ value, transfer: [] }),
+  unpack: (value) => value,
+};
+runThread({ messages: codec, reports: codec }, async (_, reports) => ({
+  actor: { receive(n) { if (n < 0) throw new Error("negative"); reports.tell(n); } },
+  started: {},
+  close: async () => {},
+}));`;
 
 describe("ThreadRef", () => {
-  let folder: string;
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "thread-ref-"));
-    writeFileSync(join(folder, "echo.js"), ECHO);
+  const folder = mkdtempSync(join(tmpdir(), "thread-ref-"));
+  const entry = join(folder, "echo.js");
+  beforeAll(() => {
+    const stdin = { contents: ECHO, resolveDir: __dirname };
+    buildSync({ stdin, bundle: true, platform: "node", outfile: entry });
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterAll(() => rmSync(folder, { recursive: true }));
 
-  function start(steps: string[]) {
-    const reported: string[] = [];
-    const thread = new ThreadRef<string, { readonly kind: string }, unknown>(
-      { name: "echo", entry: join(folder, "echo.js"), data: undefined },
-      {
-        pack: (kind) => ({
-          value: {
-            get kind() {
-              steps.push(`posted ${kind}`); // the message is read when it is posted
-              return kind;
-            },
-          },
-          transfer: [],
-        }),
-        report: ({ kind }) => reported.push(kind),
-        failed: (error) => {
-          throw error;
-        },
-      },
+  function start(report: (n: number) => void, failed: (error: Error) => void, steps: string[] = []) {
+    const codec: LaneCodec<number> = {
+      write: (n, record) => (steps.push(`sent ${n}`), n % 2 === 0 && (record.number(n), true)),
+      read: (record) => record.number(),
+      pack: (value) => ({ value, transfer: [] }),
+      unpack: (value) => value,
+    };
+    const codecs = { messages: codec, reports: codec };
+    return new ThreadRef<number, number, unknown>(
+      { name: "echo", entry, data: undefined },
+      { codecs, report, failed },
     );
-    return { thread, reported };
   }
 
-  it("posts messages after the writes to sockets of the same turn", async () => {
+  it("sends messages after the writes to sockets of the same turn, and handles them before it closes", async () => {
     const steps: string[] = [];
-    const { thread, reported } = start(steps);
-    await new Promise<void>((resolve) => {
-      setImmediate(() => {
-        thread.tell("one");
-        process.nextTick(() => steps.push("written")); // connections write at this time
-        thread.tell("two");
-        setImmediate(resolve);
-      });
-    });
-    expect(steps).toEqual(["written", "posted one", "posted two"]);
+    const [reported, failed] = [jest.fn(), jest.fn()];
+    const thread = start(reported, failed, steps);
+    process.nextTick(() => steps.push("written")); // connections write at this time
+    thread.tell(1);
+    thread.tell(2);
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(steps).toEqual(["written", "sent 1", "sent 2"]);
+    thread.tell(3);
     await thread.close();
-    expect(reported).toEqual(["one", "two"]);
+    expect(reported.mock.calls).toEqual([[1], [2], [3]]);
+    expect(failed).not.toHaveBeenCalled();
   });
 
-  it("lets the thread handle all messages before it closes", async () => {
-    const { thread, reported } = start([]);
-    thread.tell("last");
+  it("loses no message and no wake-up while both threads work at once", async () => {
+    const COUNT = 50_000;
+    const reported: number[] = [];
+    const done = Promise.withResolvers<void>();
+    let next = 0;
+    const thread = start((n) => {
+      if (reported.push(n) === COUNT) done.resolve();
+      if (next < COUNT) thread.tell(next++);
+    }, done.reject);
+    while (next < 7) thread.tell(next++);
+    await done.promise;
     await thread.close();
-    expect(reported).toEqual(["last"]);
+    expect(reported.findIndex((n, at) => n !== at)).toBe(-1);
+  });
+
+  it("passes on the last reports of a thread before its error", async () => {
+    const heard: unknown[] = [];
+    const failed = Promise.withResolvers<Error>();
+    const thread = start((n) => heard.push(n), failed.resolve);
+    thread.tell(4);
+    thread.tell(-1);
+    heard.push((await failed.promise).message);
+    await thread.close();
+    expect(heard).toEqual([4, "negative"]);
   });
 });

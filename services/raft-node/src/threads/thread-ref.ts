@@ -1,13 +1,20 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
+import { type LaneCodec, type LaneEnd, LaneReceiver, LaneSender, openLane } from "./lane";
 
 export interface ThreadOptions {
   readonly name: string;
   /** Path of the compiled entry file. */
   readonly entry: string;
-  /** Passed to the thread as `workerData`. Plain values only. */
+  /** Passed to the thread. Plain values only. */
   readonly data: unknown;
   readonly resourceLimits?: ResourceLimits;
+}
+
+/** The `workerData` of a thread. */
+export interface ThreadData<Data> {
+  readonly data: Data;
+  readonly lanes: { readonly messages: LaneEnd; readonly reports: LaneEnd };
 }
 
 /** The reports that all threads of a node have in common. */
@@ -29,7 +36,7 @@ export class ThreadStartError extends Error {
 }
 
 export interface ThreadHandlers<Message, Report> {
-  readonly pack: (message: Message) => Posted<unknown>;
+  readonly codecs: { readonly messages: LaneCodec<Message>; readonly reports: LaneCodec<Report> };
   readonly report: (report: Report) => void;
   /** The thread died. Messages to it may be lost. */
   readonly failed: (error: Error) => void;
@@ -37,25 +44,26 @@ export interface ThreadHandlers<Message, Report> {
   readonly ended?: () => void;
 }
 
-/** An actor in a worker thread of its own, reached through a message port. */
-export class ThreadRef<
-  Message,
-  Report extends { readonly kind: string },
-  Started,
-> implements ActorRef<Message> {
+/** An actor in a worker thread of its own, with a lane in each direction. */
+export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
+  readonly #sender: LaneSender<Message>;
   readonly #worker: Worker;
   readonly #started: Promise<Started>;
   readonly #closed: Promise<void>;
   #closing = false;
   /** The messages of this turn. */
-  #packed: Posted<unknown>[] = [];
+  #waiting: Message[] = [];
 
-  constructor(
-    options: ThreadOptions,
-    private readonly handlers: ThreadHandlers<Message, Report>,
-  ) {
+  constructor(options: ThreadOptions, handlers: ThreadHandlers<Message, Report>) {
+    const [messages, reports] = [openLane(), openLane()];
+    const lanes = { messages: messages.receiving, reports: reports.sending };
+    this.#sender = new LaneSender(messages.sending, handlers.codecs.messages);
+    const receiver = new LaneReceiver(reports.receiving, handlers.codecs.reports, (arrived) => {
+      for (const report of arrived) handlers.report(report);
+    });
     this.#worker = new Worker(options.entry, {
-      workerData: options.data,
+      workerData: { data: options.data, lanes } satisfies ThreadData<unknown>,
+      transferList: [lanes.messages.port, lanes.reports.port],
       name: options.name,
       ...(options.resourceLimits === undefined ? {} : { resourceLimits: options.resourceLimits }),
     });
@@ -63,18 +71,23 @@ export class ThreadRef<
     const closed = Promise.withResolvers<void>();
     this.#started = started.promise;
     this.#closed = closed.promise;
-    this.#worker.on("message", (posted: Report | LifecycleReport<Started>) => {
-      if (posted.kind === "started") started.resolve(posted as Started);
-      else if (posted.kind === "start-failed") started.reject(startError(posted));
-      else if (posted.kind === "closed") closed.resolve();
-      else handlers.report(posted as Report);
+    this.#worker.on("message", (posted: LifecycleReport<Started>) => {
+      if (posted.kind === "started") started.resolve(posted);
+      else if (posted.kind === "start-failed")
+        started.reject(new ThreadStartError(posted.code, posted.message));
+      else {
+        receiver.close();
+        closed.resolve();
+      }
     });
     this.#worker.on("error", (error: Error) => {
+      receiver.close(); // the last reports may tell why
       started.reject(error);
       if (!this.#closing) handlers.failed(error);
       closed.resolve();
     });
     this.#worker.on("exit", () => {
+      receiver.close();
       handlers.ended?.();
       closed.resolve();
     });
@@ -86,39 +99,28 @@ export class ThreadRef<
   }
 
   /**
-   * Posts the message at the end of this turn, after everything that the turn writes to sockets. The thread that wakes
+   * Sends the message at the end of this turn, after what the turn has written to sockets so far. The thread that wakes
    * may take the processor from this one, and the other members would have to wait.
    */
   tell(message: Message): void {
-    if (this.#packed.length === 0) queueMicrotask(this.#post);
-    this.#packed.push(this.handlers.pack(message));
+    if (this.#waiting.length === 0) process.nextTick(this.#send);
+    this.#waiting.push(message);
   }
 
   /** Lets the thread handle its messages, close its database, and end. */
   async close(): Promise<void> {
     if (!this.#closing) {
       this.#closing = true;
-      this.#post();
+      this.#send();
       this.#worker.postMessage({ kind: "close" });
     }
     await this.#closed;
     await this.#worker.terminate();
   }
 
-  readonly #post = (): void => {
-    const packed = this.#packed;
-    this.#packed = [];
-    for (const { value, transfer } of packed) this.#worker.postMessage(value, transfer as ArrayBuffer[]);
+  readonly #send = (): void => {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    if (waiting.length > 0) this.#sender.send(waiting);
   };
-}
-
-function startError(posted: unknown): ThreadStartError {
-  const { code, message } = posted as { code: string; message: string };
-  return new ThreadStartError(code, message);
-}
-
-/** A value for `postMessage`, and the buffers that are moved instead of copied. */
-export interface Posted<T> {
-  readonly value: T;
-  readonly transfer: readonly ArrayBuffer[];
 }

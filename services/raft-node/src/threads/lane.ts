@@ -1,0 +1,158 @@
+import { types } from "node:util";
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import { RecordMemory, RecordReader, RecordWriter } from "./records";
+
+/** How messages of one type get to another thread. */
+export interface LaneCodec<Message> {
+  /** Writes a frequent message as numbers and bytes. @returns False if the message is to be cloned instead. */
+  write(message: Message, record: RecordWriter): boolean;
+  read(record: RecordReader): Message;
+  /** Prepares a message for cloning. */
+  pack(message: Message): Packed;
+  unpack(value: never): Message;
+}
+
+/** A value to clone, and the buffers that are moved instead of copied. */
+export interface Packed {
+  readonly value: unknown;
+  readonly transfer: readonly ArrayBuffer[];
+}
+
+/** What one thread needs of a lane. */
+export interface LaneEnd {
+  readonly counters: SharedArrayBuffer;
+  readonly records: SharedArrayBuffer;
+  readonly port: MessagePort;
+}
+
+/** Room for the records that wait. Further ones go through the port. */
+const SHARED_BYTES = 64 * 1024;
+
+/** The counters of a lane: messages that were sent and taken, and the positions of the waiting records. */
+const [SENT, TAKEN, FIRST, END] = [0, 1, 2, 3];
+
+/**
+ * Opens a lane: the way for messages from one thread to another, in order. Small frequent messages lie in shared memory,
+ * which costs far less than cloning them. All others go through a port, and the counters tell when it is their turn.
+ */
+export function openLane(): { readonly sending: LaneEnd; readonly receiving: LaneEnd } {
+  const { port1, port2 } = new MessageChannel();
+  const counters = new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT);
+  const records = new SharedArrayBuffer(SHARED_BYTES);
+  return { sending: { counters, records, port: port1 }, receiving: { counters, records, port: port2 } };
+}
+
+export class LaneSender<Message> {
+  readonly #counters: Int32Array;
+  readonly #record: RecordWriter;
+  readonly #port: MessagePort;
+  #sent = 0;
+  #end = 0;
+
+  constructor(
+    { counters, records, port }: LaneEnd,
+    private readonly codec: LaneCodec<Message>,
+  ) {
+    this.#counters = new Int32Array(counters);
+    this.#record = new RecordWriter(new RecordMemory(records));
+    this.#port = port;
+  }
+
+  /** Sends the messages, and wakes the receiver once. It gets all of them in one turn. */
+  send(messages: readonly Message[]): void {
+    const counters = this.#counters;
+    // A receiver that has taken everything doesn't look at the positions. So the memory can be used from its start again.
+    if (Atomics.load(counters, TAKEN) === this.#sent) counters[FIRST] = counters[END] = this.#end = 0;
+    for (const message of messages) this.#put(message);
+    Atomics.store(counters, END, this.#end);
+    Atomics.store(counters, SENT, this.#sent);
+    Atomics.notify(counters, SENT);
+  }
+
+  #put(message: Message): void {
+    const record = this.#record;
+    record.begin(this.#end);
+    record.number(this.#sent);
+    this.#sent = (this.#sent + 1) | 0;
+    const isRecord = this.codec.write(message, record);
+    const moved = record.finish();
+    if (!isRecord) {
+      const { value, transfer } = this.codec.pack(message);
+      this.#port.postMessage(value, transfer as ArrayBuffer[]);
+    } else if (moved === undefined) this.#end = record.end;
+    else this.#port.postMessage(moved, [moved]);
+  }
+}
+
+export class LaneReceiver<Message> {
+  readonly #counters: Int32Array;
+  readonly #memory: RecordMemory;
+  readonly #record: RecordReader;
+  readonly #port: MessagePort;
+  #taken = 0;
+  #isClosed = false;
+
+  /** @param receive Gets all messages that have arrived. The lane doesn't keep the thread alive. */
+  constructor(
+    { counters, records, port }: LaneEnd,
+    private readonly codec: LaneCodec<Message>,
+    private readonly receive: (messages: readonly Message[]) => void,
+  ) {
+    this.#counters = new Int32Array(counters);
+    this.#memory = new RecordMemory(records);
+    this.#record = new RecordReader(this.#memory);
+    this.#port = port;
+    this.#wait();
+  }
+
+  /** Passes on what has arrived, and nothing later. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#take();
+    this.#port.close();
+    Atomics.notify(this.#counters, SENT); // ends the wait, which would keep this object for ever
+  }
+
+  #wait(): void {
+    const waiting = Atomics.waitAsync(this.#counters, SENT, this.#taken);
+    if (waiting.async) void waiting.value.then(this.#wake);
+    else setImmediate(this.#wake); // timers and sockets get their turn first
+  }
+
+  readonly #wake = (): void => {
+    if (this.#isClosed) return;
+    this.#take();
+    this.#wait();
+  };
+
+  #take(): void {
+    const counters = this.#counters;
+    const sent = Atomics.load(counters, SENT);
+    if (sent === this.#taken) return;
+    const end = Atomics.load(counters, END);
+    const record = this.#record;
+    record.at = counters[FIRST]!;
+    const messages: Message[] = [];
+    for (; this.#taken !== sent; this.#taken = (this.#taken + 1) | 0) {
+      const isShared = record.at < end && this.#memory.numbers[record.at] === this.#taken;
+      messages.push(isShared ? this.#read(record) : this.#fromPort());
+    }
+    counters[FIRST] = record.at;
+    Atomics.store(counters, TAKEN, sent);
+    this.receive(messages);
+  }
+
+  #fromPort(): Message {
+    const posted: unknown = receiveMessageOnPort(this.#port)!.message;
+    const isRecord = types.isArrayBuffer(posted);
+    return isRecord
+      ? this.#read(new RecordReader(new RecordMemory(posted)))
+      : this.codec.unpack(posted as never);
+  }
+
+  #read(record: RecordReader): Message {
+    record.at += 1; // the number of the message
+    return this.codec.read(record);
+  }
+}

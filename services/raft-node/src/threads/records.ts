@@ -1,0 +1,121 @@
+import { ByteArena, invariant } from "@quorate/base";
+
+const NUMBER_BYTES = 8;
+
+/** Memory for records. Each field begins at a multiple of 8 bytes. */
+export class RecordMemory {
+  readonly numbers: Float64Array;
+  readonly bytes: Uint8Array;
+
+  constructor(readonly buffer: ArrayBufferLike) {
+    this.numbers = new Float64Array(buffer);
+    this.bytes = new Uint8Array(buffer);
+  }
+}
+
+/**
+ * Writes a message as numbers and bytes. A record begins in shared memory, and moves to a buffer of its own if it
+ * doesn't fit there.
+ */
+export class RecordWriter {
+  #memory: RecordMemory;
+  /** Positions count numbers, not bytes. */
+  #start = 0;
+  #at = 0;
+
+  constructor(private readonly shared: RecordMemory) {
+    this.#memory = shared;
+  }
+
+  /** The position after the record. */
+  get end(): number {
+    return this.#at;
+  }
+
+  begin(at: number): void {
+    this.#start = this.#at = at;
+  }
+
+  /** Ends the record. @returns Its own buffer, if it has moved there. */
+  finish(): ArrayBuffer | undefined {
+    const { buffer } = this.#memory;
+    this.#memory = this.shared;
+    return buffer === this.shared.buffer ? undefined : (buffer as ArrayBuffer);
+  }
+
+  number(value: number): void {
+    if (this.#at === this.#memory.numbers.length) this.#move(1);
+    this.#memory.numbers[this.#at++] = value;
+  }
+
+  optionalNumber(value: number | undefined): void {
+    this.number(value ?? NaN);
+  }
+
+  /** Writes an id of 64 bits. */
+  id(value: bigint | undefined): void {
+    if (value === undefined) return this.number(NaN);
+    this.number(Number(value >> 32n));
+    this.number(Number(BigInt.asUintN(32, value)));
+  }
+
+  bytes(value: Uint8Array): void {
+    this.reserve(1, value.length);
+    this.number(value.length);
+    this.#memory.bytes.set(value, this.#at * NUMBER_BYTES);
+    this.#at += Math.ceil(value.length / NUMBER_BYTES);
+  }
+
+  /** Makes room for several fields at once, so that a large record moves only once. */
+  reserve(numbers: number, bytes: number): void {
+    const needed = numbers + Math.ceil(bytes / NUMBER_BYTES);
+    if (this.#at + needed > this.#memory.numbers.length) this.#move(needed);
+  }
+
+  #move(needed: number): void {
+    const written = this.#memory.bytes.subarray(this.#start * NUMBER_BYTES, this.#at * NUMBER_BYTES);
+    // Unlike a new ArrayBuffer, this memory isn't zeroed first.
+    const moved = Buffer.allocUnsafeSlow(2 * written.length + needed * NUMBER_BYTES);
+    moved.set(written);
+    this.#memory = new RecordMemory(moved.buffer);
+    this.#at -= this.#start;
+    this.#start = 0;
+  }
+}
+
+/** Reads the fields of a record, in the order in which they were written. */
+export class RecordReader {
+  readonly #arena: ByteArena | undefined;
+  /** The position of the next field, counted in numbers. */
+  at = 0;
+
+  constructor(private readonly memory: RecordMemory) {
+    this.#arena = memory.buffer instanceof SharedArrayBuffer ? new ByteArena() : undefined;
+  }
+
+  /** V8 keeps a small integer in an object only if it knows that it is one. Other numbers cost an allocation. */
+  number(): number {
+    const value = this.memory.numbers[this.at++];
+    invariant(value !== undefined, "a record is read as it was written");
+    return (value | 0) === value ? value | 0 : value;
+  }
+
+  optionalNumber(): number | undefined {
+    const value = this.number();
+    return Number.isNaN(value) ? undefined : value;
+  }
+
+  id(): bigint | undefined {
+    const high = this.optionalNumber();
+    return high === undefined ? undefined : (BigInt(high) << 32n) | BigInt(this.number());
+  }
+
+  /** Returns bytes that never change. Those in shared memory are copied, because the next record overwrites them. */
+  bytes(): Uint8Array {
+    const length = this.number();
+    const start = this.at * NUMBER_BYTES;
+    this.at += Math.ceil(length / NUMBER_BYTES);
+    const view = this.memory.bytes.subarray(start, start + length);
+    return this.#arena?.copy(view) ?? view;
+  }
+}
