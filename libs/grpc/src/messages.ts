@@ -119,7 +119,7 @@ export class MessageReader {
 
 /** Returns a message with its prefix. */
 export function framed(message: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(PREFIX_BYTES + message.length);
+  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   writePrefix(frame, 0, message.length);
   frame.set(message, PREFIX_BYTES);
   return frame;

@@ -15,7 +15,7 @@ import { IncomingSnapshot } from "./snapshot/incoming-snapshot";
 import { LogCompaction } from "./snapshot/log-compaction";
 import type { RaftStart } from "./start";
 import type { RaftStatus } from "./status";
-import type { Configuration, MemberId, Term } from "./types";
+import type { Configuration, LogIndex, MemberId, Term } from "./types";
 
 type LeadershipEffect = Extract<RaftEffect, { kind: "leadership" }>;
 
@@ -156,6 +156,11 @@ export class Raft {
     pushAll(effects, this.#member.log.takeFetches());
     this.#member.log.evict(this.#applier.applied);
     return effects;
+  }
+
+  /** As in `status`, which costs more. */
+  get commit(): LogIndex {
+    return this.#member.log.commit;
   }
 
   status(): RaftStatus {

@@ -17,6 +17,11 @@ export interface ProcessExchangeOptions {
   readonly isOwn: (subject: string) => boolean;
 }
 
+/** `undefined`: it was unsubscribed or replaced. */
+interface Registration {
+  receive: LinkReceiver | undefined;
+}
+
 /**
  * Connects services in the same process. Messages to subjects that only this process subscribes to, and their answers,
  * don't go through the broker. This saves both hops and the copies.
@@ -24,11 +29,11 @@ export interface ProcessExchangeOptions {
  * A service that has lost the broker can't send here either. So it is either connected to all others or to none.
  */
 export class ProcessExchange implements ShortWay {
-  readonly #own = new Map<string, LinkReceiver>();
+  readonly #own = new Map<string, Registration>();
   /** By inbox: the subject without its last two tokens. */
-  readonly #inboxes = new Map<string, LinkReceiver>();
+  readonly #inboxes = new Map<string, Registration>();
   /** Messages that the scheduler's next turn delivers, in this order. */
-  #pending: (() => void)[] = [];
+  #pending: { readonly registration: Registration; readonly message: LinkMessage }[] = [];
 
   constructor(
     private readonly options: ProcessExchangeOptions,
@@ -48,37 +53,44 @@ export class ProcessExchange implements ShortWay {
     return register(this.#inboxes, inbox, receive);
   }
 
-  /** True if the subject has a receiver here. */
-  reaches(subject: string): boolean {
-    return this.#find(subject) !== undefined;
+  /** Returns the receiver of the subject, if it is in this process. */
+  find(subject: string): Registration | undefined {
+    const own = this.#own.get(subject);
+    if (own !== undefined) return own;
+    // A process has few inboxes. Comparing them costs less than cutting one from the subject.
+    for (const inbox of this.#inboxes.keys())
+      if (subject.startsWith(inbox) && inboxOf(subject).length === inbox.length)
+        return this.#inboxes.get(inbox);
+    return undefined;
   }
 
-  /** Delivers a message to a subject that this process receives. Keeps the payload. */
-  deliver(message: LinkMessage): void {
+  /** Keeps the payload. */
+  deliver(registration: Registration, message: LinkMessage): void {
     if (this.#pending.length === 0) this.dependencies.scheduler.post(this.#handOver);
-    this.#pending.push(() => this.#find(message.subject)?.(message));
-  }
-
-  #find(subject: string): LinkReceiver | undefined {
-    return this.#own.get(subject) ?? this.#inboxes.get(inboxOf(subject));
+    this.#pending.push({ registration, message });
   }
 
   readonly #handOver = (): void => {
     const waiting = this.#pending;
     this.#pending = [];
-    for (const handOver of waiting) handOver();
+    for (const { registration, message } of waiting)
+      (registration.receive ?? this.find(message.subject)?.receive)?.(message);
   };
 }
 
 function register(
-  receivers: Map<string, LinkReceiver>,
+  receivers: Map<string, Registration>,
   subject: string,
   receive: LinkReceiver,
 ): Subscription {
-  receivers.set(subject, receive);
+  const replaced = receivers.get(subject);
+  if (replaced !== undefined) replaced.receive = undefined;
+  const registration: Registration = { receive };
+  receivers.set(subject, registration);
   return {
     unsubscribe: () => {
-      if (receivers.get(subject) === receive) receivers.delete(subject);
+      registration.receive = undefined;
+      if (receivers.get(subject) === registration) receivers.delete(subject);
     },
   };
 }
@@ -101,7 +113,7 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
   }
 
   carriesWhole(subject: string, bytes: number): boolean {
-    return this.exchange.reaches(subject) || this.link.carriesWhole?.(subject, bytes) === true;
+    return this.exchange.find(subject) !== undefined || this.link.carriesWhole?.(subject, bytes) === true;
   }
 
   isDirect(subject: string): boolean {
@@ -116,9 +128,17 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     lasting = false,
   ): boolean {
     if (!this.link.connected) return false;
-    if (!this.exchange.reaches(subject)) return this.link.send(subject, payload, reply, headers);
+    const receiver = this.exchange.find(subject);
+    if (receiver === undefined) return this.link.send(subject, payload, reply, headers);
     const kept = lasting ? payload : copyOf(payload);
-    this.exchange.deliver({ subject, payload: kept, reply, headers, noResponders: false, isLasting: true });
+    this.exchange.deliver(receiver, {
+      subject,
+      payload: kept,
+      reply,
+      headers,
+      noResponders: false,
+      isLasting: true,
+    });
     return true;
   }
 

@@ -109,6 +109,8 @@ export interface RequestOptions {
   /** Milliseconds until "timeout". */
   readonly timeoutMs: number;
   readonly headers?: Headers | undefined;
+  /** See {@link PublishOptions.lasting}. */
+  readonly lasting?: boolean;
 }
 
 export type RequestResult =

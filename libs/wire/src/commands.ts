@@ -1,4 +1,4 @@
-import { assertNever, EMPTY_BYTES } from "@quorate/base";
+import { assertNever, ByteArena, EMPTY_BYTES } from "@quorate/base";
 import type { Caller } from "@quorate/auth";
 import { SINCE, type Command, type ReadCommand } from "@quorate/state-machine";
 import { decodeAlarmQuery, decodeAlarmRequest } from "./alarms";
@@ -36,28 +36,40 @@ export interface RawRead {
   readonly caller?: Caller | undefined;
 }
 
+/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+const entryMemory = new ByteArena();
+
 /**
  * Encodes the payload of a command entry: the requests of many clients, in order, without decoding them.
  *
- * It computes the size first and then writes into new memory that belongs to no pool. A gateway does this for every
- * write, and a generic writer would copy each request four times because of the two levels of nesting.
+ * It computes the size first and then writes each request once. A generic writer would copy it four times, because of
+ * the two levels of nesting.
+ *
+ * @param within Encodes the payload as this field of a message, after the encoded other fields.
  */
-export function encodeCommandBatch(commands: readonly RawCommand[]): Uint8Array {
+export function encodeCommandBatch(
+  commands: readonly RawCommand[],
+  within?: { readonly others: Uint8Array; readonly field: number },
+): Uint8Array {
   let size = 0;
-  const callers = commands.map(({ caller }) => (caller === undefined ? EMPTY_BYTES : encodeCaller(caller)));
-  for (const [at, { bytes }] of commands.entries()) size += delimitedSize(commandSize(bytes, callers[at]!));
-  const payload = Buffer.allocUnsafeSlow(size);
+  const callers: Uint8Array[] = [];
+  for (const { bytes, caller } of commands) {
+    const encoded = caller === undefined ? EMPTY_BYTES : encodeCaller(caller);
+    callers.push(encoded);
+    size += delimitedSize(commandSize(bytes, encoded));
+  }
+  const payload = entryMemory.take(within === undefined ? size : within.others.length + delimitedSize(size));
   let at = 0;
-  const write = (field: number, bytes: Uint8Array): void => {
-    at = writeHead(payload, at, field, bytes.length);
-    payload.set(bytes, at);
-    at += bytes.length;
-  };
-  for (const [position, { kind, bytes }] of commands.entries()) {
+  if (within !== undefined) {
+    payload.set(within.others);
+    at = writeHead(payload, within.others.length, within.field, size);
+  }
+  for (let position = 0; position < commands.length; position += 1) {
+    const { kind, bytes } = commands[position]!;
     const caller = callers[position]!;
     at = writeHead(payload, at, COMMANDS_FIELD, commandSize(bytes, caller));
-    write(KIND_FIELDS[kind], bytes);
-    if (caller !== EMPTY_BYTES) write(CALLER_FIELD, caller);
+    at = writeField(payload, at, KIND_FIELDS[kind], bytes);
+    if (caller !== EMPTY_BYTES) at = writeField(payload, at, CALLER_FIELD, caller);
   }
   return payload;
 }
@@ -233,6 +245,13 @@ function delimitedSize(contentLength: number): number {
 
 function commandSize(request: Uint8Array, caller: Uint8Array): number {
   return delimitedSize(request.length) + (caller === EMPTY_BYTES ? 0 : delimitedSize(caller.length));
+}
+
+/** Returns the position after the field. */
+function writeField(target: Uint8Array, start: number, field: number, content: Uint8Array): number {
+  const at = writeHead(target, start, field, content.length);
+  target.set(content, at);
+  return at + content.length;
 }
 
 /** Writes tag and length. Returns the position of the content. */

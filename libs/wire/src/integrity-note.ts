@@ -51,14 +51,14 @@ export function encodeIntegrityNote(note: IntegrityNote): Wire {
 export function decodeIntegrityNote(wire: Wire): IntegrityNote | undefined {
   const { effects, receiverDamaged, senderDamaged, applyReport } = wire;
   const effectsWanted = counterOf(wire.effectsWanted, "index");
-  const note: IntegrityNote = {
+  if (!effects && effectsWanted === 0 && !receiverDamaged && !senderDamaged && !applyReport) return undefined;
+  return {
     ...(effects ? { effects: { index: counterOf(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
     ...(effectsWanted > 0 ? { effectsWanted } : {}),
     ...(receiverDamaged ? { receiverDamaged: damageOf(receiverDamaged) } : {}),
     ...(senderDamaged ? { senderDamaged: damageOf(senderDamaged) } : {}),
     ...(applyReport ? { applyReport: applyReportOf(applyReport) } : {}),
   };
-  return Object.keys(note).length === 0 ? undefined : note;
 }
 
 function damageOf({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Damage {

@@ -4,7 +4,7 @@ import type { LeaseId } from "@quorate/lease";
 import type { MemberId, Term } from "@quorate/raft";
 import { answerPartRequestOf, wireAnswerPartRequest, type AnswerPartRequest } from "./answer-parts";
 import { callerOf, wireCaller } from "./auth";
-import type { RawRead } from "./commands";
+import { encodeCommandBatch, type RawCommand, type RawRead } from "./commands";
 import { DecodeError } from "./errors";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "./etcd-requests";
 import { failureFromWire, wireFailure, type Failure } from "./failures";
@@ -129,6 +129,18 @@ export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
   }).finish();
 }
 
+/** The field number of ProposeRequest.batch. */
+const BATCH_FIELD = 2;
+
+/** Encodes a ProposeRequest with these commands as its batch, and copies each of them only once. */
+export function encodeProposal(
+  { expectedTerm, gateway, sequence, answerAs }: Omit<ProposeRequest, "batch">,
+  commands: readonly RawCommand[],
+): Uint8Array {
+  const others = encodeProposeRequest({ expectedTerm, batch: EMPTY_BYTES, gateway, sequence, answerAs });
+  return encodeCommandBatch(commands, { others, field: BATCH_FIELD });
+}
+
 /** `batch` is a view into `bytes`. @throws {DecodeError} */
 export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
   const message = decodeMessage("ProposeRequest", wire.ProposeRequest, bytes);
@@ -225,8 +237,10 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
 }
 
 function wireRead({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
-  const request = { [kind === "lease-access" ? "leaseAccess" : kind]: bytes };
-  return caller === undefined ? request : { ...request, caller: wireCaller(caller) };
+  const known = caller === undefined ? null : wireCaller(caller);
+  // The usual kind gets an object of a fixed shape.
+  if (kind === "slice") return { slice: bytes, caller: known };
+  return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: known };
 }
 
 function rawRead(message: quorate.internal.v1.RawRead.$Properties): RawRead {

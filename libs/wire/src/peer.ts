@@ -1,4 +1,4 @@
-import { assertNever } from "@quorate/base";
+import { assertNever, ByteArena, EMPTY_BYTES } from "@quorate/base";
 import type {
   AppendMessage,
   AppendResponse,
@@ -15,6 +15,7 @@ import { DecodeError } from "./errors";
 import { counterOf, unsignedId, wireId, type WireInt64, termOf } from "./int64";
 import { decodeIntegrityNote, encodeIntegrityNote, type IntegrityNote } from "./integrity-note";
 import { decodeMessage, quorate } from "./protocol";
+import { RecycledWriter } from "./recycled-writer";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;
 
@@ -36,45 +37,62 @@ export interface PeerEnvelope {
   readonly group: number;
   readonly messages: readonly Message[];
   /** True if the sender has applied an entry that removed the receiver from the cluster. */
-  readonly receiverRemoved?: boolean;
+  readonly receiverRemoved?: boolean | undefined;
   /** The cluster version that the sender has applied. `undefined`: the first. */
-  readonly clusterVersion?: number;
+  readonly clusterVersion?: number | undefined;
   /** The highest cluster version that the sender supports. `undefined`: the first. */
-  readonly clusterVersionMax?: number;
+  readonly clusterVersionMax?: number | undefined;
   /** True if the envelope's format is unknown here. Its messages can't be read. */
-  readonly unreadable?: boolean;
-  readonly integrity?: IntegrityNote;
+  readonly unreadable?: boolean | undefined;
+  readonly integrity?: IntegrityNote | undefined;
 }
+
+/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+const entryMemory = new ByteArena();
 
 /** Returns new bytes. */
 export function encodePeerEnvelope(envelope: PeerEnvelope): Uint8Array {
-  return quorate.raft.v1.PeerEnvelope.encode({
-    ...(envelope.integrity === undefined ? {} : encodeIntegrityNote(envelope.integrity)),
-    clusterId: wireId(envelope.clusterId),
-    from: wireId(envelope.from),
-    to: wireId(envelope.to),
-    incarnation: envelope.incarnation,
-    bootNonce: envelope.bootNonce,
-    version: PEER_FORMAT_MAX,
-    group: envelope.group,
-    messages: envelope.messages.map(encodeMessage),
-    receiverRemoved: envelope.receiverRemoved ?? false,
-    clusterVersion: envelope.clusterVersion ?? 0,
-    clusterVersionMax: envelope.clusterVersionMax ?? 0,
-  }).finish();
+  return writePeerEnvelope(envelope).finish();
+}
+
+/** Returns bytes that are valid until the next message is encoded. */
+export function lendPeerEnvelope(envelope: PeerEnvelope): Uint8Array {
+  return writePeerEnvelope(envelope).lend();
+}
+
+function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
+  const { PeerEnvelope: type } = quorate.raft.v1;
+  const writer = new RecycledWriter();
+  type.encode(
+    {
+      clusterId: wireId(envelope.clusterId),
+      from: wireId(envelope.from),
+      to: wireId(envelope.to),
+      incarnation: envelope.incarnation,
+      bootNonce: envelope.bootNonce,
+      version: PEER_FORMAT_MAX,
+      group: envelope.group,
+      messages: envelope.messages.map(encodeMessage),
+      receiverRemoved: envelope.receiverRemoved ?? false,
+      clusterVersion: envelope.clusterVersion ?? 0,
+      clusterVersionMax: envelope.clusterVersionMax ?? 0,
+    },
+    writer,
+  );
+  // Concatenated protobuf messages merge.
+  if (envelope.integrity !== undefined) type.encode(encodeIntegrityNote(envelope.integrity), writer);
+  return writer;
 }
 
 /**
- * Decodes an envelope. `bytes` is copied once, because log entries live longer than the receive buffer, which the
- * broker's client reuses. The entries' data are views into that copy. For an envelope with an unknown format, returns
- * everything but the messages.
+ * Decodes an envelope. The entries' data are copied, because they live longer than the receive buffer. For an envelope
+ * with an unknown format, returns everything but the messages.
  *
  * @throws {DecodeError} `bytes` is malformed or contains a message of an unknown kind.
  */
 export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
-  const wire = decodeMessage("PeerEnvelope", quorate.raft.v1.PeerEnvelope, new Uint8Array(bytes));
+  const wire = decodeMessage("PeerEnvelope", quorate.raft.v1.PeerEnvelope, bytes);
   const isReadable = wire.version > 0 && wire.version <= PEER_FORMAT_MAX;
-  const integrity = decodeIntegrityNote(wire);
   return {
     clusterId: unsignedId(wire.clusterId),
     from: unsignedId(wire.from) as MemberId,
@@ -83,11 +101,11 @@ export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
     bootNonce: wire.bootNonce,
     group: wire.group,
     messages: isReadable ? wire.messages.map(decodePeerMessage) : [],
-    ...(wire.receiverRemoved ? { receiverRemoved: true } : {}),
-    ...(wire.clusterVersion > 0 ? { clusterVersion: wire.clusterVersion } : {}),
-    ...(wire.clusterVersionMax > 0 ? { clusterVersionMax: wire.clusterVersionMax } : {}),
-    ...(isReadable ? {} : { unreadable: true }),
-    ...(integrity === undefined ? {} : { integrity }),
+    receiverRemoved: wire.receiverRemoved || undefined,
+    clusterVersion: wire.clusterVersion || undefined,
+    clusterVersionMax: wire.clusterVersionMax || undefined,
+    unreadable: !isReadable || undefined,
+    integrity: decodeIntegrityNote(wire),
   };
 }
 
@@ -280,22 +298,23 @@ function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): 
     term: termOf(wire.term),
     index,
     type,
-    data: wire.data ?? new Uint8Array(0),
+    data: entryMemory.copy(wire.data ?? EMPTY_BYTES),
     chain: wire.chain ?? 0,
   };
 }
 
 function decodeAppendResponse(wire: quorate.raft.v1.AppendResponse.$Properties): AppendResponse {
-  const head = {
-    kind: "append-response",
-    term: termOf(wire.term),
-    round: counterOf(wire.round, "round"),
-  } as const;
-  if (wire.accepted) return { ...head, outcome: { kind: "accepted", match: indexOf(wire.accepted.match) } };
-  if (wire.rejected) {
-    const { previous, hint } = wire.rejected;
-    return { ...head, outcome: { kind: "rejected", previous: indexOf(previous), hint: entryId(hint) } };
-  }
+  const term = termOf(wire.term);
+  return { kind: "append-response", term, round: counterOf(wire.round, "round"), outcome: outcomeOf(wire) };
+}
+
+function outcomeOf({
+  accepted,
+  rejected,
+}: quorate.raft.v1.AppendResponse.$Properties): AppendResponse["outcome"] {
+  if (accepted) return { kind: "accepted", match: indexOf(accepted.match) };
+  if (rejected)
+    return { kind: "rejected", previous: indexOf(rejected.previous), hint: entryId(rejected.hint) };
   throw new DecodeError("AppendResponse", "it has no outcome");
 }
 

@@ -10,7 +10,7 @@ let spare: Uint8Array | undefined;
  * A writer that reuses the buffer of the last one. The original writer starts with 128 bytes and doubles them, copying
  * everything each time. A batch of 300 KB left 1.5 MB of garbage, and collecting it took a seventh of a leader's time.
  */
-class RecycledWriter extends BufferWriter {
+export class RecycledWriter extends BufferWriter {
   constructor() {
     super();
     if (spare === undefined) return;
@@ -31,6 +31,13 @@ class RecycledWriter extends BufferWriter {
   /** Returns a copy. The writer can't be used afterwards. */
   override finish(): Uint8Array {
     const bytes = super.finish();
+    this.#release();
+    return bytes;
+  }
+
+  /** Returns the bytes without a copy. They are valid until the next message is encoded. */
+  lend(): Uint8Array {
+    const bytes = this.buf.subarray(0, this.pos);
     this.#release();
     return bytes;
   }

@@ -75,6 +75,8 @@ export class Subjects {
   readonly auditSearch: string;
   readonly #internal: string;
   readonly #public: string;
+  readonly #lastNode: Partial<Record<NodeOperation, { readonly member: bigint; readonly subject: string }>> =
+    {};
 
   constructor(cluster: ClusterName) {
     this.#internal = `q.${cluster}`;
@@ -116,7 +118,12 @@ export class Subjects {
   }
 
   node(member: bigint, operation: NodeOperation): string {
-    return `${this.#internal}.node.${hexId(member)}.${operation}`;
+    // Requests mostly go to the same subject again. A known text is found in a map without being hashed.
+    const last = this.#lastNode[operation];
+    if (last?.member === member) return last.subject;
+    const subject = `${this.#internal}.node.${hexId(member)}.${operation}`;
+    this.#lastNode[operation] = { member, subject };
+    return subject;
   }
 
   /** The events that `member` has applied. */

@@ -15,6 +15,7 @@ const COPIED_BYTES_MAX = 4 * 1024;
 export class Output {
   #chunk: Buffer | undefined;
   #used = 0;
+  #isFlushDue = false;
   #isCorked = false;
 
   constructor(
@@ -41,13 +42,15 @@ export class Output {
    * it, a payload of up to 4 KiB is copied and may be reused at once; a larger one must never change.
    */
   frame(type: number, flags: number, stream: number, payload: Uint8Array, sent?: Sent): void {
-    this.#cork();
+    if (!this.#isFlushDue) process.nextTick(this.#flushDue);
+    this.#isFlushDue = true;
     // `sent` releases a whole buffer. The socket may still hold its earlier parts, so `sent` must wait for a real write after them.
     const isCopied = payload.length <= COPIED_BYTES_MAX && sent === undefined;
     const chunk = this.#room(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
     writeFrameHead(chunk, this.#used, payload.length, type, flags, stream);
     this.#used += FRAME_HEAD_BYTES;
     if (!isCopied) {
+      this.#cork();
       this.#writeChunk();
       this.#write(payload, sent);
       return;
@@ -57,21 +60,29 @@ export class Output {
   }
 
   flush(): void {
+    this.#writeChunk();
     if (!this.#isCorked) return;
     this.#isCorked = false;
-    this.#writeChunk();
     this.socket.uncork();
   }
 
+  readonly #flushDue = (): void => {
+    this.#isFlushDue = false;
+    this.flush();
+  };
+
+  /** Only several writes need this. A single one costs less without it. */
   #cork(): void {
     if (this.#isCorked) return;
     this.#isCorked = true;
     this.socket.cork();
-    process.nextTick(() => this.flush());
   }
 
   #room(bytes: number): Buffer {
-    if (this.#used + bytes > CHUNK_BYTES) this.#writeChunk();
+    if (this.#used + bytes > CHUNK_BYTES) {
+      this.#cork();
+      this.#writeChunk();
+    }
     return (this.#chunk ??= this.chunks.take());
   }
 

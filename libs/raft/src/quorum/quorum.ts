@@ -9,8 +9,7 @@ export type VoteResult = "won" | "lost" | "pending";
 
 /**
  * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be committed;
- * for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but without sorting or
- * allocating.
+ * for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but without sorting.
  */
 export function quorumValue(configuration: Configuration, valueOf: (member: MemberId) => number): number {
   return Math.min(
@@ -51,11 +50,11 @@ function majorityValue(half: readonly MemberId[], valueOf: (member: MemberId) =>
   if (half.length === 0) return Infinity;
   const majority = (half.length >> 1) + 1;
   let best = -Infinity;
-  for (const candidate of half) {
-    const value = valueOf(candidate);
+  const values = half.map(valueOf);
+  for (const value of values) {
     if (value <= best) continue;
     let reached = 0;
-    for (const member of half) if (valueOf(member) >= value) reached += 1;
+    for (const other of values) if (other >= value) reached += 1;
     if (reached >= majority) best = value;
   }
   return best;

@@ -57,7 +57,8 @@ function countHeld(member: RaftMember, message: AppendMessage): number {
 function isSound(member: RaftMember, message: AppendMessage, start: number): boolean {
   const { previous, entries } = message;
   let before: Pick<Entry, "term" | "index" | "chain"> = entries[start - 1] ?? {
-    ...previous,
+    term: previous.term,
+    index: previous.index,
     chain: message.previousChain,
   };
   for (let at = start; at < entries.length; at += 1) {

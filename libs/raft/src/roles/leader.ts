@@ -229,8 +229,8 @@ export class LeaderRole implements RoleBehaviour {
 
   #append(type: EntryType, data: Uint8Array): Entry {
     const { log, term } = this.#member;
-    const bare = { term, index: (log.lastIndex + 1) as LogIndex, type, data };
-    const entry: Entry = { ...bare, chain: this.#member.chainHash(log.lastChain, bare) };
+    const entry = { term, index: (log.lastIndex + 1) as LogIndex, type, data, chain: 0 };
+    entry.chain = this.#member.chainHash(log.lastChain, entry);
     log.append(entry);
     this.#uncommittedBytes += entrySize(entry);
     return entry;
@@ -327,6 +327,7 @@ export class LeaderRole implements RoleBehaviour {
    */
   #advanceCommit(): void {
     const { log, term } = this.#member;
+    if (log.commit === log.lastIndex) return;
     const match = this.#tracker.quorumMatch(log.durable);
     if (match <= log.commit || log.termAt(match) !== term) return;
     this.#uncommittedBytes -= log.bytesBetween(log.commit, match);
@@ -335,6 +336,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   #confirmReads(): void {
+    if (this.#reads.pending === 0) return;
     const confirmed = this.#reads.confirm(this.#tracker.quorumRound());
     if (confirmed === undefined) return;
     const { index, reads } = confirmed;

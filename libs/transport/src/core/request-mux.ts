@@ -17,6 +17,7 @@ import { withoutFragment, type Reassembler } from "./reassembler";
 /** The wheel turns once in 5 s. A timeout is reported at most one tick late. */
 const DEADLINE_TICK_MS = 10;
 const DEADLINE_SLOTS = 512;
+const NO_PARTS: readonly FragmentPart[] = [];
 
 export interface RequestMuxOptions {
   /** The maximum number of unanswered requests. Further ones end as "not-sent". */
@@ -83,10 +84,16 @@ export class RequestMux {
       return;
     }
     // Copied, because the other parts are sent later and the caller may reuse its buffer.
-    const parts = isWhole ? [] : fragmenter.split(copyOf(payload), true);
+    const parts = isWhole ? NO_PARTS : fragmenter.split(copyOf(payload), true);
     const token = `r.${this.#sent.toString(36)}`;
     this.#sent += 1;
-    const request = new PendingRequest(token, subject, callback, parts.slice(1), this.#timedOut);
+    const request = new PendingRequest(
+      token,
+      subject,
+      callback,
+      isWhole ? parts : parts.slice(1),
+      this.#timedOut,
+    );
     this.#pending.set(token, request);
     this.#wheel.add(request, options.timeoutMs);
     const first = parts[0];
@@ -97,6 +104,7 @@ export class RequestMux {
       first === undefined
         ? options.headers
         : { ...options.headers, [FRAGMENT_HEADER]: encodeFragment(first.fragment) },
+      options.lasting,
     );
     if (!sent && this.#forget(request)) scheduler.post(() => callback({ kind: "not-sent" }));
   }

@@ -19,6 +19,8 @@ export class FrameReader {
   /** The beginning of a message. */
   #begun: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
   #have = 0;
+  /** The last subject. It usually comes again, and then needs no new text. */
+  #subject = "";
 
   constructor(private readonly receive: LinkReceiver) {}
 
@@ -71,12 +73,19 @@ export class FrameReader {
     const payloadAt = headersAt + bytes.readUInt32BE(start + 8);
     if (payloadAt > end) throw new FrameError("a message has parts that are longer than the whole");
     this.receive({
-      subject: bytes.toString("utf8", start + HEAD_BYTES, replyAt),
+      subject: this.#subjectAt(bytes, start + HEAD_BYTES, replyAt),
       reply: replyAt === headersAt ? undefined : bytes.toString("utf8", replyAt, headersAt),
       headers: headersAt === payloadAt ? undefined : headersOf(bytes.toString("utf8", headersAt, payloadAt)),
       payload: bytes.subarray(payloadAt, end),
       noResponders: false,
     });
+  }
+
+  #subjectAt(bytes: Buffer, start: number, end: number): string {
+    const last = this.#subject;
+    let at = end - start === last.length ? end - 1 : end;
+    while (at >= start && at < end && bytes[at]! < 0x80 && bytes[at] === last.charCodeAt(at - start)) at -= 1;
+    return at < start ? last : (this.#subject = bytes.toString("utf8", start, end));
   }
 }
 

@@ -18,7 +18,7 @@ export interface CallContext {
   /** The largest answer that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
   readonly answerBytesMax?: number | undefined;
   /** True: a large answer may come in parts, see `parts` and `json` of `CallOutcome`. Otherwise it is joined first. */
-  readonly takesParts?: true;
+  readonly takesParts?: boolean;
   /** How a request in JSON is read, and its answer written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
   /** The caller's W3C trace context. */

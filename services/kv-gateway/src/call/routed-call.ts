@@ -20,7 +20,7 @@ export type CallOutcome =
       readonly kind: "ok";
       readonly bytes: Uint8Array;
       /** Set for a slice of a range: the key at which the rest starts. Borrowed as well. */
-      readonly next?: Uint8Array;
+      readonly next?: Uint8Array | undefined;
       /**
        * Set for a large answer, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
        * close it.
@@ -32,7 +32,7 @@ export type CallOutcome =
        */
       readonly json?: JsonText;
       /** Set for a large answer: the receiver must use it if it keeps `bytes` after the callback. */
-      readonly hold?: AnswerHold;
+      readonly hold?: AnswerHold | undefined;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
@@ -120,8 +120,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
 
   /** @param isLasting True if `bytes` never change, so that the receiver needs no copy. */
   succeed(bytes: Uint8Array, next?: Uint8Array, isLasting = false): void {
-    const hold = isLasting ? { hold: LASTING } : {};
-    this.#settle(next === undefined ? { kind: "ok", bytes, ...hold } : { kind: "ok", bytes, next, ...hold });
+    this.#settle({ kind: "ok", bytes, next, hold: isLasting ? LASTING : undefined });
   }
 
   /** @param header The beginning of the answer. */

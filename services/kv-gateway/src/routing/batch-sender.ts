@@ -80,13 +80,15 @@ export abstract class BatchSender<
   protected abstract lateFailure(call: C, isInFlight: boolean): RequestFailure;
 
   protected postTurn(): void {
-    if (this.#turnPosted) return;
+    if (this.#turnPosted || this.queue.size === 0) return;
     this.#turnPosted = true;
-    this.dependencies.scheduler.post(() => {
-      this.#turnPosted = false;
-      this.sendBatches();
-    });
+    this.dependencies.scheduler.post(this.#turn);
   }
+
+  readonly #turn = (): void => {
+    this.#turnPosted = false;
+    this.sendBatches();
+  };
 
   protected begin(batch: Batch): void {
     this.counters.batches += 1;
@@ -109,7 +111,7 @@ export abstract class BatchSender<
     transport.request(
       subject,
       payload,
-      { timeoutMs: Math.max(1, timeoutMs), headers: traceHeaders(trace) },
+      { timeoutMs: Math.max(1, timeoutMs), headers: traceHeaders(trace), lasting: true },
       (result) => {
         if (result.kind === "answer") attempt.answerHeaders = result.headers;
         answered(result);

@@ -1,6 +1,6 @@
 import { assertNever, EMPTY_BYTES } from "@quorate/base";
 import type { RequestResult, Subscription } from "@quorate/transport";
-import { decodeNodeAnswer, encodeCommandBatch, encodeProposeRequest, type Refusal } from "@quorate/wire";
+import { decodeNodeAnswer, encodeProposal, type Refusal } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import { AnswerParts } from "../call/answer-parts";
 import type { WriteCall } from "../call/routed-call";
@@ -114,13 +114,13 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#sequence += 1;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
-    const payload = encodeProposeRequest({
+    const head = {
       expectedTerm: batch.leader.term,
       gateway: this.options.gateway,
       sequence: this.#sequence,
-      batch: encodeCommandBatch(batch.calls),
       answerAs: this.dependencies.answerAs(),
-    });
+    };
+    const payload = encodeProposal(head, batch.calls);
     const timeoutMs = latestDeadline(batch.calls) - clock.now();
     this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result));
   }

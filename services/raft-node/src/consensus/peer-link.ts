@@ -5,7 +5,7 @@ import type { Logger } from "@quorate/service";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   decodePeerEnvelope,
-  encodePeerEnvelope,
+  lendPeerEnvelope,
   type IntegrityNote,
   type PeerEnvelope,
   type Subjects,
@@ -64,6 +64,8 @@ const LEADER_SEARCH: readonly Message["kind"][] = ["pre-vote", "vote", "read-ind
  */
 export class PeerLink {
   readonly traffic = new PeerTraffic();
+  /** The subjects of the messages to other members. */
+  readonly #subjects = new Map<MemberId, string>();
   readonly #senders = new Map<MemberId, SenderSeen>();
   #removed: ReadonlySet<MemberId> = new Set();
   #clusterVersion = CLUSTER_VERSION_FIRST;
@@ -126,42 +128,40 @@ export class PeerLink {
    * @param settled `true`: it has none. `false`: it has one, or the broker did not answer within `withinMs`.
    */
   probe(to: MemberId, withinMs: number, settled: (nobody: boolean) => void): void {
-    const { transport, subjects } = this.dependencies;
-    const subject = subjects.raft(this.options.memberId, to);
-    transport.request(subject, this.#envelope(to, [], {}), { timeoutMs: withinMs }, ({ kind }) =>
-      settled(kind === "no-responders"),
+    this.dependencies.transport.request(
+      this.#subjectTo(to),
+      this.#envelope(to, []),
+      { timeoutMs: withinMs },
+      ({ kind }) => settled(kind === "no-responders"),
     );
   }
 
   note(to: MemberId, integrity: IntegrityNote): void {
-    this.#publish(to, [], { integrity });
+    this.#publish(to, [], integrity);
   }
 
   send(envelopes: readonly Envelope[]): void {
     for (const [to, messages] of groupByReceiver(envelopes)) {
       for (const part of split(messages, this.options.publishBytesMax)) {
-        if (!this.#publish(to, part, this.#noteFor(part)))
+        // With each heartbeat response the leader learns the effect hash of a follower's state.
+        const hasNote = part.some(({ kind }) => kind === "heartbeat-response");
+        if (!this.#publish(to, part, hasNote ? this.dependencies.integrity.note() : undefined))
           this.dependencies.raft.tell({ kind: "unreachable", member: to });
       }
     }
   }
 
-  /** With each heartbeat response the leader learns the effect hash of a follower's state. */
-  #noteFor(messages: readonly Message[]): Pick<PeerEnvelope, "integrity"> {
-    if (!messages.some(({ kind }) => kind === "heartbeat-response")) return {};
-    return { integrity: this.dependencies.integrity.note() };
+  #subjectTo(to: MemberId): string {
+    let subject = this.#subjects.get(to);
+    if (subject === undefined)
+      this.#subjects.set(to, (subject = this.dependencies.subjects.raft(this.options.memberId, to)));
+    return subject;
   }
 
-  #publish(
-    to: MemberId,
-    messages: readonly Message[],
-    extra: Pick<PeerEnvelope, "receiverRemoved" | "integrity"> = {},
-  ): boolean {
-    const { transport, subjects } = this.dependencies;
-    const subject = subjects.raft(this.options.memberId, to);
-    const envelope = this.#envelope(to, messages, extra);
+  #publish(to: MemberId, messages: readonly Message[], note?: IntegrityNote, isRemoved?: true): boolean {
     const headers = this.dependencies.traces?.headersFor(messages);
-    const isSent = transport.publish(subject, envelope, headers && { headers });
+    const envelope = this.#envelope(to, messages, note, isRemoved);
+    const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
     const counts = this.traffic.of(to);
     if (isSent) counts.sentBytes += envelope.length;
     else {
@@ -171,13 +171,15 @@ export class PeerLink {
     return isSent;
   }
 
+  /** The transport copies the bytes at once. */
   #envelope(
     to: MemberId,
     messages: readonly Message[],
-    extra: Pick<PeerEnvelope, "receiverRemoved" | "integrity">,
+    integrity?: IntegrityNote,
+    receiverRemoved?: true,
   ): Uint8Array {
     const { clusterId, memberId, incarnation, bootNonce, clusterVersionMax } = this.options;
-    return encodePeerEnvelope({
+    return lendPeerEnvelope({
       clusterId,
       from: memberId,
       to,
@@ -187,7 +189,8 @@ export class PeerLink {
       messages,
       clusterVersion: this.#clusterVersion,
       clusterVersionMax,
-      ...extra,
+      receiverRemoved,
+      integrity,
     });
   }
 
@@ -210,8 +213,8 @@ export class PeerLink {
     // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets the reason why
     // it finds none. Its other messages may still be useful, such as the last appends of a leader that removed itself.
     const asks = messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH.includes(kind));
-    if (this.#removed.has(from) && asks) {
-      this.#publish(from, [], { receiverRemoved: true });
+    if (asks && this.#removed.has(from)) {
+      this.#publish(from, [], undefined, true);
       return;
     }
     if (integrity !== undefined) this.dependencies.integrity.heard(from, incarnation, integrity);
@@ -265,19 +268,21 @@ function groupByReceiver(envelopes: readonly Envelope[]): Map<MemberId, Message[
   return groups;
 }
 
-function* split(messages: readonly Message[], bytesMax: number): Generator<readonly Message[]> {
+function split(messages: readonly Message[], bytesMax: number): (readonly Message[])[] {
+  const parts: (readonly Message[])[] = [];
   let start = 0;
   let bytes = 0;
   for (let at = 0; at < messages.length; at += 1) {
     const size = entryBytes(messages[at]!);
     if (at > start && bytes + size > bytesMax) {
-      yield messages.slice(start, at);
+      parts.push(messages.slice(start, at));
       start = at;
       bytes = 0;
     }
     bytes += size;
   }
-  yield start === 0 ? messages : messages.slice(start);
+  parts.push(start === 0 ? messages : messages.slice(start));
+  return parts;
 }
 
 function entryBytes(message: Message): number {

@@ -43,8 +43,9 @@ export class Proposals {
     if (opened === undefined) return;
     this.#opened.delete(id);
     const rivals = this.#pending.get(index);
-    if (rivals === undefined) this.#pending.set(index, [{ ...opened, term }]);
-    else rivals.push({ ...opened, term });
+    const pending: Pending = { answer: opened.answer, span: opened.span, answerAs: opened.answerAs, term };
+    if (rivals === undefined) this.#pending.set(index, [pending]);
+    else rivals.push(pending);
     if (opened.span === undefined) return;
     opened.span.appended(index);
     this.#unsynced.push({ index, span: opened.span, persistId: undefined });
@@ -87,7 +88,7 @@ export class Proposals {
       if (winner === undefined) this.#pending.delete(entry.index);
       else {
         winner.span?.committed();
-        this.#pending.set(entry.index, [winner]);
+        if (rivals.length > 1) this.#pending.set(entry.index, [winner]);
         const { answerAs } = winner;
         pendingAnswers.push({ index: entry.index, answerAs });
       }

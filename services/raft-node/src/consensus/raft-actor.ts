@@ -277,7 +277,7 @@ export class RaftActor implements Actor<RaftMessage> {
     if (this.#reads.size > this.options.readsMax)
       return this.#reads.failed([id], "overloaded", this.#leadership);
     const { raft } = this.dependencies;
-    if (this.#reads.size === 1 && this.#position.index >= raft.status().commit)
+    if (this.#reads.size === 1 && this.#position.index >= raft.commit)
       this.#reads.answerEarly(id, this.#leadership.term);
     raft.step({ kind: "read-index", id });
   }
@@ -341,7 +341,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "leadership":
         this.#leadership = { term: effect.term, leader: effect.leader, established: effect.established };
         quota.receive({ kind: "leadership", leadership: effect });
-        lessor.tell({ kind: "leadership", leadership: effect, commit: raft.status().commit });
+        lessor.tell({ kind: "leadership", leadership: effect, commit: raft.commit });
         return leadershipChanged(effect);
       case "loss-noticed":
         logWriter.tell({ kind: "promise", at: effect.lost });

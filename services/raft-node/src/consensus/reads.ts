@@ -63,7 +63,12 @@ export class Reads {
    */
   open(request: Uint8Array, requester: Requester): number {
     const id = this.#takeId();
-    this.#confirming.set(id, { ...requester, request, since: this.dependencies.clock.now() });
+    this.#confirming.set(id, {
+      answer: requester.answer,
+      span: requester.span,
+      request,
+      since: this.dependencies.clock.now(),
+    });
     return id;
   }
 
@@ -105,7 +110,13 @@ export class Reads {
       this.#confirming.delete(id);
       if (waiting.since < slowSince) this.counts.slow += 1;
       waiting.span?.committed();
-      const reading = { ...waiting, minIndex: index, raftTerm };
+      const reading = {
+        answer: waiting.answer,
+        span: waiting.span,
+        request: waiting.request,
+        minIndex: index,
+        raftTerm,
+      };
       this.#reading.set(id, reading);
       if (this.#early?.id === id) this.#settleEarly(this.#early);
       else this.#ask(id, reading);
@@ -128,7 +139,13 @@ export class Reads {
   /** Reads the applied state of this member, without asking the leader. */
   serializable(request: Uint8Array, requester: Requester, raftTerm: Term): void {
     const id = this.#takeId();
-    const reading = { ...requester, request, minIndex: 0 as LogIndex, raftTerm };
+    const reading = {
+      answer: requester.answer,
+      span: requester.span,
+      request,
+      minIndex: 0 as LogIndex,
+      raftTerm,
+    };
     this.#reading.set(id, reading);
     this.#ask(id, reading);
   }

@@ -113,7 +113,7 @@ export class NodeServer {
       kind: "propose",
       expectedTerm: request.expectedTerm,
       data: lastingPayload({ payload: request.batch, isLasting: message.isLasting }),
-      requester: { ...requester, answerAs: request.answerAs },
+      requester: { answer: requester.answer, span: requester.span, answerAs: request.answerAs },
     });
   }
 
@@ -133,7 +133,7 @@ export class NodeServer {
     this.dependencies.raft.tell({
       kind: "read",
       serializable,
-      request: new Uint8Array(message.payload),
+      request: lastingPayload(message),
       requester,
     });
   }
@@ -193,9 +193,7 @@ export class NodeServer {
   #answerTo({ reply }: InboundMessage, waits?: RequestWaits): Requester["answer"] {
     const { transport } = this.dependencies;
     return (bytes) => {
-      const headers = waits?.headers;
-      if (reply !== undefined)
-        transport.publish(reply, bytes, { lasting: true, ...(headers && { headers }) });
+      if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: waits?.headers });
     };
   }
 }

@@ -128,7 +128,7 @@ describe("FeedServer", () => {
       ],
       [],
     ]);
-    time.advance(10);
+    time.advance(50);
     expect(idle.heard).toEqual([[3, true]]);
   });
 

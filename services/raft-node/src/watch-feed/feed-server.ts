@@ -38,7 +38,7 @@ const INTEREST_MS = 4000;
  * How long a batch without events may wait for the next one, in milliseconds. A fan-out that gets its first watcher
  * sends a request, which ends the wait.
  */
-const BARE_HOLD_MS = 10;
+const BARE_HOLD_MS = 50;
 /** Reads of history that may wait at once. Further ones get no answer, and fan-outs send them again. */
 const HISTORY_READS_MAX = 64;
 /**

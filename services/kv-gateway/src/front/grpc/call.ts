@@ -38,7 +38,7 @@ export interface GrpcCallDependencies {
   readonly meter: CallMeter;
   readonly failed: FailureListener;
   /** Limits the messages that arrive in part. Default: nothing does. */
-  readonly incomplete?: IncompleteRequests;
+  readonly incomplete?: IncompleteRequests | undefined;
 }
 
 /** Receives the messages of a caller. */

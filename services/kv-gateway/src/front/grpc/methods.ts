@@ -23,7 +23,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
       endOfRequests: () => {
         if (request === undefined)
           return call.end(definite("unreadable-message", "grpc: no message was sent"));
-        pending = method(request, { ...context, takesParts: true }, (outcome) => {
+        pending = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, hold } = outcome;
           parts = outcome.parts;

@@ -68,6 +68,8 @@ interface Served {
   readonly name: string;
   readonly run: GrpcMethod;
   readonly meter: CallMeter;
+  /** True for a method with one answer, which may come in parts. */
+  readonly takesParts: boolean;
 }
 
 /** The flow-control windows: bytes that a client may send before the server reads them. */
@@ -100,9 +102,10 @@ export class GrpcServer implements AsyncDisposable {
     private readonly dependencies: GrpcServerDependencies,
   ) {
     const { methods } = dependencies;
-    for (const [name, method] of Object.entries(methods.unary)) this.#add(name, unaryGrpcMethod(method));
+    for (const [name, method] of Object.entries(methods.unary))
+      this.#add(name, unaryGrpcMethod(method), true);
     for (const [name, method] of Object.entries(methods.streams)) {
-      this.#add(name, streamGrpcMethod(method, this.#chunks));
+      this.#add(name, streamGrpcMethod(method, this.#chunks), false);
     }
   }
 
@@ -139,8 +142,8 @@ export class GrpcServer implements AsyncDisposable {
     await this.stop(0);
   }
 
-  #add(name: string, run: GrpcMethod): void {
-    this.#methods.set(`/${name}`, { name, run, meter: this.dependencies.meters.ofRpc(name) });
+  #add(name: string, run: GrpcMethod, takesParts: boolean): void {
+    this.#methods.set(`/${name}`, { name, run, takesParts, meter: this.dependencies.meters.ofRpc(name) });
   }
 
   #begin(
@@ -173,18 +176,22 @@ export class GrpcServer implements AsyncDisposable {
     if (served === undefined) return refuseCall(stream, this.#unimplemented(path));
     const context = contextOf(headers);
     if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
-    const { meters: _, ...dependencies } = this.dependencies;
-    const { name, meter } = served;
+    const { failed, incomplete } = this.dependencies;
+    const { name, meter, takesParts } = served;
     const call = new GrpcCall(
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
-      { ...dependencies, stream, headers, meter },
+      { stream, headers, meter, failed, incomplete },
     );
 
     served.run(call, stream, {
-      ...context,
+      timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS,
+      requireLeader: context.requireLeader,
+      answerBytesMax: context.answerBytesMax,
+      traceparent: context.traceparent,
+      token: context.token,
       certifiedName,
       client,
-      timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS,
+      takesParts,
     });
   }
 
