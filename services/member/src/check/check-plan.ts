@@ -86,7 +86,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       dir: settings.dataDir,
       nodeDir: settings.nodeDir,
       quotaBytes: storeOptionsOf(options).quotaBytes,
-      member: { name, cluster: options.givenCluster ?? cluster },
+      member: { name, cluster: options.forceNewCluster ? cluster : (options.givenCluster ?? cluster) },
       given: { ...options, folder: givenDirectory(options) },
     },
     listens: [

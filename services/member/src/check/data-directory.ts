@@ -1,9 +1,9 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "@quorate/base";
+import { messageOf, hasErrorCode } from "@quorate/base";
 import { explainFence, fenceOf } from "@quorate/storage";
-import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes } from "@quorate/service";
+import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, systemReason } from "@quorate/service";
 import { readMember } from "../folder/member-file";
 import { judgeFolder, type FolderOptions } from "../takeover/judge-folder";
 import { anchorOf } from "@quorate/raft-node";
@@ -19,11 +19,14 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const { path, kind, freeBytes } = fileSystem;
   try {
     accessSync(path, constants.W_OK | constants.X_OK);
-  } catch {
+  } catch (error) {
+    const remedy = hasErrorCode(error, ["EROFS"])
+      ? "Mount the disk for writing"
+      : "Give the directory to the user that runs this process";
     return [
       failure(SUBJECT, {
-        text: `${dir} can't be written${path === dir ? "" : ` (no permission for ${path})`}`,
-        remedy: "Give the directory to the user that runs this process, or use another one.",
+        text: `${dir} can't be written (${path === dir ? "" : `${path}: `}${systemReason(error)})`,
+        remedy: `${remedy}, or use another one.`,
       }),
     ];
   }
