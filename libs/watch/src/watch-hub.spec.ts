@@ -21,6 +21,28 @@ describe("WatchHub", () => {
     expect(bench.told()).toEqual(["1/1: a@11 revision=11 next=12", "1/1: a@13 a@13 revision=13 next=14"]);
   });
 
+  it("serves a watcher that needs previous key-values from history while the feed lacks them", () => {
+    const bench = new HubBench(10);
+    const { hub } = bench;
+    bench.open(1);
+    bench.command(1, create(1, one("a")), create(2, one("a"), 0, { prevKv: true }));
+    bench.told();
+    const events = [{ ...event("a", 11), bytes: event("a", 11).bytes.subarray(0, 4) }];
+    hub.feed({
+      prevRevision: revision(10),
+      revision: revision(11),
+      compactRevision: revision(-1),
+      events,
+      withoutPrevious: true,
+    });
+    expect(bench.told()).toEqual(["1/1: a@11 revision=11 next=12"]);
+    expect(hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: true });
+    bench.history(11, 12, [event("a", 11)]);
+    expect([bench.told(), hub.wantsPrevious]).toEqual([["1/2: a@11|prev revision=11 next=12"], true]);
+    bench.command(1, { kind: "cancel", watcher: watcher(2) });
+    expect(hub.wantsPrevious).toBe(false);
+  });
+
   it("starts a watcher of new events after the revision that its client has seen", () => {
     const bench = new HubBench(10);
     bench.open(1);

@@ -30,6 +30,8 @@ export interface FeedBatch {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly events: readonly WatchEvent[];
+  /** The events lack their previous key-values. Watchers that need them read these revisions from history. */
+  readonly withoutPrevious?: boolean;
 }
 
 /** A request for past events from a raft node. */
@@ -69,6 +71,9 @@ export class WatchHub {
   /** Streams with items to deliver, in order. */
   readonly #pending = new Set<HubStream>();
   readonly #window: EventWindow;
+  /** The watchers that need previous key-values, and the first revision from which on the window has these. */
+  readonly #needPrevious = new Set<Watcher>();
+  #previousFrom = 0 as Revision;
   #compactRevision: Revision;
   /** Streams whose unsynced watchers may be servable now. */
   readonly #catchUpDue = new Set<HubStream>();
@@ -95,6 +100,11 @@ export class WatchHub {
 
   get watcherCount(): number {
     return this.#synced.size + this.unsyncedCount;
+  }
+
+  /** Whether the feed should bring previous key-values. */
+  get wantsPrevious(): boolean {
+    return this.#needPrevious.size > 0;
   }
 
   get unsyncedCount(): number {
@@ -163,6 +173,7 @@ export class WatchHub {
     if (batch.revision <= this.revision) return;
     if (batch.prevRevision > this.revision) this.skipTo(batch.prevRevision);
     const known = this.revision;
+    if (batch.withoutPrevious === true) this.#lackPrevious(batch.revision);
     const events = batch.events.filter((event) => event.main > known);
     for (let from = 0; from < events.length;) {
       const to = endOfRevision(events, from);
@@ -171,6 +182,12 @@ export class WatchHub {
     }
     this.#window.append(events, batch.revision);
     this.#wakeWaiting(known);
+  }
+
+  #lackPrevious(revision: Revision): void {
+    this.#previousFrom = (revision + 1) as Revision;
+    for (const watcher of this.#needPrevious)
+      if (watcher.synced && watcher.next <= revision) this.#desync(watcher, (this.revision + 1) as Revision);
   }
 
   /**
@@ -307,6 +324,7 @@ export class WatchHub {
     const next = command.next > 0 ? command.next : ((now + 1) as Revision);
     const watcher = new Watcher(stream, command.watcher, { spec, seen }, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
+    if (spec.prevKv) this.#needPrevious.add(watcher);
     if (watcher.sub > 0) stream.inParts = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
     this.#push(stream, { kind: "created", watcher: command.watcher, next, ...sub, revision: now });
@@ -372,13 +390,13 @@ export class WatchHub {
     if (this.#catchUpDue.size === 0) return;
     const streams = [...this.#catchUpDue];
     this.#catchUpDue.clear();
-    const { start, revision } = this.#window;
+    const { revision } = this.#window;
     const waiting: Watcher[] = [];
     let least: Revision | undefined;
     for (const stream of streams) {
       for (const watcher of [...stream.unsynced]) {
         if (this.#isCompacted(watcher)) this.#endCompacted(watcher);
-        else if (isInWindow(watcher, start) && watcher.seen <= revision && !stream.queue.isFull) {
+        else if (this.#isInWindow(watcher) && watcher.seen <= revision && !stream.queue.isFull) {
           waiting.push(watcher);
           if (least === undefined || watcher.next < least) least = watcher.next;
         }
@@ -494,6 +512,11 @@ export class WatchHub {
     }
   }
 
+  /** A watcher that has a part of a revision can't use the window, which starts at whole revisions. */
+  #isInWindow({ next, sub, spec }: Watcher): boolean {
+    return next >= this.#window.start && sub === 0 && (!spec.prevKv || next >= this.#previousFrom);
+  }
+
   #isCompacted(watcher: Watcher): boolean {
     return watcher.next < this.#compactRevision && !watcher.wasSynced;
   }
@@ -542,6 +565,7 @@ export class WatchHub {
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
     stream.watchers.delete(number);
+    this.#needPrevious.delete(watcher);
     if (stream.inParts === watcher) stream.inParts = undefined;
     stream.joiner?.forget(number);
   }
@@ -556,9 +580,4 @@ function isServedBy({ from, next }: HistoryChunk, watcher: Watcher): boolean {
   if (watcher.sub > 0 || from.sub > 0) return watcher.next === from.main && watcher.sub === from.sub;
   const last = next.sub > 0 ? next.main : next.main - 1;
   return watcher.next >= from.main && watcher.next <= last;
-}
-
-/** A watcher that has a part of a revision can't use the window, which starts at whole revisions. */
-function isInWindow(watcher: Watcher, start: Revision): boolean {
-  return watcher.next >= start && watcher.sub === 0;
 }

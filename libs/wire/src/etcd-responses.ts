@@ -230,7 +230,7 @@ function beginNested(writer: Writer, field: number, revision: number): void {
 }
 
 /** Writes an mvccpb.KeyValue as field number `field` of the current message. */
-export function writeKeyValue(writer: Writer, field: number, kv: KeyValue): void {
+function writeKeyValue(writer: Writer, field: number, kv: KeyValue): void {
   writer.uint32(tag(field, BYTES)).fork();
   if (kv.key.length > 0) writer.uint32(tag(1, BYTES)).bytes(kv.key);
   writeNumber(writer, 2, kv.createRevision);

@@ -2,8 +2,6 @@ import { binaryString } from "@quorate/base";
 import type { Event, KeyValue, Revision } from "@quorate/mvcc";
 import type { MemberId, Term } from "@quorate/raft";
 import type { EventPosition, WatchEvent } from "@quorate/watch";
-import { Writer } from "protobufjs/minimal";
-import { writeKeyValue } from "./etcd-responses";
 import { DecodeError } from "./errors";
 import {
   counterOf,
@@ -15,7 +13,9 @@ import {
   revisionOf,
   termOf,
 } from "./int64";
-import { decodeMessage, mvccpb, quorate, BYTES, tag, VARINT } from "./protocol";
+import { fieldSize, numberSize, PartWriter, repeatedSize } from "./part-writer";
+import { decodeMessage, mvccpb, quorate } from "./protocol";
+import { keyValueSize, writeKeyValue } from "./response-parts";
 
 const wire = quorate.internal.v1;
 
@@ -48,6 +48,8 @@ export interface FeedBatchHead extends FeedSpan {
   readonly bare: boolean;
   /** Set if the events are too large: each changed key starts with one of these. Earlier builds leave it out. */
   readonly changedPrefixes?: readonly Uint8Array[];
+  /** The events lack their previous key-values, because no fan-out has asked for them. */
+  readonly withoutPrevious?: boolean;
 }
 
 /** All changes of one applied batch. The events are already encoded for watchers. */
@@ -72,6 +74,8 @@ export interface FeedPosition extends AuthStamp {
 export interface FeedRequest {
   /** False: batches without events are enough. */
   readonly events: boolean;
+  /** No watcher needs previous key-values. */
+  readonly withoutPrev?: boolean;
   /** A subject that only this fan-out receives. "": it has named none. */
   readonly ownSubject: string;
 }
@@ -110,18 +114,25 @@ export type HistoryResponse =
       readonly isUnconfirmed?: true;
     };
 
-/** Writes the fields directly, because a node does this for every change. */
+/** Copies each value once, into memory that can move to another thread. */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]): Uint8Array {
-  const { prevRevision, revision, compactRevision, term, bare, authVersion } = head;
-  const writer = Writer.create().uint32(tag(1, VARINT)).uint64(prevRevision);
-  writer.uint32(tag(2, VARINT)).uint64(revision);
-  writer.uint32(tag(3, VARINT)).int64(compactRevision);
-  writer.uint32(tag(4, VARINT)).uint64(term);
-  for (const event of events) writeFeedEvent(writer, 5, event);
-  if (bare) writer.uint32(tag(6, VARINT)).bool(true);
-  if (authVersion !== undefined) writer.uint32(tag(7, VARINT)).uint64(authVersion);
-  for (const prefix of head.changedPrefixes ?? []) writer.uint32(tag(8, BYTES)).bytes(prefix);
-  return writer.finish(true);
+  const { prevRevision, revision, compactRevision, term, authVersion = 0, changedPrefixes = [] } = head;
+  const bare = Number(head.bare);
+  const withoutPrevious = Number(head.withoutPrevious === true);
+  const numbers = [prevRevision, revision, compactRevision, term, bare, authVersion, withoutPrevious];
+  let size = feedEventsSize(events) + repeatedSize(changedPrefixes);
+  for (const number of numbers) size += numberSize(number);
+  const writer = new PartWriter(size);
+  writer.number(1, prevRevision);
+  writer.number(2, revision);
+  writer.number(3, compactRevision);
+  writer.number(4, term);
+  for (const event of events) writeFeedEvent(writer, event);
+  writer.number(6, bare);
+  writer.number(7, authVersion);
+  for (const prefix of changedPrefixes) writer.bytes(8, prefix);
+  writer.number(9, withoutPrevious);
+  return writer.takeWhole();
 }
 
 /** Encodes a batch without its events. */
@@ -140,6 +151,7 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
     events: message.events.map(watchEvent),
     bare: message.bare,
     ...(message.changedPrefixes.length > 0 && { changedPrefixes: message.changedPrefixes }),
+    ...(message.withoutPrev && { withoutPrevious: true }),
     ...authStampOf(message),
   };
 }
@@ -151,8 +163,8 @@ export function encodeFeedRequest(request: FeedRequest): Uint8Array {
 
 /** @throws {DecodeError} */
 export function decodeFeedRequest(bytes: Uint8Array): FeedRequest {
-  const { events, ownSubject } = decodeMessage("FeedRequest", wire.FeedRequest, bytes);
-  return { events, ownSubject };
+  const { events, withoutPrev, ownSubject } = decodeMessage("FeedRequest", wire.FeedRequest, bytes);
+  return { events, withoutPrev, ownSubject };
 }
 
 export function encodeFeedPosition(position: FeedPosition): Uint8Array {
@@ -232,9 +244,11 @@ export interface HistoryHead extends AuthStamp {
 
 export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent[]): Uint8Array {
   const { next, users = null } = head;
-  const writer = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users });
-  for (const event of events) writeFeedEvent(writer, 5, event);
-  return writer.finish(true);
+  const start = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users }).finish();
+  const writer = new PartWriter(start.length + feedEventsSize(events));
+  writer.raw(start);
+  for (const event of events) writeFeedEvent(writer, event);
+  return writer.takeWhole();
 }
 
 /** The events are views into `bytes`. @throws {DecodeError} */
@@ -263,18 +277,40 @@ export function authStampOf(message: { readonly authVersion: WireInt64 }): AuthS
   return authVersion === 0 ? {} : { authVersion };
 }
 
-/** `head_bytes` follows the event, because it is known only after the event was written. */
-function writeFeedEvent(writer: Writer, field: number, { event, prevKv }: FedEvent): void {
-  writer.uint32(tag(field, BYTES)).fork();
-  writer.uint32(tag(1, BYTES)).fork();
-  const start = writer.pos;
-  if (event.kind === "delete") writer.uint32(tag(1, VARINT)).int32(mvccpb.Event.EventType.DELETE);
+/** The field of the events in FeedBatch and in HistoryResponse. */
+const EVENTS_FIELD = 5;
+
+function writeFeedEvent(writer: PartWriter, { event, prevKv }: FedEvent): void {
+  const headBytes = headSize(event);
+  const eventBytes = headBytes + previousSize(prevKv);
+  writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(headBytes));
+  writer.begin(1, eventBytes);
+  writer.number(1, typeOf(event));
   writeKeyValue(writer, 2, event.kv);
-  const headBytes = writer.pos - start;
   if (prevKv !== undefined) writeKeyValue(writer, 3, prevKv);
-  writer.ldelim();
-  writer.uint32(tag(2, VARINT)).uint32(headBytes);
-  writer.ldelim();
+  writer.number(2, headBytes);
+}
+
+function feedEventsSize(events: readonly FedEvent[]): number {
+  let size = 0;
+  for (const { event, prevKv } of events) {
+    const headBytes = headSize(event);
+    size += fieldSize(fieldSize(headBytes + previousSize(prevKv)) + numberSize(headBytes));
+  }
+  return size;
+}
+
+/** The size of an mvccpb.Event without its previous key-value. */
+function headSize(event: Event): number {
+  return numberSize(typeOf(event)) + fieldSize(keyValueSize(event.kv));
+}
+
+function previousSize(prevKv: KeyValue | undefined): number {
+  return prevKv === undefined ? 0 : fieldSize(keyValueSize(prevKv));
+}
+
+function typeOf({ kind }: Event): number {
+  return kind === "delete" ? mvccpb.Event.EventType.DELETE : mvccpb.Event.EventType.PUT;
 }
 
 function watchEvent(message: quorate.internal.v1.FeedEvent.$Properties): WatchEvent {

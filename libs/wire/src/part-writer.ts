@@ -4,6 +4,7 @@ import { wireId } from "./int64";
 
 const TWO_TO_32 = 0x1_0000_0000;
 const VARINT = 0;
+const FIXED_64 = 1;
 const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
 
@@ -57,6 +58,20 @@ export class PartWriter {
     this.#byte((field << 3) | VARINT);
     const { low, high } = wireId(id);
     this.#varint(low, high);
+  }
+
+  /** Writes a `fixed64` field, which takes {@link FIXED_ID_SIZE} bytes. */
+  fixedId(field: number, id: bigint): void {
+    const { low, high } = wireId(id);
+    this.#byte((field << 3) | FIXED_64);
+    for (let shift = 0; shift < 64; shift += 8) this.#byte((shift < 32 ? low : high) >>> (shift % 32));
+  }
+
+  /** Writes a repeated `uint32` field. */
+  packed(field: number, values: readonly number[]): void {
+    if (values.length === 0) return;
+    this.begin(field, varintsSize(values));
+    for (const value of values) this.#varint(value, 0);
   }
 
   bytes(field: number, value: Uint8Array): void {
@@ -122,6 +137,26 @@ export function leaseSize(id: LeaseId): number {
 /** The size of a field with `contentBytes` of content, including its tag and length. */
 export function fieldSize(contentBytes: number): number {
   return 1 + varintSize(contentBytes, 0) + contentBytes;
+}
+
+export const FIXED_ID_SIZE = 9;
+
+/** The size of a field that {@link PartWriter.packed} writes. */
+export function packedSize(values: readonly number[]): number {
+  return values.length === 0 ? 0 : fieldSize(varintsSize(values));
+}
+
+/** The size of a repeated `bytes` field. */
+export function repeatedSize(values: readonly Uint8Array[]): number {
+  let size = 0;
+  for (const { length } of values) size += fieldSize(length);
+  return size;
+}
+
+function varintsSize(values: readonly number[]): number {
+  let size = 0;
+  for (const value of values) size += varintSize(value, 0);
+  return size;
 }
 
 function varintSize(low: number, high: number): number {

@@ -183,7 +183,7 @@ function* writeKeyValues(writer: PartWriter, field: number, kvs: readonly KeyVal
   }
 }
 
-function writeKeyValue(writer: PartWriter, field: number, kv: KeyValue): void {
+export function writeKeyValue(writer: PartWriter, field: number, kv: KeyValue): void {
   writer.begin(field, keyValueSize(kv));
   if (kv.key.length > 0) writer.bytes(1, kv.key);
   writer.number(2, kv.createRevision);
@@ -207,7 +207,7 @@ export function writeRange(writer: PartWriter, { kvs, more, count }: RangeRespon
   writer.number(4, count);
 }
 
-function keyValueSize({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
+export function keyValueSize({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
   return (
     (key.length > 0 ? fieldSize(key.length) : 0) +
     numberSize(createRevision) +

@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { Writer } from "protobufjs/minimal";
 import { saturatingNumber, signedId, wireId } from "./int64";
+import { PartWriter, repeatedSize } from "./part-writer";
 import { decodeMessage, etcdserverpb, BYTES, tag, VARINT } from "./protocol";
 import type { WatchOrigin } from "./watch-stream";
 
@@ -73,9 +74,22 @@ function createRequest(message: etcdserverpb.WatchCreateRequest.$Properties): Wa
 
 const FIRST_KEY = new Uint8Array([0]);
 
-/** Writes the fields directly, because a gateway does this for every event. */
+const EVENTS_FIELD = 11;
+
+/** Copies each event once. */
 export function encodeWatchResponse(response: WatchResponse): Uint8Array {
-  const { origin, revision, watchId, compactRevision = 0, cancelReason = "", events = [] } = response;
+  const head = writeHead(response).finish(true);
+  return response.events === undefined ? head : withEvents(head, response.events);
+}
+
+/** Encodes what comes before the only event of a response, so that the event needn't be copied. */
+export function encodeBeforeEvent(response: Omit<WatchResponse, "events">, event: Uint8Array): Uint8Array {
+  return writeHead(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
+}
+
+/** Writes the fields directly, because a gateway does this for every event. */
+function writeHead(response: WatchResponse): Writer {
+  const { origin, revision, watchId, compactRevision = 0, cancelReason = "" } = response;
   const writer = Writer.create();
   writer.uint32(tag(1, BYTES)).fork();
   writer.uint32(tag(1, VARINT)).uint64(wireId(origin.clusterId));
@@ -89,19 +103,19 @@ export function encodeWatchResponse(response: WatchResponse): Uint8Array {
   if (compactRevision !== 0) writer.uint32(tag(5, VARINT)).int64(compactRevision);
   if (cancelReason !== "") writer.uint32(tag(6, BYTES)).string(cancelReason);
   if (response.fragment === true) writer.uint32(tag(7, VARINT)).bool(true);
-  writeEvents(writer, events);
-  return writer.finish(true);
+  return writer;
 }
 
 /** Encodes events, to be appended to a response from {@link encodeWatchResponse} without events. */
 export function encodeWatchEvents(events: readonly Uint8Array[]): Uint8Array {
-  const writer = Writer.create();
-  writeEvents(writer, events);
-  return writer.finish(true);
+  return withEvents(EMPTY_BYTES, events);
 }
 
-function writeEvents(writer: Writer, events: readonly Uint8Array[]): void {
-  for (const event of events) writer.uint32(tag(11, BYTES)).bytes(event);
+function withEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array {
+  const writer = new PartWriter(head.length + repeatedSize(events), Buffer.allocUnsafe);
+  writer.raw(head);
+  for (const event of events) writer.bytes(EVENTS_FIELD, event);
+  return writer.takeWhole();
 }
 
 /**

@@ -11,6 +11,7 @@ import type {
 import { DecodeError } from "./errors";
 import { authStampOf, type AuthStamp } from "./feed";
 import { counterOf, saturatingNumber, unsignedId, wireId, revisionOf } from "./int64";
+import { FIXED_ID_SIZE, fieldSize, numberSize, packedSize, PartWriter, repeatedSize } from "./part-writer";
 import { decodeMessage, quorate } from "./protocol";
 
 const wire = quorate.api.v1;
@@ -107,6 +108,7 @@ export function decodeWatchControl(bytes: Uint8Array): WatchControl {
   };
 }
 
+/** Copies each event once. */
 export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   if (message.kind === "unknown") {
     const { source, stream } = message;
@@ -117,19 +119,53 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
     }).finish();
   }
   const { source, origin, delivery } = message;
-  return wire.WatchDelivery.encode({
-    source: wireId(source),
-    stream: wireId(delivery.stream),
-    sequence: delivery.sequence,
-    commands: delivery.commands,
-    items: delivery.items.map(wireItem),
-    revision: delivery.revision,
-    behind: [...delivery.behind],
-    clusterId: wireId(origin.clusterId),
-    memberId: wireId(origin.memberId),
-    term: origin.term,
-    authVersion: origin.authVersion ?? 0,
-  }).finish();
+  const { stream, sequence, commands, revision, behind } = delivery;
+  const { term, authVersion = 0 } = origin;
+  const items = delivery.items.map((item) =>
+    item.kind === "events" ? item : wire.WatchItem.encode(wireItem(item)).finish(),
+  );
+  let size = 4 * FIXED_ID_SIZE + packedSize(behind);
+  for (const number of [sequence, commands, revision, term, authVersion]) size += numberSize(number);
+  for (const item of items) size += fieldSize("kind" in item ? fieldSize(eventsSize(item)) : item.length);
+  const writer = new PartWriter(size, Buffer.allocUnsafe);
+  writer.fixedId(1, source);
+  writer.fixedId(2, stream);
+  writer.number(3, sequence);
+  writer.number(4, commands);
+  for (const item of items) {
+    if ("kind" in item) writeEventsItem(writer, item);
+    else writer.bytes(5, item);
+  }
+  writer.number(6, revision);
+  writer.packed(7, behind);
+  writer.fixedId(9, origin.clusterId);
+  writer.fixedId(10, origin.memberId);
+  writer.number(11, term);
+  writer.number(12, authVersion);
+  return writer.takeWhole();
+}
+
+type EventsItem = Extract<WatchItem, { kind: "events" }>;
+
+function writeEventsItem(writer: PartWriter, item: EventsItem): void {
+  const size = eventsSize(item);
+  writer.begin(5, fieldSize(size));
+  writer.begin(2, size);
+  writer.packed(1, item.watchers);
+  writer.number(2, item.revision);
+  writer.number(3, item.next);
+  for (const event of item.events) writer.bytes(4, event);
+  writer.number(5, item.nextSub ?? 0);
+}
+
+function eventsSize({ watchers, revision, next, nextSub = 0, events }: EventsItem): number {
+  return (
+    packedSize(watchers) +
+    numberSize(revision) +
+    numberSize(next) +
+    repeatedSize(events) +
+    numberSize(nextSub)
+  );
 }
 
 /** Events are views into `bytes`. @throws {DecodeError} */
@@ -208,15 +244,11 @@ function commandOf(message: quorate.api.v1.WatchCommand.$Properties): WatchComma
   throw new DecodeError("WatchCommand", "its kind is not known");
 }
 
-function wireItem(item: WatchItem): quorate.api.v1.WatchItem.$Properties {
+function wireItem(item: Exclude<WatchItem, EventsItem>): quorate.api.v1.WatchItem.$Properties {
   switch (item.kind) {
     case "created": {
       const { watcher, next, nextSub = 0, revision } = item;
       return { created: { watcher, next, nextSub, revision } };
-    }
-    case "events": {
-      const { watchers, revision, next, nextSub = 0, events } = item;
-      return { events: { watchers: [...watchers], revision, next, nextSub, events: [...events] } };
     }
     case "compacted":
       return { compacted: { watcher: item.watcher, compactRevision: item.compactRevision } };

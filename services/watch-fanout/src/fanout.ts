@@ -115,7 +115,8 @@ export class Fanout {
         tracer,
         tokens,
         subjects,
-        publish: (subject, payload, headers) => void transport.publish(subject, payload, { headers }),
+        publish: (subject, payload, headers) =>
+          void transport.publish(subject, payload, { headers, lasting: true }),
         flush: () => this.#flush(),
         refuse: (reply, { code, text }) => this.#refuse(reply, text, code),
         publishWhole: (subject, payload) => this.#publishWhole(subject, payload),
@@ -124,7 +125,7 @@ export class Fanout {
         sendHeartbeat: (heartbeat) => this.#sendHeartbeat(heartbeat),
         tell: (message) => this.#mailbox.tell(message),
         turnDone: () => {
-          this.#follower.wantEvents(this.#actor.hasWatchers);
+          this.#follower.want(this.#actor.hasWatchers, this.#actor.wantsPrevious);
           this.#history.readNext();
           this.#revision.readNext();
         },

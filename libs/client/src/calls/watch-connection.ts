@@ -1,6 +1,13 @@
 import { Deque, type Clock, type Scheduler, type Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { Headers, RequestOptions, RequestResult, Subscription, Transport } from "@quorate/transport";
+import type {
+  Headers,
+  InboundMessage,
+  RequestOptions,
+  RequestResult,
+  Subscription,
+  Transport,
+} from "@quorate/transport";
 import {
   WatchSubscriber,
   type SourceId,
@@ -95,7 +102,7 @@ export class WatchConnection {
     private readonly dependencies: WatchConnectionDependencies,
   ) {
     const { transport } = dependencies;
-    this.#subscription = transport.subscribe(options.deliverSubject, ({ payload }) => this.#receive(payload));
+    this.#subscription = transport.subscribe(options.deliverSubject, (message) => this.#receive(message));
     this.#status = transport.onStatus((status) => {
       if (status !== "connected" || this.#subscriber.stream === undefined) return;
       if (this.#isReopening || this.#subscriber.source === undefined) this.#open();
@@ -312,7 +319,7 @@ export class WatchConnection {
     transport.request(controlSubject(source), control, this.#requestOptions(session), (result) => {
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#isRefused(result, session)) return;
-      if (result.kind === "answer") return this.#receive(result.payload);
+      if (result.kind === "answer") return this.#receive(result);
       if (result.kind === "not-sent") return; // disconnected: it continues with the next heartbeat or connection
       this.#missed += 1;
       if (result.kind === "no-responders" || this.#missed >= 2) this.#reopen();
@@ -334,10 +341,12 @@ export class WatchConnection {
     return encodeWatchControl({ stream, ...this.#subscriber.control(), close });
   }
 
-  #receive(payload: Uint8Array): void {
+  #receive({ payload, isLasting }: Pick<InboundMessage, "payload" | "isLasting">): void {
     if (this.#closed || this.#isReopening) return;
-    // Copied, because the consumer gets views into it.
-    const message = tryDecode(decodeWatchDelivery, Uint8Array.from(payload));
+    // The consumer gets views into it, which must last and be no `Buffer`.
+    const { buffer, byteOffset, length } = payload;
+    const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
+    const message = tryDecode(decodeWatchDelivery, bytes);
     if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();

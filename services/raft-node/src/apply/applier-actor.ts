@@ -199,7 +199,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const answers = this.#answers(messages, entries, result.outcomes);
     const told: ApplierReport[] = [];
     // The answers go first because clients wait for them. Encoding the events for the feed may take a while.
-    if (answers.length > 0 && this.#feed.mode === "full") reports.tell({ kind: "answers", answers });
+    if (answers.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", answers });
     else if (answers.length > 0) told.push({ kind: "answers", answers });
     pushAll(told, this.#feed.batch(before, result, messages.at(-1)!.raftTerm));
     const { position, condition } = stateMachine;

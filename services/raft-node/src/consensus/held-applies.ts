@@ -31,7 +31,7 @@ export class HeldApplies implements ActorRef<ApplierMessage> {
       if (this.#timer !== undefined) return this.#hold(message);
       this.#startTimer();
     }
-    if (message.kind === "feed") this.#isWatched = message.mode === "full";
+    if (message.kind === "feed") this.#isWatched = message.mode === "full" || message.mode === "events";
     this.#release();
     this.dependencies.applier.tell(message);
   }

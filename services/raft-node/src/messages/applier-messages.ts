@@ -115,13 +115,18 @@ export interface MaintenanceReport {
   readonly bytes: Uint8Array;
 }
 
-/** "bare": only the revision of the store, without events. */
-export type FeedMode = "off" | "bare" | "full";
+/** "bare": only the revision of the store, without events. "events": without previous key-values. */
+export type FeedMode = "off" | "bare" | "events" | "full";
 
 /** Events for watchers. A batch is reported before the "applied" report that includes it. */
 export type FeedReport =
   /** `batch`: the encoded FeedBatch with the events. `undefined`: no fan-out wants events. */
-  | { readonly kind: "feed"; readonly span: FeedSpan; readonly batch: Uint8Array | undefined }
+  | {
+      readonly kind: "feed";
+      readonly span: FeedSpan;
+      readonly batch: Uint8Array | undefined;
+      readonly withoutPrevious: boolean;
+    }
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
 
 /** An entry that this member must answer. */

@@ -199,7 +199,7 @@ function writeReadAnswer({ id, index, bytes }: Report<"read-answer">, record: Re
   return true;
 }
 
-function writeFeed({ span, batch }: Report<"feed">, record: RecordWriter): boolean {
+function writeFeed({ span, batch, withoutPrevious }: Report<"feed">, record: RecordWriter): boolean {
   if (span.authVersion === undefined || (batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
   record.number(FEED);
   record.number(span.prevRevision);
@@ -207,6 +207,7 @@ function writeFeed({ span, batch }: Report<"feed">, record: RecordWriter): boole
   record.number(span.compactRevision);
   record.number(span.term);
   record.number(span.authVersion);
+  record.number(Number(withoutPrevious));
   record.number(Number(batch !== undefined));
   if (batch !== undefined) record.bytes(batch);
   return true;
@@ -220,7 +221,8 @@ function readFeed(record: RecordReader): ApplierReport {
     term: record.number() as Term,
     authVersion: record.number(),
   };
-  return { kind: "feed", span, batch: record.number() === 1 ? record.bytes() : undefined };
+  const withoutPrevious = record.number() === 1;
+  return { kind: "feed", span, batch: record.number() === 1 ? record.bytes() : undefined, withoutPrevious };
 }
 
 /** Answers move to the other thread. They have buffers of their own, because a view into a larger buffer would copy all of it. */

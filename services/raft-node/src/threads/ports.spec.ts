@@ -71,8 +71,8 @@ describe("messages between threads", () => {
     ],
     ["answers", fromApplier, answers(3)],
     ["the answer of a read", fromApplier, { kind: "read-answer", id: 1, index: 2, bytes: bytes(3) }],
-    ["events", fromApplier, { kind: "feed", span, batch: bytes(3) }],
-    ["a feed without events", fromApplier, { kind: "feed", span, batch: undefined }],
+    ["events", fromApplier, { kind: "feed", span, batch: bytes(3), withoutPrevious: true }],
+    ["a feed without events", fromApplier, { kind: "feed", span, batch: undefined, withoutPrevious: false }],
   ])("carry %s as a record", (_, codec, message) => {
     expect(carry(codec as LaneCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: false });
   });

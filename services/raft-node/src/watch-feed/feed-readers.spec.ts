@@ -1,6 +1,12 @@
 import { FeedReaders } from "./feed-readers";
 
 describe("FeedReaders", () => {
+  it("never leaves out previous key-values on the shared subject", () => {
+    const readers = new FeedReaders("shared");
+    readers.renew("", true, 0, 10, false);
+    expect([readers.wanted(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["full", true]);
+  });
+
   it("sends the feed to each fan-out that has asked lately, with events if it has watchers", () => {
     const readers = new FeedReaders("shared");
     expect(readers.subjects(0)).toEqual({ withEvents: [], withoutEvents: [] });

@@ -1,5 +1,6 @@
 import type { Instant } from "@quorate/base";
 import { isReplySubject } from "@quorate/wire";
+import type { FeedMode } from "../messages/applier-messages";
 
 /** Further fan-outs share one subject, and the broker makes the copies. */
 const OWN_SUBJECTS_MAX = 8;
@@ -9,7 +10,15 @@ interface Interest {
   readonly until: Instant;
   /** Until when it has events. */
   readonly eventsUntil: Instant;
+  /** Until when these have previous key-values. */
+  readonly previousUntil: Instant;
 }
+
+const MODES = [
+  ["full", "previousUntil"],
+  ["events", "eventsUntil"],
+  ["bare", "until"],
+] as const;
 
 /** Where the feed has to be sent. */
 export interface FeedSubjects {
@@ -32,14 +41,29 @@ export class FeedReaders {
    * @param own Its own subject, if it has named one.
    * @returns False if it has to read the shared subject.
    */
-  renew(own: string, wantsEvents: boolean, now: Instant, until: Instant): boolean {
+  renew(own: string, wantsEvents: boolean, now: Instant, until: Instant, wantsPrevious = true): boolean {
     this.#forget(now);
     const hasRoom = this.#interests.has(own) || this.#interests.size < OWN_SUBJECTS_MAX;
     const isOwn = own !== "" && isReplySubject(own) && hasRoom;
     const subject = isOwn ? own : this.shared;
-    const { eventsUntil = -Infinity } = this.#interests.get(subject) ?? {};
-    this.#interests.set(subject, { until, eventsUntil: wantsEvents ? until : eventsUntil });
+    const { eventsUntil = -Infinity, previousUntil = -Infinity } = this.#interests.get(subject) ?? {};
+    this.#interests.set(subject, {
+      until,
+      eventsUntil: wantsEvents ? until : eventsUntil,
+      // Fan-outs of earlier builds may hear the shared subject, and wouldn't notice that previous key-values are missing.
+      previousUntil: wantsEvents && (wantsPrevious || !isOwn) ? until : previousUntil,
+    });
     return isOwn;
+  }
+
+  /** The most that any fan-out wants, and until when. */
+  wanted(now: Instant): { readonly mode: FeedMode; readonly until: Instant } {
+    for (const [mode, field] of MODES) {
+      let until = -Infinity;
+      for (const interest of this.#interests.values()) until = Math.max(until, interest[field]);
+      if (until > now) return { mode, until };
+    }
+    return { mode: "off", until: Infinity };
   }
 
   subjects(now: Instant): FeedSubjects {
@@ -49,6 +73,10 @@ export class FeedReaders {
     for (const [subject, { eventsUntil }] of this.#interests)
       (eventsUntil > now ? withEvents : withoutEvents).push(subject);
     return { withEvents, withoutEvents };
+  }
+
+  wantsPrevious(subject: string, now: Instant): boolean {
+    return (this.#interests.get(subject)?.previousUntil ?? -Infinity) > now;
   }
 
   #forget(now: Instant): void {

@@ -55,15 +55,15 @@ function start() {
       const { revision, bare } = decodeFeedBatch(payload);
       heard.push([revision, bare]);
     });
-    const ask = (events: boolean): void => {
-      const request = encodeFeedRequest({ events, ownSubject: inbox.subject });
+    const ask = (events: boolean, withoutPrev = false): void => {
+      const request = encodeFeedRequest({ events, withoutPrev, ownSubject: inbox.subject });
       transport.publish(subjects.node(memberId, "feed"), request);
       time.advance(1);
     };
     return { heard, ask };
   };
   let revision = 1;
-  const apply = (isEncoded: boolean): void => {
+  const apply = (isEncoded: boolean, withoutPrevious = false): void => {
     const span: FeedSpan = {
       prevRevision: revision as Revision,
       revision: (revision += 1) as Revision,
@@ -71,7 +71,7 @@ function start() {
       term: 1 as Term,
     };
     const batch = isEncoded ? encodeFeedBatch({ ...span, bare: false }, []) : undefined;
-    server.report({ kind: "feed", span, batch });
+    server.report({ kind: "feed", span, batch, withoutPrevious });
     time.advance(1);
   };
   return { time, network, subjects, server, modes, reads, fanout, apply };
@@ -130,6 +130,19 @@ describe("FeedServer", () => {
     ]);
     time.advance(50);
     expect(idle.heard).toEqual([[3, true]]);
+  });
+
+  it("sends events without previous key-values only to fan-outs that need none", () => {
+    const { time, modes, fanout, apply } = start();
+    const [modest, other] = [fanout("modest"), fanout("other")];
+    modest.ask(true, true);
+    other.ask(true);
+    apply(true, true); // the applier did not know yet that they are wanted
+    expect([modest.heard, other.heard]).toEqual([[[2, false]], [[2, true]]]);
+    time.advance(3000);
+    modest.ask(true, true);
+    time.advance(5000);
+    expect(modes).toMatchObject(["events", "full", "events", "off"].map((mode) => ({ mode })));
   });
 
   it("tells a fan-out with its first watcher everything before the first events", () => {

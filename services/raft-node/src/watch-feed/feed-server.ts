@@ -93,9 +93,6 @@ export class FeedServer {
   #nextHistory = 1;
   #published = 0 as Revision;
   readonly #readers: FeedReaders;
-  /** Until when fan-outs want the position of the store, and until when they want events. */
-  #bareUntil = -Infinity;
-  #fullUntil = -Infinity;
   #mode: FeedMode = "off";
   #expiry: Timer | undefined;
   #hasWarned = false;
@@ -140,25 +137,29 @@ export class FeedServer {
     this.dependencies.transport.publish(asked.reply, bytes, { lasting: true });
   }
 
-  #feed({ span, batch }: Extract<FeedReport, { kind: "feed" }>): void {
+  #feed({ span, batch, withoutPrevious }: Extract<FeedReport, { kind: "feed" }>): void {
     this.#published = span.revision;
     const trace = this.nextTrace;
     this.nextTrace = undefined;
-    const { withEvents, withoutEvents } = this.#readers.subjects(this.dependencies.clock.now());
-    // The applier may have sent this before it knew that events are wanted. Watchers then read them from history.
-    if (withEvents.length > 0) this.#publish(withEvents, batch ?? encodeBareBatch(span), traceHeaders(trace));
+    const now = this.dependencies.clock.now();
+    const { withEvents, withoutEvents } = this.#readers.subjects(now);
+    const headers = traceHeaders(trace);
+    for (const subject of withEvents) {
+      // The applier may have sent this before it knew what is wanted. Watchers then read the events from history.
+      const isEnough = batch !== undefined && !(withoutPrevious && this.#readers.wantsPrevious(subject, now));
+      this.#publish(subject, isEnough ? batch : encodeBareBatch(span), headers);
+    }
     if (withoutEvents.length > 0) this.#held.add(span);
   }
 
   #publishBare(span: FeedSpan): void {
     const { withoutEvents } = this.#readers.subjects(this.dependencies.clock.now());
-    this.#publish(withoutEvents, encodeBareBatch(span));
+    const batch = encodeBareBatch(span);
+    for (const subject of withoutEvents) this.#publish(subject, batch, undefined);
   }
 
-  #publish(subjects: readonly string[], batch: Uint8Array, headers?: Headers): void {
-    const { transport } = this.dependencies;
-    for (const subject of subjects)
-      transport.publish(subject, batch, { lasting: true, ...(headers && { headers }) });
+  #publish(subject: string, batch: Uint8Array, headers: Headers | undefined): void {
+    this.dependencies.transport.publish(subject, batch, { lasting: true, headers });
   }
 
   #renew({ payload, reply }: InboundMessage): void {
@@ -167,11 +168,13 @@ export class FeedServer {
     const now = clock.now();
     const until = now + INTEREST_MS;
     // A request that can't be decoded counts as one without events, which costs least.
-    const { events = false, ownSubject = "" } = tryDecode(decodeFeedRequest, payload) ?? {};
+    const {
+      events = false,
+      withoutPrev = false,
+      ownSubject = "",
+    } = tryDecode(decodeFeedRequest, payload) ?? {};
     this.#held.flush(); // before this fan-out may get events, which come after what is held
-    const atOwnSubject = this.#readers.renew(ownSubject, events, now, until);
-    this.#bareUntil = until;
-    if (events) this.#fullUntil = until;
+    const atOwnSubject = this.#readers.renew(ownSubject, events, now, until, !withoutPrev);
     this.#setMode();
     if (reply === undefined) return;
     const { raft, position, condition } = view();
@@ -189,18 +192,15 @@ export class FeedServer {
     );
   }
 
-  /** "full" while a fan-out wants events, "bare" while fan-outs want only the position of the store. */
+  /** Tells the applier the most that any fan-out wants. */
   #setMode(): void {
     const { clock, applier } = this.dependencies;
     const now = clock.now();
-    const mode = this.#fullUntil > now ? "full" : this.#bareUntil > now ? "bare" : "off";
+    const { mode, until } = this.#readers.wanted(now);
     if (mode !== this.#mode) applier.tell({ kind: "feed", mode });
     this.#mode = mode;
     this.#expiry?.cancel();
-    this.#expiry = undefined;
-    if (mode === "off") return;
-    const next = mode === "full" ? this.#fullUntil : this.#bareUntil;
-    this.#expiry = clock.setTimer(next - now, () => this.#setMode());
+    this.#expiry = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#setMode());
   }
 
   #askElection({ payload, reply }: InboundMessage): void {

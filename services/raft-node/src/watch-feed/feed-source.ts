@@ -5,7 +5,7 @@ import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { AnswerFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
-import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withPreviousOf } from "./history";
+import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousOf, withPreviousOf } from "./history";
 import { changedPrefixes } from "./changed-prefixes";
 import type { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
@@ -35,6 +35,10 @@ export class FeedSource {
     },
   ) {}
 
+  get hasEvents(): boolean {
+    return this.mode === "full" || this.mode === "events";
+  }
+
   /**
    * Encodes the batch once for all fan-outs and watchers.
    *
@@ -49,22 +53,27 @@ export class FeedSource {
     if (isSame && authVersion === this.#authVersion) return [];
     this.#authVersion = authVersion;
     const span = { prevRevision: before.revision, revision, compactRevision, term, authVersion };
-    const batch =
-      this.mode === "full" ? (this.#whole(span, applied) ?? this.#bare(before, span, applied)) : undefined;
-    return [{ kind: "feed", span, batch }];
+    const whole = this.hasEvents ? this.#whole(span, applied) : undefined;
+    const batch = whole ?? (this.hasEvents ? this.#bare(before, span, applied) : undefined);
+    return [{ kind: "feed", span, batch, withoutPrevious: whole !== undefined && this.mode === "events" }];
   }
 
   /** Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read them as history. */
   #whole(span: FeedSpan, applied: AppliedEvents): Uint8Array | undefined {
     const { store } = this.dependencies.state;
-    const { compactRevision } = span;
+    const { prevRevision, revision, compactRevision, term, authVersion = 0 } = span;
+    const withoutPrevious = this.mode === "events";
     if (applied.counts.puts + applied.counts.deletes > FED_EVENTS_MAX) return undefined;
     try {
       const { events } = applied;
-      if (!fitsFeed(store, events, compactRevision, FEED_BYTES_MAX)) return undefined;
+      if (!fitsFeed(store, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
+        return undefined;
+      const fed = withoutPrevious
+        ? withoutPreviousOf(events)
+        : withPreviousOf(store, events, compactRevision, applied.supersededRows);
       return encodeFeedBatch(
-        { ...span, bare: false },
-        withPreviousOf(store, events, compactRevision, applied.supersededRows),
+        { prevRevision, revision, compactRevision, term, authVersion, bare: false, withoutPrevious },
+        fed,
       );
     } catch (error) {
       answerFailed(this.dependencies.reports, "a feed batch", error);

@@ -56,15 +56,19 @@ export function encodeHistory(
     events.push(event);
   }
   const head = { revision, compactRevision, fromSub: from.sub, next, ...auth };
-  const fed = withPrevious ? withPreviousOf(view, events, compactRevision) : events.map(withoutPrevious);
+  const fed = withPrevious ? withPreviousOf(view, events, compactRevision) : withoutPreviousOf(events);
   return encodeHistoryEvents(head, fed);
 }
 
-/** Whether these events, with the versions that they superseded, fit into one message without delaying the applier. */
+/**
+ * Whether these events, with the versions that they superseded, fit into one message without delaying the applier.
+ *
+ * @param compactRevision `undefined`: they are sent without these versions.
+ */
 export function fitsFeed(
   view: StateView,
   events: readonly Event[],
-  compactRevision: Revision,
+  compactRevision: Revision | undefined,
   bytesMax: number,
 ): boolean {
   const meter = new EventMeter(view, compactRevision);
@@ -86,8 +90,8 @@ export function withPreviousOf(
   return events.map((event, at) => ({ event, prevKv: previous[at] }));
 }
 
-function withoutPrevious(event: Event): FedEvent {
-  return { event, prevKv: undefined };
+export function withoutPreviousOf(events: readonly Event[]): FedEvent[] {
+  return events.map((event) => ({ event, prevKv: undefined }));
 }
 
 /** Adds up the cost of sending events: memory, and time of the applier. */

@@ -67,6 +67,7 @@ export class FeedFollower {
   #asked = 0;
   #leaderless = 0;
   #wantsEvents = false;
+  #wantsPrevious = false;
   #heardAt: number;
   /** The time of the last answer with a position. */
   #positionAt: number | undefined;
@@ -107,11 +108,12 @@ export class FeedFollower {
     this.#directory.ask();
   }
 
-  /** Sets whether there are watchers. Without them the node sends no events. */
-  wantEvents(wanted: boolean): void {
-    if (wanted === this.#wantsEvents) return;
-    this.#wantsEvents = wanted;
-    if (wanted && this.#followed !== undefined) this.#renew();
+  /** Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what nobody wants. */
+  want(events: boolean, previous: boolean): void {
+    const isMore = (events && !this.#wantsEvents) || (previous && !this.#wantsPrevious);
+    this.#wantsEvents = events;
+    this.#wantsPrevious = previous;
+    if (isMore && this.#followed !== undefined) this.#renew();
   }
 
   /** Called when `member` has not answered a request for history. Checks at once whether it still runs. */
@@ -199,6 +201,7 @@ export class FeedFollower {
     const asked = this.#asked;
     const request = encodeFeedRequest({
       events: this.#wantsEvents,
+      withoutPrev: !this.#wantsPrevious,
       ownSubject: this.#inbox?.subject ?? "",
     });
     transport.request(subjects.node(followed, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {

@@ -134,6 +134,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#hub !== undefined && this.#hub.watcherCount > 0;
   }
 
+  get wantsPrevious(): boolean {
+    return this.#hub?.wantsPrevious ?? false;
+  }
+
   /** The revision up to which events are published on event subjects, by any fan-out. 0: unknown. */
   get eventsPublished(): Revision {
     return this.#eventPublisher.published;

@@ -4,6 +4,7 @@ import { isEmptyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type Span } from "@quorate/service";
 import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
 import {
+  encodeBeforeEvent,
   encodeWatchId,
   encodeWatchResponse,
   type AnswerAs,
@@ -424,11 +425,19 @@ export class WatchStream {
       watcher.isActive = true;
       if (nextSub !== undefined || watcher.large?.isComplete === false) this.#takePart(watcher, item);
       else if (watcher.request.fragment) this.#answerInFragments(watcher, revision, events);
+      else if (watchers.length === 1 && events.length === 1)
+        this.#answerWithEvent(watcher, revision, events[0]!);
       else idBytes.push(watcher.idBytes);
     }
     if (idBytes.length === 0) return;
     const rest = encodeWatchResponse({ origin: this.#origin, revision, watchId: SHARED_ID, events });
     this.#outgoing.push({ shared: new SharedMessages(idBytes, rest) });
+  }
+
+  /** The most frequent answer. Its event is not copied here. */
+  #answerWithEvent({ watchId }: ClientWatcher, revision: Revision, event: Uint8Array): void {
+    const head = encodeBeforeEvent({ origin: this.#origin, revision, watchId }, event);
+    this.#outgoing.push({ shared: new SharedMessages([head], event) });
   }
 
   #takePart(watcher: ClientWatcher, part: EventsItem): void {
