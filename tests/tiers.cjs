@@ -17,6 +17,7 @@ const TIERS = {
     "tests/integration/",
     "tests/compatibility/",
     "tests/containers/",
+    "tests/performance/steps.spec.ts",
     ...["kv", "watch", "leases", "locks", "http", "users", "member", "membership", "backup", "restore"].map(
       (name) => `tests/e2e/${name}.spec.ts`,
     ),

@@ -92,8 +92,8 @@ export class Output {
     const used = chunk.subarray(0, this.#used);
     this.#chunk = undefined;
     this.#used = 0;
-    // A small remainder is copied, so that a slow connection doesn't keep a whole chunk for it.
-    if (used.length * 2 < CHUNK_BYTES) {
+    // A small remainder that must wait is copied, so that a slow connection doesn't keep a whole chunk for each.
+    if (used.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
       this.#write(Buffer.from(used), undefined);
       return this.chunks.giveBack(chunk);
     }
