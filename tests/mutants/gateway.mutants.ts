@@ -62,9 +62,9 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     name: "superseded-too-early",
     breaks: "the outcome of a proposal stays open until its index is committed",
     file: "services/raft-node/src/consensus/proposals.ts",
-    find: "else rivals.push({ ...opened, term });",
+    find: "else rivals.push(pending);",
     replace:
-      "else {\n      rivals.forEach(supersede);\n      this.#pending.set(index, [{ ...opened, term }]);\n    }",
+      "else {\n      rivals.forEach(supersede);\n      this.#pending.set(index, [pending]);\n    }",
     suites: ["simulation", "unit:raft-node/proposals"],
   },
   {
