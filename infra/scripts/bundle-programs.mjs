@@ -179,7 +179,7 @@ export async function bundleWithParts({ programs, threads }, outdir, folders, { 
       [modules].flat().includes(module),
     )?.[0];
   const lazy = new LazyImports(root, (module) => {
-    if (SLOW_MODULES.test(module)) return `require("${module}")`;
+    if (SLOW_MODULES.test(module) || module === "protobufjs/light") return `require("${module}")`;
     const part = partOf(module);
     return part && partLoadingCode(folders.seenFromProgram, part, module);
   });

@@ -1,9 +1,9 @@
-import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectSocket, type Socket } from "node:net";
 import { startTimer, messageOf } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { type GrpcStatus, GrpcCode } from "./status";
 import { framed, MessageReader } from "./messages";
+import { ClientSession, type ClientRequest } from "./http2/client-session";
 import { statusIn } from "./headers";
 
 /** Where a client address leads. */
@@ -33,15 +33,11 @@ export interface StreamListener {
   readonly ended: (status: GrpcStatus) => void;
 }
 
-const WINDOW_BYTES = 1024 * 1024;
-/** Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends at once. */
-const SESSION_MEGABYTES = 256;
-
 /** A gRPC connection to one client address. */
 export class GrpcConnection implements Disposable {
   private constructor(
     readonly address: GrpcAddress,
-    private readonly session: ClientHttp2Session,
+    private readonly session: ClientSession,
   ) {}
 
   /**
@@ -55,15 +51,9 @@ export class GrpcConnection implements Disposable {
     signal?: AbortSignal,
   ): Promise<GrpcConnection> {
     const { target, isTls } = address;
-    const session = await new Promise<ClientHttp2Session>((resolve, reject) => {
+    const session = await new Promise<ClientSession>((resolve, reject) => {
       const greet = (): void => {
-        const greeting = connect(`${isTls ? "https" : "http"}://localhost`, {
-          settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
-          maxSessionMemory: SESSION_MEGABYTES,
-          createConnection: () => socket,
-        });
-        greeting.on("error", reject); // stays, because an error without a listener would end the process
-        greeting.once("remoteSettings", () => {
+        const greeting = new ClientSession(socket.setNoDelay(), () => {
           settled();
           resolve(greeting);
         });
@@ -88,7 +78,7 @@ export class GrpcConnection implements Disposable {
   }
 
   get isOpen(): boolean {
-    return !this.session.closed && !this.session.destroyed;
+    return this.session.isOpen;
   }
 
   /** Sends one message and takes one as the answer. A stream of the API works this way, too. */
@@ -107,16 +97,16 @@ export class GrpcConnection implements Disposable {
         ended: (status) => done(status, answer),
       },
     );
-    stream.end(framed(request));
+    stream.write(framed(request), true);
   }
 
   openStream(path: string, token: string | undefined, listener: StreamListener): GrpcStream {
     const stream = this.#open(path, { token }, listener);
     return {
-      send: (message) => void stream.write(framed(message)),
-      pause: () => void stream.pause(),
-      resume: () => void stream.resume(),
-      cancel: () => stream.close(),
+      send: (message) => stream.write(framed(message)),
+      pause: () => stream.pause(),
+      resume: () => stream.resume(),
+      cancel: () => stream.cancel(new Error("the stream was cancelled")),
     };
   }
 
@@ -128,30 +118,32 @@ export class GrpcConnection implements Disposable {
     path: string,
     headers: Readonly<Record<string, string | undefined>>,
     listener: StreamListener,
-  ): ReturnType<ClientHttp2Session["request"]> {
+  ): ClientRequest {
     const reader = new MessageReader("", Infinity); // no request accepts a compression
     let status: GrpcStatus | undefined;
-    let failure: Error | undefined;
-    const read = (received: IncomingHttpHeaders): void => void (status ??= statusIn(received));
+    const place = {
+      ":scheme": this.address.isTls ? "https" : "http",
+      ":authority": "localhost",
+      ":path": path,
+    };
     const stream = this.session.request(
-      { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers", ...headers },
-      { endStream: false },
+      { ":method": "POST", ...place, "content-type": "application/grpc", te: "trailers", ...headers },
+      {
+        headers: (received) => void (status ??= statusIn(received)),
+        data(chunk) {
+          reader.push(chunk);
+          for (let next = reader.next(); next !== undefined; next = reader.next()) {
+            if (!(next instanceof Uint8Array)) return stream.cancel(new Error(next.detail));
+            listener.message(next);
+          }
+        },
+        closed: (failure) => {
+          const why = failure === undefined ? "" : `: ${messageOf(failure)}`;
+          const message = `the connection to ${this.address.text} broke before the answer came${why}`;
+          listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message });
+        },
+      },
     );
-    stream.on("response", read);
-    stream.on("trailers", read);
-    stream.on("data", (chunk: Buffer) => {
-      reader.push(chunk);
-      for (let next = reader.next(); next !== undefined; next = reader.next()) {
-        if (!(next instanceof Uint8Array)) return void stream.destroy(new Error(next.detail));
-        listener.message(next);
-      }
-    });
-    stream.on("error", (error: Error) => (failure = error));
-    stream.on("close", () => {
-      const why = failure === undefined ? "" : `: ${messageOf(failure)}`;
-      const message = `the connection to ${this.address.text} broke before the answer came${why}`;
-      listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message });
-    });
     return stream;
   }
 }

@@ -4,7 +4,7 @@ export {
   type Http2ConnectionOptions,
 } from "./http2/connection";
 export type { Http2Limit } from "./http2/errors";
-export { PREFACE } from "./http2/frames";
+export { ErrorCode, PREFACE } from "./http2/frames";
 export { HeaderDecoder } from "./http2/header-decoder";
 export { encodeHeaders } from "./http2/header-encoder";
 export { refuseConnection } from "./http2/frames";

@@ -1,4 +1,6 @@
-import { declaredRpcs } from "./declared-rpcs";
+import { Type } from "protobufjs/light";
+import { declaredRpcs, fieldsByMessage, rpcSchemaOf } from "./declared-rpcs";
+import { findMessageType } from "./json-schema";
 
 describe("declaredRpcs", () => {
   const rpcs = new Map(declaredRpcs().map((rpc) => [rpc.name, rpc]));
@@ -40,5 +42,47 @@ describe("declaredRpcs", () => {
       "v3electionpb.Election",
       "v3lockpb.Lock",
     ]);
+  });
+});
+
+describe("rpcSchemaOf", () => {
+  it.each([
+    ["etcdserverpb.KV/Range", "etcdserverpb.RangeRequest", "etcdserverpb.RangeResponse", false, false],
+    [
+      "etcdserverpb.Auth/UserAdd",
+      "etcdserverpb.AuthUserAddRequest",
+      "etcdserverpb.AuthUserAddResponse",
+      false,
+      false,
+    ],
+    ["etcdserverpb.Watch/Watch", "etcdserverpb.WatchRequest", "etcdserverpb.WatchResponse", true, true],
+    [
+      "v3electionpb.Election/Observe",
+      "v3electionpb.LeaderRequest",
+      "v3electionpb.LeaderResponse",
+      false,
+      true,
+    ],
+  ])("knows the messages of %s", (name, request, response, requestStream, responseStream) => {
+    expect(rpcSchemaOf(name)).toEqual({ request, response, requestStream, responseStream });
+  });
+
+  it("refuses names that the protos don't define", () => {
+    expect(() => rpcSchemaOf("etcdserverpb.KV/Increment")).toThrow(
+      "no such method: etcdserverpb.KV/Increment",
+    );
+    expect(() => rpcSchemaOf("etcdserverpb.Queue/Push")).toThrow("no such");
+  });
+});
+
+describe("fieldsByMessage", () => {
+  it("finds the same messages and fields as the reflection of protobufjs", () => {
+    for (const name of declaredRpcs().flatMap(({ request, response }) => [request, response])) {
+      const types = new Set([findMessageType(name)]);
+      for (const { fieldsArray } of types)
+        for (const { resolvedType } of fieldsArray) if (resolvedType instanceof Type) types.add(resolvedType);
+      const fields = [...types].map((type) => [type.name, Object.keys(type.fields)] as const);
+      expect(fieldsByMessage([name])).toEqual(Object.fromEntries(fields));
+    }
   });
 });

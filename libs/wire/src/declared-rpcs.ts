@@ -1,9 +1,69 @@
-import type { AnyNestedObject, IMethod, INamespace, IService } from "protobufjs/light";
-import { rpcSchemaOf, type RpcSchema } from "./json-schema";
+import type { AnyNestedObject, IMethod, INamespace, IService, IType } from "protobufjs/light";
+
+// Every gateway asks these questions at its start. They read the plain description, because reflection would take a megabyte.
 
 // `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
 const description = require("../gen/protocol.json") as INamespace;
+
+/** A method of a service in the protos. Messages are given by their full names. */
+export interface RpcSchema {
+  readonly request: string;
+  readonly response: string;
+  readonly requestStream: boolean;
+  readonly responseStream: boolean;
+}
+
+/**
+ * @param name For example `etcdserverpb.KV/Range`, as in the path of a gRPC call. Must come from a route, not from a
+ *   client.
+ * @throws {Error} There is no such service or method.
+ */
+export function rpcSchemaOf(name: string): RpcSchema {
+  const [service = "", method = ""] = name.split("/");
+  const declared = declaredAt(service);
+  const rpc = declared !== undefined && isService(declared) ? declared.methods[method] : undefined;
+  if (rpc === undefined) throw new Error(`no such method: ${name}`);
+  return {
+    request: fullNameOf(rpc.requestType, service)!,
+    response: fullNameOf(rpc.responseType, service)!,
+    requestStream: rpc.requestStream === true,
+    responseStream: rpc.responseStream === true,
+  };
+}
+
+/**
+ * Returns the names of the fields of these messages and of all messages in them, by the message's name without its package.
+ *
+ * @param types Full names: `etcdserverpb.RangeRequest`.
+ */
+export function fieldsByMessage(types: readonly string[]): Readonly<Record<string, readonly string[]>> {
+  const found: Record<string, readonly string[]> = {};
+  const add = (fullName: string | undefined): void => {
+    if (fullName === undefined) return;
+    const name = fullName.slice(fullName.lastIndexOf(".") + 1);
+    const { fields } = declaredAt(fullName) as Partial<IType>;
+    if (fields === undefined || found[name] !== undefined) return;
+    found[name] = Object.keys(fields);
+    for (const { type } of Object.values(fields)) add(fullNameOf(type, fullName));
+  };
+  types.forEach(add);
+  return found;
+}
+
+function declaredAt(fullName: string): AnyNestedObject | undefined {
+  return fullName
+    .split(".")
+    .reduce<INamespace | undefined>((outer, name) => outer?.nested?.[name], description);
+}
+
+/** Looks for a type from the innermost scope outwards, as protoc does. Returns `undefined` for a scalar. */
+function fullNameOf(type: string, scope: string): string | undefined {
+  if (type.startsWith(".")) return type.slice(1);
+  const name = scope === "" ? type : `${scope}.${type}`;
+  if (declaredAt(name) !== undefined) return name;
+  return scope === "" ? undefined : fullNameOf(type, scope.slice(0, Math.max(0, scope.lastIndexOf("."))));
+}
 
 /** An operation of a service in the proto files. */
 export interface DeclaredRpc extends RpcSchema {

@@ -10,7 +10,13 @@ export * from "./auth";
 export * from "./broker-permissions";
 export * from "./batch";
 export * from "./commands";
-export { declaredRpcs, type DeclaredRpc } from "./declared-rpcs";
+export {
+  declaredRpcs,
+  fieldsByMessage,
+  rpcSchemaOf,
+  type DeclaredRpc,
+  type RpcSchema,
+} from "./declared-rpcs";
 export * from "./errors";
 export { decodeEtcdAuth, encodeEtcdAuth, type EtcdAuthRows } from "./etcd-auth";
 export * from "./etcd-requests";
@@ -34,7 +40,7 @@ export {
 } from "./integrity-note";
 export * from "./json";
 export { jsonPieces } from "./json-pieces";
-export { fieldsByMessage, rpcSchemaOf, type JsonValue, type RpcSchema } from "./json-schema";
+export type { JsonValue } from "./json-schema";
 export { encodeLeaseCheckpoint, encodeLeaseExpire } from "./lease-commands";
 export * from "./maintenance-requests";
 export * from "./member-waits";

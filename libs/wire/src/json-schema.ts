@@ -14,48 +14,6 @@ export function findMessageType(name: string): Type {
   return root().lookupType(name);
 }
 
-/** A method of a service in the protos. Messages are given by their full names. */
-export interface RpcSchema {
-  readonly request: string;
-  readonly response: string;
-  readonly requestStream: boolean;
-  readonly responseStream: boolean;
-}
-
-/**
- * @param name For example `etcdserverpb.KV/Range`, as in the path of a gRPC call. Must come from a route, not from a
- *   client.
- * @throws {Error} There is no such service or method.
- */
-export function rpcSchemaOf(name: string): RpcSchema {
-  const [service = "", method = ""] = name.split("/");
-  const rpc = root().lookupService(service).methods[method];
-  if (rpc === undefined) throw new Error(`no such method: ${name}`);
-  const { resolvedRequestType, resolvedResponseType, requestStream, responseStream } = rpc;
-  return {
-    request: fullNameOf(resolvedRequestType!),
-    response: fullNameOf(resolvedResponseType!),
-    requestStream: requestStream === true,
-    responseStream: responseStream === true,
-  };
-}
-
-/**
- * Returns the names of the fields of these messages and of all messages in them, by the message's name without its package.
- *
- * @param types Full names: `etcdserverpb.RangeRequest`.
- */
-export function fieldsByMessage(types: readonly string[]): Readonly<Record<string, readonly string[]>> {
-  const found: Record<string, readonly string[]> = {};
-  const add = (type: Type): void => {
-    if (found[type.name] !== undefined) return;
-    found[type.name] = type.fieldsArray.map(({ name }) => name);
-    for (const { resolvedType } of type.fieldsArray) if (resolvedType instanceof Type) add(resolvedType);
-  };
-  for (const type of types) add(findMessageType(type));
-  return found;
-}
-
 /**
  * Returns the fields of a message by each name that JSON input may use: the proto's name and lowerCamelCase. Members of a
  * oneof also have their name in Go.
@@ -92,11 +50,6 @@ export function goOneofsOf(type: Type): ReadonlySet<string> {
  */
 export function isOneofMember(field: Field): boolean {
   return field.partOf !== null && !field.partOf.isProto3Optional;
-}
-
-/** Removes the leading dot, which stands for the root. */
-function fullNameOf({ fullName }: Type): string {
-  return fullName.slice(1);
 }
 
 /** Loaded on first use, because most processes never need JSON. */

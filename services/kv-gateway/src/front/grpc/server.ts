@@ -1,5 +1,5 @@
-import { TLSSocket } from "node:tls";
-import { constants, type IncomingHttpHeaders } from "node:http2";
+import type { TLSSocket } from "node:tls";
+import type { IncomingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
 import { commonNameOf } from "@quorate/tls";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
@@ -86,8 +86,6 @@ const STREAMS_UNLIMITED = 2 ** 32 - 1;
 /** Added to the deadline of a method, so that the gRPC server notices a late call first and answers with gRPC's own error. */
 const DEADLINE_MARGIN_MS = 1000;
 
-const { HTTP2_HEADER_METHOD, HTTP2_HEADER_PATH, HTTP2_HEADER_STATUS } = constants;
-
 /**
  * Serves HTTP/2 connections: gRPC calls itself, other requests by `others`. It does not listen: `ClientPort` hands it connections, plain or
  * already inside TLS.
@@ -171,7 +169,7 @@ export class GrpcServer implements AsyncDisposable {
     client: ClientOrigin,
     certifiedName: string | undefined,
   ): void {
-    const path = String(headers[HTTP2_HEADER_PATH]);
+    const path = String(headers[":path"]);
     const served = this.#methods.get(path);
     if (served === undefined) return refuseCall(stream, this.#unimplemented(path));
     const context = contextOf(headers);
@@ -206,14 +204,15 @@ export class GrpcServer implements AsyncDisposable {
 
 /** Returns the common name in a client's certificate, if a CA that the gateway trusts has signed it. */
 function certifiedNameOf(socket: Duplex): string | undefined {
-  if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;
-  const certificate = socket.getPeerX509Certificate();
+  // `instanceof` would load TLS and all trusted certificates into a gateway without TLS.
+  if ((socket as Partial<TLSSocket>).authorized !== true) return undefined;
+  const certificate = (socket as TLSSocket).getPeerX509Certificate();
   return (certificate && commonNameOf(certificate)) || undefined;
 }
 
 function refuseRequest(stream: Http2Stream, headers: IncomingHttpHeaders): void {
-  const status = headers[HTTP2_HEADER_METHOD] === "POST" ? 415 : 405;
-  stream.respond({ [HTTP2_HEADER_STATUS]: status }, { endStream: true });
+  const status = headers[":method"] === "POST" ? 415 : 405;
+  stream.respond({ ":status": status }, { endStream: true });
   stream.resume();
 }
 

@@ -1,10 +1,8 @@
-import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import type { HttpRequest, HttpResponse } from "@quorate/service";
-import type { Http2Stream } from "@quorate/grpc";
+import { ErrorCode, type Http2Stream } from "@quorate/grpc";
 import type { OtherRequest } from "../grpc/server";
 import type { ConnectionHandler } from "./access-control";
-
-const { HTTP2_HEADER_STATUS, HTTP2_HEADER_METHOD, HTTP2_HEADER_PATH, NGHTTP2_INTERNAL_ERROR } = constants;
 
 /** Lets `handler` answer requests over HTTP/2. */
 export function serveOverHttp2(handler: ConnectionHandler): OtherRequest {
@@ -21,8 +19,8 @@ class Http2Request implements HttpRequest {
     readonly headers: IncomingHttpHeaders,
     readonly clientAddress: string,
   ) {
-    this.method = String(headers[HTTP2_HEADER_METHOD]);
-    this.url = String(headers[HTTP2_HEADER_PATH]);
+    this.method = String(headers[":method"]);
+    this.url = String(headers[":path"]);
   }
 
   get complete(): boolean {
@@ -45,7 +43,7 @@ class Http2Request implements HttpRequest {
   }
 
   destroy(): void {
-    this.stream.reset(NGHTTP2_INTERNAL_ERROR);
+    this.stream.reset(ErrorCode.INTERNAL_ERROR);
   }
 }
 
@@ -63,7 +61,7 @@ class Http2Response implements HttpResponse {
   }
 
   writeHead(status: number, headers: OutgoingHttpHeaders): void {
-    this.stream.respond({ [HTTP2_HEADER_STATUS]: status, Date: new Date().toUTCString(), ...headers });
+    this.stream.respond({ ":status": status, Date: new Date().toUTCString(), ...headers });
   }
 
   write(chunk: Uint8Array | string): boolean {
@@ -86,6 +84,6 @@ class Http2Response implements HttpResponse {
   }
 
   destroy(): void {
-    this.stream.reset(NGHTTP2_INTERNAL_ERROR);
+    this.stream.reset(ErrorCode.INTERNAL_ERROR);
   }
 }

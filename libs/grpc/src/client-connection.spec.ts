@@ -1,0 +1,154 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type Http2Session, type ServerHttp2Stream, type Settings } from "node:http2";
+import { createServer as createTcpServer, type AddressInfo, type Server } from "node:net";
+import { GrpcConnection } from "./client-connection";
+import { framed } from "./messages";
+import { GrpcCode, type GrpcStatus } from "./status";
+
+// Method: the server is Node's, which checks the rules of HTTP/2 strictly.
+
+const MIB = 1024 * 1024;
+let cleanUp: DisposableStack;
+beforeEach(() => void (cleanUp = new DisposableStack()));
+afterEach(() => cleanUp.dispose());
+
+async function connectTo(server: Server): Promise<GrpcConnection> {
+  cleanUp.defer(() => server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const target = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const address = { text: "here", isTls: false, target };
+  return cleanUp.use(await GrpcConnection.open(address, { tls: undefined, dialTimeoutMs: 10_000 }));
+}
+
+function serve(
+  handle: (stream: ServerHttp2Stream, token: unknown) => unknown,
+  settings: Settings = {},
+): Promise<GrpcConnection> {
+  const server = createServer({ settings, maxSessionMemory: 100 });
+  server.on(
+    "stream",
+    (stream, headers) =>
+      void handle(stream.on("error", () => undefined) as ServerHttp2Stream, headers["token"]),
+  );
+  return connectTo(server);
+}
+
+function begin(stream: ServerHttp2Stream): ServerHttp2Stream {
+  stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+  return stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+}
+
+async function echo(stream: ServerHttp2Stream): Promise<void> {
+  const chunks: Buffer[] = [];
+  await once(
+    stream.on("data", (chunk: Buffer) => chunks.push(chunk)),
+    "end",
+  );
+  begin(stream).end(Buffer.concat(chunks));
+}
+
+function call(
+  connection: GrpcConnection,
+  request: Uint8Array,
+  token?: string,
+): Promise<GrpcStatus & { answer: string }> {
+  return new Promise((resolve) =>
+    connection.call("/a.B/C", request, { timeoutMs: 10_000, token }, (status, bytes) =>
+      resolve({ ...status, answer: Buffer.from(bytes ?? []).toString("latin1") }),
+    ),
+  );
+}
+
+describe("a connection to a client address", () => {
+  it.each([{}, { initialWindowSize: 1000 }, { maxConcurrentStreams: 2, headerTableSize: 0 }])(
+    "carries messages larger than all windows, several at once, with the settings %j",
+    async (settings) => {
+      const connection = await serve(echo, settings);
+      const requests = [0, 1, 16_379, 70_000, 1.5 * MIB, 5].map((bytes) => randomBytes(bytes));
+      const results = await Promise.all(requests.map((request) => call(connection, request)));
+      const outcomes = results.map(({ code, answer }, at) => [
+        code,
+        answer === requests[at]!.toString("latin1"),
+      ]);
+      expect(outcomes).toEqual(requests.map(() => [0, true]));
+    },
+  );
+
+  it("sends a token that is longer than a frame", async () => {
+    const connection = await serve((stream, token) =>
+      begin(stream).end(framed(Buffer.from(`${String(token).length}`))),
+    );
+    expect((await call(connection, Buffer.of(), "t".repeat(40_000))).answer).toBe("40000");
+  });
+
+  it("stops the server while a stream is paused, serves other calls meanwhile, and loses nothing", async () => {
+    const { promise: flooding, resolve } = Promise.withResolvers<ServerHttp2Stream>();
+    const connection = await serve((stream) => {
+      if (stream.id !== 1) return echo(stream);
+      begin(stream);
+      for (let count = 0; count < 40; count += 1) stream.write(framed(Buffer.alloc(MIB / 8)));
+      return resolve(stream.end());
+    });
+    let messages = 0;
+    const ended = Promise.withResolvers<GrpcStatus>();
+    const stream = connection.openStream("/a.B/C", undefined, {
+      message: () => (messages += 1),
+      ended: ended.resolve,
+    });
+    stream.pause();
+    const flood = await flooding;
+    expect((await call(connection, Buffer.alloc(3 * MIB))).code).toBe(0);
+    expect([messages, flood.writableLength > 3 * MIB]).toEqual([0, true]);
+    stream.resume();
+    expect([(await ended.promise).code, messages]).toEqual([0, 40]);
+  });
+
+  it("tells the server of a cancelled stream, and answers its pings", async () => {
+    const { promise: opened, resolve } = Promise.withResolvers<ServerHttp2Stream>();
+    const connection = await serve(resolve);
+    const ended = jest.fn();
+    const stream = connection.openStream("/a.B/C", undefined, { message: jest.fn(), ended });
+    const served = await opened;
+    expect(await new Promise((pinged) => (served.session as Http2Session).ping(pinged))).toBeNull();
+    stream.cancel();
+    stream.cancel();
+    await once(served, "close");
+    expect([served.rstCode, ended.mock.calls.length, connection.isOpen]).toEqual([8, 1, true]);
+  });
+
+  it("finishes a call that a closing server has taken, and sends no more", async () => {
+    const connection = await serve((stream) => {
+      stream.session!.goaway();
+      return echo(stream);
+    });
+    expect(await call(connection, Buffer.from("last"))).toMatchObject({ code: 0, answer: "last" });
+    expect(connection.isOpen).toBe(false);
+    expect((await call(connection, Buffer.of())).code).toBe(GrpcCode.UNAVAILABLE);
+  });
+
+  it.each([
+    ["resets the stream", (stream: ServerHttp2Stream) => stream.close(2)],
+    ["ends the connection", (stream: ServerHttp2Stream) => stream.session!.destroy()],
+  ])("reports a broken call if the server %s", async (_what, handle) => {
+    const connection = await serve(handle, { maxConcurrentStreams: 1 });
+    const broken = {
+      code: GrpcCode.UNAVAILABLE,
+      message: expect.stringContaining("broke before the answer came") as string,
+    };
+    expect(await Promise.all([1, 2].map(() => call(connection, Buffer.alloc(MIB))))).toMatchObject([
+      broken,
+      broken,
+    ]);
+  });
+
+  it("refuses a server of another protocol", async () => {
+    const server = createTcpServer((socket) =>
+      socket
+        .on("error", () => undefined)
+        .resume()
+        .end("HTTP/1.1 400 Bad Request\r\n\r\n"),
+    );
+    await expect(connectTo(server)).rejects.toThrow("it doesn't speak HTTP/2");
+  });
+});
