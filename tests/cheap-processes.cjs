@@ -19,6 +19,8 @@ const RENEWING = 0.03;
 const FLAGS_HASH = [12, 16];
 
 if (isMainThread) {
+  // A member would start itself again to get this flag.
+  if (process.argv[2] === "member") process.execArgv.push("--max-semi-space-size=0");
   // The tests keep all cores busy, so the helper threads of a collection only wait for each other.
   // V8 would refuse the bytecode that comes with the commands after a change of flags, so the program loads first.
   process.nextTick(setFlagsFromString, "--no-parallel-scavenge");

@@ -25,7 +25,7 @@ export interface RaftOptions {
   readonly inflightBytesMax: number;
   /**
    * Maximum bytes of uncommitted entries in a leader's log, including those of former leaders. Beyond it, proposals
-   * are refused as "overloaded".
+   * are refused as "overloaded". As many bytes of entries that wait to be applied stay in memory.
    */
   readonly uncommittedBytesMax: number;
   /** Bytes of entries kept in memory after they are applied and durable, so that slow followers need no `fetch`. */

@@ -58,7 +58,14 @@ export {
 } from "./pages/health-check";
 export { PageServer, pageServerOptions } from "./pages/page-server";
 export { healthPage, probePages, runChecks } from "./pages/probe-pages";
-export { reduceFullCollections } from "./telemetry/reduce-full-collections";
+export { memoryBudget, type MemoryBudget } from "./memory/memory-budget";
+export type { ThreadName } from "./memory/memory-cells";
+export { MEMORY_LIMIT_MIN, memoryLimitOf } from "./memory/memory-limit";
+export { NO_PRESSURE, type MemoryPressure } from "./memory/memory-pressure";
+export { MEMORY_SETTINGS } from "./memory/memory-settings";
+export { keepMemoryLimit, processMemory } from "./memory/process-memory";
+export { reduceFullCollections } from "./memory/reduce-full-collections";
+export { keepHeap } from "./memory/thread-heap";
 export { createLogger, SILENT_LOGGER, type LogFacts, type Logger } from "./telemetry/logger";
 export { Histogram, LATENCY_SECONDS } from "@quorate/base";
 export {

@@ -3,7 +3,8 @@ import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
 import { onStopSignals, onUnexpectedError } from "./process-events";
-import { reduceFullCollections } from "./telemetry/reduce-full-collections";
+import { keepMemoryLimit } from "./memory/process-memory";
+import { reduceFullCollections } from "./memory/reduce-full-collections";
 import { createLogger, type Logger, type LogLevel } from "./telemetry/logger";
 import { startTracing } from "./telemetry/start-tracing";
 import type { Tracer } from "./telemetry/tracer";
@@ -26,6 +27,7 @@ export interface StatelessOptions {
   readonly name: string;
   readonly cluster: string;
   readonly logLevel: LogLevel;
+  readonly memoryLimit?: number | undefined;
 }
 
 export interface RunningService {
@@ -59,6 +61,7 @@ export function runStateless<Options extends StatelessOptions>(
   const options = optionsOfProcess(parse);
   const { name, cluster, logLevel } = options;
   const logger = createLogger({ service, name, level: logLevel });
+  keepMemoryLimit(options.memoryLimit, logger);
   reduceFullCollections();
   onUnexpectedError((error) => crash(logger, error));
   const stopRequested = new Promise<NodeJS.Signals>((resolve) => onStopSignals(logger, resolve));

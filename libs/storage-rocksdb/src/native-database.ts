@@ -30,6 +30,7 @@ const openDatabases = new Set<NativeDatabase>();
 /** For the column `default`, which RocksDB requires and nothing here uses, and for the database itself. */
 const UNUSED_COLUMN: binding.ColumnOptions = {
   cacheSize: 64 * 1024,
+  cacheIndexAndFilterBlocks: false,
   memtableMemoryBudget: 256 * 1024,
   compaction: "level",
   compression: false,

@@ -18,6 +18,8 @@ declare module "@nxtedition/rocksdb/binding" {
   export interface ColumnOptions {
     /** Size of the column's own block cache. */
     readonly cacheSize: number;
+    /** False: every table keeps its index and its filter in memory, outside the cache. */
+    readonly cacheIndexAndFilterBlocks: boolean;
     /** Each memtable takes a quarter of these bytes, and up to six may exist. Ignored without `compaction`. */
     readonly memtableMemoryBudget: number;
     readonly compaction: "level" | "universal";

@@ -30,6 +30,8 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
 
 const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
+/** The binding reads the size of a cache as 32 bits. */
+const CACHE_BYTES_MAX = 4095 * MIB;
 /** For flushes and compactions of one database. More threads would slow down the threads that answer requests. */
 const BACKGROUND_THREADS = 2;
 
@@ -56,7 +58,9 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
       const bytesOf = (total: number): number =>
         smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(total / sharing);
       return {
-        cacheSize: bytesOf(options.cacheBytes ?? 32 * MIB),
+        cacheSize: Math.min(CACHE_BYTES_MAX, bytesOf(options.cacheBytes ?? 32 * MIB)),
+        // Otherwise the memory would grow with the store.
+        cacheIndexAndFilterBlocks: true,
         memtableMemoryBudget: bytesOf(options.memtableBytes ?? 64 * MIB),
         compaction: "level",
         // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more processor

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
-import type { Tracer } from "@quorate/service";
+import { type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
@@ -41,6 +41,7 @@ import { MaintenanceApi } from "./api/maintenance/maintenance-api";
 import { MembershipApi } from "./api/cluster/membership-api";
 import { SnapshotApi } from "./api/maintenance/snapshot-api";
 import { WatchApi } from "./api/watch/watch-api";
+import { MemoryGuard } from "./middleware/limits/memory-guard";
 
 export interface GatewayOptions extends RoutingOptions {
   readonly advertiseClientUrls: readonly string[];
@@ -98,6 +99,8 @@ export interface GatewayDependencies {
   readonly wallClock: () => number;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
+  /** Default: memory is never short. */
+  readonly memory?: MemoryPressure | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
 }
@@ -129,6 +132,9 @@ export class Gateway {
   readonly recipeCalls: RecipeCalls;
   /** Limits the requests of each user and connection. */
   readonly rates: RequestRates;
+  /** Refuses requests while memory is short. */
+  readonly memoryGuard: MemoryGuard;
+  readonly answers: AnswerBudget;
   readonly #routing: Routing;
   readonly users: AuthView;
   readonly #passwords: Passwords;
@@ -140,7 +146,8 @@ export class Gateway {
     const { homeMember, electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     const routing = (this.#routing = new Routing(options, dependencies));
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
-    const answers = new AnswerBudget({ bytesMax });
+    const { memory = NO_PRESSURE } = dependencies;
+    const answers = (this.answers = new AnswerBudget({ bytesMax }, memory));
     this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, clock);
     const calls = new ApiCalls(
       { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
@@ -161,6 +168,7 @@ export class Gateway {
     const { limitReached = () => undefined } = dependencies;
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached);
+    this.memoryGuard = new MemoryGuard(memory, limitReached);
     const attempts = new LoginAttempts(clock);
     const members = new ClusterVersionWait(queries, tracker, clock);
     this.auth = new AuthApi({

@@ -14,6 +14,7 @@ import {
   text,
   checkTlsSettings,
   TLS_SETTINGS,
+  MEMORY_SETTINGS,
 } from "@quorate/service";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
 import { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";
@@ -33,6 +34,7 @@ export const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 /** The options that `quorate member` has under the same names. */
 export const GATEWAY_SETTINGS = {
   ...TLS_SETTINGS,
+  ...MEMORY_SETTINGS,
   requestTimeoutMs: {
     schema: integer(100, 600_000),
     description: "Longest time that a request may take, even if its client would wait longer",
@@ -84,23 +86,22 @@ export const GATEWAY_SETTINGS = {
     default: 20_000,
   },
   queueBytesMax: {
-    schema: integer(2 * 1024 * 1024, Number.MAX_SAFE_INTEGER),
-    description: "Total size of the waiting requests of one kind; more are refused with 'too many requests'",
+    schema: integer(2 * 1024 * 1024, Number.MAX_SAFE_INTEGER).optional(),
+    description:
+      "Total size of the waiting requests of one kind; more are refused with 'too many requests'. Unless given: by --memory-limit, up to 128 MiB",
     unit: "bytes",
-    default: 128 * 1024 * 1024,
   },
   largeAnswerBytesMax: {
-    schema: integer(1024 * 1024, Number.MAX_SAFE_INTEGER),
+    schema: integer(1024 * 1024, Number.MAX_SAFE_INTEGER).optional(),
     description:
-      "Total size of the Range answers above about 2 MiB that may be in memory at once; others wait. An answer takes up to twice its size in memory. Watch responses for large revisions have a second budget of this size",
+      "Total size of the Range answers above about 2 MiB that may be in memory at once; others wait. An answer takes up to twice its size in memory. Watch responses for large revisions have a second budget of this size. Unless given: by --memory-limit, up to 512 MiB",
     unit: "bytes",
-    default: 512 * 1024 * 1024,
   },
   watchStreamWindowBytes: {
-    schema: integer(64 * 1024, 16 * 1024 * 1024),
-    description: "Largest size of the events that are in flight to one watch stream, or wait for its client",
+    schema: integer(64 * 1024, 16 * 1024 * 1024).optional(),
+    description:
+      "Largest size of the events that are in flight to one watch stream, or wait for its client. Unless given: by --memory-limit, up to 1 MiB",
     unit: "bytes",
-    default: 1024 * 1024,
   },
   watchStreamWatchersMax: {
     schema: integer(1, 10_000_000),

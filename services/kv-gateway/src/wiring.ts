@@ -10,6 +10,9 @@ import {
   MetricRegistry,
   StopNotice,
   type Tracer,
+  memoryBudget,
+  NO_PRESSURE,
+  processMemory,
 } from "@quorate/service";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
@@ -34,6 +37,7 @@ import { metered, CallMeters } from "./middleware/metrics/call-meters";
 import { natsMethods } from "./front/nats/api-methods";
 import { NatsApi } from "./front/nats/nats-api";
 import type { GatewayProcessOptions } from "./options";
+import { SlowReaders } from "./middleware/limits/slow-readers";
 
 export interface GatewayEnvironment {
   readonly logger: Logger;
@@ -125,9 +129,13 @@ async function startAudited(
   const watchTransport = await connectService(options, { ...CONNECTION, purpose: "watch" }, environment);
   const subjects = new Subjects(parseClusterName(options.cluster));
   const limits = new LimitCounters();
+  const budget = memoryBudget(options.memoryLimit);
   const gateway = new Gateway(
     {
       ...options,
+      queueBytesMax: options.queueBytesMax ?? budget.queueBytes,
+      largeAnswerBytesMax: options.largeAnswerBytesMax ?? budget.largeAnswerBytes,
+      watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
       learnersMax: options.maxLearners,
       gateway: randomBytes(8).readBigUInt64BE(),
       nearFanout: environment.nearFanout,
@@ -146,6 +154,7 @@ async function startAudited(
       drawTokenKey,
       wallClock: () => Date.now(),
       limitReached: limits.reached,
+      memory: processMemory(),
       audit: audit?.requests,
     },
   );
@@ -200,7 +209,15 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const registry = new MetricRegistry();
   const meters = new CallMeters({ registry, clock: systemClock });
   const limitReached = parts.limits.reached;
-  const incomplete = new IncompleteRequests(INCOMPLETE_REQUESTS, systemClock, limitReached);
+  const budget = memoryBudget(options.memoryLimit);
+  const memory = processMemory() ?? NO_PRESSURE;
+  const bytesMax = Math.max(budget.incompleteBytes, 4 * options.maxRequestBytes);
+  const incomplete = new IncompleteRequests(
+    { ...INCOMPLETE_REQUESTS, bytesMax, memory },
+    systemClock,
+    limitReached,
+  );
+  const slowReaders = new SlowReaders({ memory, answers: gateway.answers, clock: systemClock, limitReached });
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   const { homeMember } = identity(options);
@@ -221,7 +238,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     },
   );
   const ports = await ClientPorts.listen(
-    { ...options, messageBytesMax },
+    { ...options, messageBytesMax, maxConnections: options.maxConnections ?? budget.connections },
     {
       api,
       page: options.page === "on" && servesJson ? bundledPage() : undefined,
@@ -232,6 +249,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       logger,
       limitReached,
       incomplete,
+      slowReaders,
     },
   );
   const addresses = [

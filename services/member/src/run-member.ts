@@ -6,6 +6,7 @@ import {
   type Environment,
   type Logger,
   explained,
+  keepMemoryLimit,
 } from "@quorate/service";
 import { EXIT, startExitCode, type NodeProcess } from "@quorate/raft-node";
 import { givenDirectory } from "./folder/member-directory";
@@ -31,6 +32,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   } = given.options;
   const pretty = logFormat === undefined ? undefined : logFormat === "console";
   const logger = createLogger({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
+  keepMemoryLimit(given.options.memoryLimit, logger);
   dieOfStopSignal();
   const stopEarly = (): never => process.exit(0);
   process.once("SIGTERM", stopEarly).once("SIGINT", stopEarly);

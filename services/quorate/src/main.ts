@@ -3,9 +3,11 @@ import { runMember } from "@quorate/member";
 import { reportAnyFailure, runCommandLine as runAnyCommand } from "./run-any-command";
 import { runCommandLine as runEtcdctlCommand } from "./run-etcdctl-command";
 import { chooseStart } from "./choose-start";
+import { limitYoungGeneration } from "./young-generation";
 
 const start = chooseStart(process.argv.slice(2));
-if (start.kind === "member")
+if (start.kind === "member") {
+  limitYoungGeneration();
   runMember(start.flags, process.env).catch((error: unknown) => reportAnyFailure(error));
-else if (start.kind === "etcdctl") runEtcdctlCommand();
+} else if (start.kind === "etcdctl") runEtcdctlCommand();
 else runAnyCommand();

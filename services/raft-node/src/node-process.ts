@@ -11,6 +11,7 @@ import {
   pageServerOptions,
   type Tracing,
   explained,
+  keepMemoryLimit,
 } from "@quorate/service";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
@@ -65,6 +66,7 @@ export class NodeProcess {
   async run(): Promise<void> {
     const { options } = this;
     const { logger, tracing, above, shortWay } = this.dependencies;
+    keepMemoryLimit(options.memoryLimit, logger);
     const bug = "a bug, or unforeseen damage";
     onUnexpectedError((error) => this.#die(bug, error));
     onStopSignals(logger, (signal) => {

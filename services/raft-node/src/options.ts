@@ -16,6 +16,7 @@ import {
   text,
   type TlsSettings,
   type OptionsOf,
+  MEMORY_SETTINGS,
 } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
@@ -53,6 +54,8 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly peerUrls: readonly string[];
   /** See `DIRECT_SETTINGS`. */
   readonly directConnections: string;
+  /** See `memoryBudget`. */
+  readonly memoryLimit?: number | undefined;
   readonly electionTimeoutMs: number;
   readonly applyBacklogMax: number;
   readonly readsMax: number;
@@ -119,6 +122,7 @@ export const NODE_SETTINGS = {
     default: "0",
   },
   ...DIRECT_SETTINGS,
+  ...MEMORY_SETTINGS,
   applyBacklogMax: {
     schema: integer(1, 1_000_000),
     description:

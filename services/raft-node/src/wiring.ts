@@ -3,7 +3,7 @@ import { promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { RAFT_DEFAULTS } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { explainFence, fenceOf } from "@quorate/storage";
-import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer } from "@quorate/service";
+import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer, memoryBudget } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
 import { DiskSpace } from "./monitoring/disk-space";
@@ -186,6 +186,7 @@ function createNode(
 
 function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptions {
   const tickMs = options.electionTimeoutMs / TICKS_PER_ELECTION;
+  const budget = memoryBudget(options.memoryLimit);
   return {
     raft: {
       ...RAFT_DEFAULTS,
@@ -194,6 +195,9 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       silentTicks: Math.floor(takeSilentMs(options.dataDir) / tickMs),
       logKeepEntries: options.logKeepEntries,
       logKeepBytesMax: options.logKeepBytes,
+      cacheBytesMax: budget.entryCacheBytes,
+      uncommittedBytesMax: budget.uncommittedBytes,
+      inflightBytesMax: budget.inflightBytes,
     },
     tickMs,
     applyBacklogMax: options.applyBacklogMax,

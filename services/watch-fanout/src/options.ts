@@ -7,17 +7,18 @@ import {
   processName,
   QUORATE_VERSION,
   SERVICE_OPTIONS,
+  MEMORY_SETTINGS,
 } from "@quorate/service";
 import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 
 /** The options that `quorate member` has under the same names. */
 export const FANOUT_SETTINGS = {
+  ...MEMORY_SETTINGS,
   windowBytesMax: {
-    schema: integer(64 * 1024, Number.MAX_SAFE_INTEGER),
+    schema: integer(64 * 1024, Number.MAX_SAFE_INTEGER).optional(),
     description:
-      "Largest size of the recent events kept in memory. Watchers that are further behind get events from a raft-node's history",
+      "Largest size of the recent events kept in memory. Watchers that are further behind get events from a raft-node's history. Unless given: by --memory-limit, up to 32 MiB",
     unit: "bytes",
-    default: 32 * 1024 * 1024,
   },
   streamsMax: {
     schema: integer(1, 10_000_000),

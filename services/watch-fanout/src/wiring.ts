@@ -9,6 +9,7 @@ import {
   pageServerOptions,
   StopNotice,
   type Tracer,
+  memoryBudget,
 } from "@quorate/service";
 import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
@@ -82,6 +83,7 @@ export async function startFanout(
     {
       ...options,
       source,
+      windowBytesMax: options.windowBytesMax ?? memoryBudget(options.memoryLimit).eventWindowBytes,
       historyChunkBytes: HISTORY_CHUNK_BYTES,
       eventSubjects: options.eventSubjects === "on",
     },

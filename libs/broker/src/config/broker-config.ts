@@ -11,6 +11,8 @@ export interface BrokerPlan {
   readonly entranceUrl?: string | undefined;
   /** Default: the broker is alone. */
   readonly routes?: RoutesPlan;
+  /** A client with more unread bytes is disconnected. Default: 64 MiB. */
+  readonly pendingBytesMax?: number;
   /** The text of its users. Messages from other brokers are not checked again. Default: everybody may use every subject. */
   readonly users?: string | undefined;
 }
@@ -49,6 +51,7 @@ export function brokerConfig({
   advertisedUrl,
   entranceUrl,
   routes,
+  pendingBytesMax,
   users = "",
 }: BrokerPlan): string {
   return [
@@ -59,6 +62,7 @@ export function brokerConfig({
     ...(entranceUrl === undefined ? [] : [`# entrance: ${entranceUrl}`]),
     ...(advertisedUrl === undefined ? [] : [`client_advertise: ${quoted(hostAndPort(advertisedUrl))}`]),
     `max_payload: ${MAX_PAYLOAD}`,
+    ...(pendingBytesMax === undefined ? [] : [`max_pending: ${pendingBytesMax}`]),
     ...(routes === undefined ? [] : clusterLines(routes)),
     users,
   ].join("\n");

@@ -1,12 +1,15 @@
 import { startTimer } from "@quorate/base";
 import { RestartPolicy, SupervisedProcess } from "@quorate/programs";
-import type { Logger } from "@quorate/service";
+import { type Logger, type MemoryBudget } from "@quorate/service";
 import { RouteProblems } from "./route-problems";
 
 export interface BrokerProcessDependencies {
   readonly logger: Logger;
   /** Called when the broker has ended too often and is not restarted. */
   readonly failed: (error: Error) => void;
+  /** The broker shares this memory with the process. */
+  readonly memory?:
+    { readonly budget: Pick<MemoryBudget, "brokerBytes">; brokerPid: number | undefined } | undefined;
 }
 
 /** The broker ended before it listened at its addresses. */
@@ -31,9 +34,16 @@ const STOP_MS = 3000;
  * Returns the environment for nats-server. Its heap is small and each large message becomes garbage, so it collects garbage very
  * often. With GOGC=400 it does so a fifth as often, and delivers a fifth more ranges of 1,000 keys. A GOGC of the user's
  * environment wins.
+ *
+ * @param memoryBytes Above this size it collects garbage more often again. Default: never.
  */
-export function brokerEnvironment(): NodeJS.ProcessEnv {
-  return { GOGC: "400", ...process.env };
+export function brokerEnvironment(memoryBytes?: number): NodeJS.ProcessEnv {
+  // A GOMEMLIMIT that was meant for etcd doesn't fit the broker.
+  return {
+    GOGC: "400",
+    ...process.env,
+    ...(memoryBytes !== undefined && { GOMEMLIMIT: String(memoryBytes) }),
+  };
 }
 
 /** Reads a line that nats-server writes: `[pid] 2024/01/31 10:20:30.000001 [INF] text`. */
@@ -64,7 +74,12 @@ export class BrokerProcess {
     this.#listening.promise.catch(() => undefined); // for a caller that doesn't wait
     const output = (line: string): void => this.#log(line);
     this.#process = new SupervisedProcess({
-      launch: () => ({ command, env: brokerEnvironment(), output, guard: { signal: "INT" } }),
+      launch: () => ({
+        command,
+        env: brokerEnvironment(dependencies.memory?.budget.brokerBytes),
+        output,
+        guard: { signal: "INT" },
+      }),
       exited: ({ how }) => this.#exited(how),
     });
   }
@@ -115,8 +130,10 @@ export class BrokerProcess {
 
   #log(line: string): void {
     const { level, message } = brokerLogLine(line) ?? { level: "", message: line };
-    const { logger } = this.dependencies;
+    const { logger, memory } = this.dependencies;
     const [, listener] = LISTENING.exec(message) ?? [];
+    // The pid of the child is that of its guard.
+    if (listener !== undefined && memory !== undefined) memory.brokerPid = Number.parseInt(line.slice(1), 10);
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
     const problem = this.#routeProblems.judge(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);

@@ -139,6 +139,13 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     return this.#streams.size;
   }
 
+  /** Bytes of answers that wait for the client. */
+  get unsentBytes(): number {
+    let bytes = this.#socket.writableLength;
+    for (const stream of this.#blocked) bytes += stream.writableLength;
+    return bytes;
+  }
+
   /** The number of frames that were sent for answers. */
   get answerFrames(): number {
     return this.#answerFrames;

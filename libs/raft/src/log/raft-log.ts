@@ -13,6 +13,8 @@ import { TermRuns } from "./term-runs";
 
 export interface RaftLogOptions {
   readonly cacheBytesMax: number;
+  /** Entries that wait for the applier may exceed the cache by this much. */
+  readonly unappliedBytesMax?: number;
   readonly fetchBytesMax: number;
 }
 
@@ -267,9 +269,11 @@ export class RaftLog {
     return bytes;
   }
 
-  /** Evicts the oldest entries in memory that are durable and applied. */
+  /** Evicts the oldest entries in memory that are durable and applied. An applier that lags far must fetch committed ones, too. */
   evict(applied: LogIndex): void {
-    this.#cache.evict(Math.min(applied, this.durable) as LogIndex, this.#options.cacheBytesMax);
+    const { cacheBytesMax, unappliedBytesMax = Infinity } = this.#options;
+    this.#cache.evict(Math.min(applied, this.durable) as LogIndex, cacheBytesMax);
+    this.#cache.evict(Math.min(this.#commit, this.durable) as LogIndex, cacheBytesMax + unappliedBytesMax);
   }
 }
 

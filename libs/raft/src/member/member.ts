@@ -49,7 +49,11 @@ export class RaftMember {
     });
     this.#persistence = new Persistence(last, start.hardState);
     this.#outbox = new Outbox({ persistence: this.#persistence });
-    const logOptions = { cacheBytesMax: options.cacheBytesMax, fetchBytesMax: options.appendBytesMax };
+    const logOptions = {
+      cacheBytesMax: options.cacheBytesMax,
+      unappliedBytesMax: options.uncommittedBytesMax,
+      fetchBytesMax: options.appendBytesMax,
+    };
     this.log = new RaftLog(logOptions, start, { persistence: this.#persistence });
     this.repair = new Repair(start.repairUntil, start.applied);
     this.stateIsWhole = start.applied >= start.compacted.index;

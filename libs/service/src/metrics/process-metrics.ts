@@ -1,6 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- /proc is no disk */
 import { readdirSync, readFileSync } from "node:fs";
 import type { MetricRegistry } from "./metric-registry";
+import { processMemory } from "../memory/process-memory";
 
 /** Adds metrics of the process, with the names that Prometheus's client libraries use. */
 export function registerProcessMetrics(registry: MetricRegistry): void {
@@ -34,6 +35,28 @@ export function registerProcessMetrics(registry: MetricRegistry): void {
   registry.observe("gauge", "nodejs_version_info", "Version of Node.js.", () => [
     { labels: { version: process.version }, value: 1 },
   ]);
+  registerMemoryMetrics(registry);
+}
+
+function registerMemoryMetrics(registry: MetricRegistry): void {
+  registry.observe(
+    "gauge",
+    "quorate_memory_limit_bytes",
+    "Memory that the process and its broker may take together: see --memory-limit.",
+    () => processMemory()?.budget.limit.bytes,
+  );
+  registry.observe(
+    "gauge",
+    "quorate_memory_bytes",
+    "Resident memory by its use: heaps (JavaScript objects), buffers (messages and cached rows), databases (RocksDB and other native code), code, broker.",
+    () => Object.entries({ ...processMemory()?.uses() }).map(([use, value]) => ({ labels: { use }, value })),
+  );
+  registry.observe(
+    "counter",
+    "quorate_memory_shortages_total",
+    "Times that the process came near its memory limit, and took on less work.",
+    () => processMemory()?.shortages,
+  );
 }
 
 /** Returns `undefined` on systems without /proc. */

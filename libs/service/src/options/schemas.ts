@@ -18,6 +18,20 @@ function rangeOf(min: number, max: number): string {
   return min > Number.MIN_SAFE_INTEGER ? ` of at least ${min}` : "";
 }
 
+const SIZE = /^(\d{1,16}(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
+
+/** A number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. */
+export function size(min: number): z.ZodType<number> {
+  return fromText(
+    (text) => {
+      const [, count, unit = " ", binary] = SIZE.exec(text) ?? [];
+      return Math.floor(Number(count) * (binary ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase()));
+    },
+    (value) => Number.isSafeInteger(value) && value >= min,
+    `a size such as 512MiB or 2GiB, at least ${min / 2 ** 20}MiB`,
+  );
+}
+
 /** A TCP port; 0 lets the system choose. */
 export function port(): z.ZodType<number> {
   return integer(0, 65_535);

@@ -1,8 +1,14 @@
+import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { AnswerParts } from "../call/answer-parts";
 import type { AnswerCallback } from "../call/api-method";
 
 /** Why an answer gets no memory: it exceeds the budget, or it had to give way to others. */
 export type AnswerRefusal = "answer-too-large" | "too-many-requests";
+
+/** Larger answers count as memory in use until the client has them. */
+const FREE_BYTES_MAX = 2 * 1024 * 1024;
+/** The same while the process is short of memory. */
+const SHORT_FREE_BYTES_MAX = 16 * 1024;
 
 /** An answer that holds memory or waits for some. */
 interface Holder {
@@ -27,7 +33,27 @@ export class AnswerBudget {
   readonly #holders = new Set<Holder>();
   #held = 0;
 
-  constructor(private readonly options: { readonly bytesMax: number }) {}
+  constructor(
+    private readonly options: { readonly bytesMax: number },
+    private readonly memory: MemoryPressure = NO_PRESSURE,
+  ) {}
+
+  /** True if an answer waits for the memory of others. */
+  get hasWaiting(): boolean {
+    for (const { waiting } of this.#holders) if (waiting !== undefined) return true;
+    return false;
+  }
+
+  /** Notes an answer that has arrived. @returns True if it is so large that it needs a claim. */
+  counts(bytes: number): boolean {
+    this.memory.took(bytes);
+    return bytes > (this.memory.isShort ? SHORT_FREE_BYTES_MAX : FREE_BYTES_MAX);
+  }
+
+  /** True if a new answer of this size would get its memory at once. */
+  hasRoom(bytes: number): boolean {
+    return !this.hasWaiting && this.#mayBegin(bytes);
+  }
 
   get bytesMax(): number {
     return this.options.bytesMax;
@@ -41,10 +67,19 @@ export class AnswerBudget {
   open(): AnswerClaim {
     const holder: Holder = { bytes: 0, waiting: undefined };
     this.#holders.add(holder);
+    let reserved = 0;
     return {
       grow: (bytes, settled) => {
-        if (holder.bytes + bytes > this.options.bytesMax) return settled("answer-too-large");
-        holder.waiting = { bytes, mayExceed: false, settled };
+        const more = Math.max(0, bytes - reserved);
+        reserved -= bytes - more;
+        if (more === 0) return settled(undefined);
+        if (holder.bytes + more > this.options.bytesMax) return settled("answer-too-large");
+        holder.waiting = { bytes: more, mayExceed: false, settled };
+        this.#serve();
+      },
+      reserve: (bytes, settled) => {
+        reserved = bytes;
+        holder.waiting = { bytes, mayExceed: true, settled: () => settled() };
         this.#serve();
       },
       takeAll: (bytes, settled) => {
@@ -65,7 +100,8 @@ export class AnswerBudget {
       const next = waiting[0];
       if (next?.waiting === undefined) return;
       const { bytes, mayExceed, settled } = next.waiting;
-      if (this.#held + bytes <= this.options.bytesMax || (mayExceed && this.#held === 0)) {
+      const fits = next.bytes === 0 ? this.#mayBegin(bytes) : this.#held + bytes <= this.options.bytesMax;
+      if (fits || (mayExceed && this.#held === 0)) {
         next.waiting = undefined;
         next.bytes += bytes;
         this.#held += bytes;
@@ -82,6 +118,12 @@ export class AnswerBudget {
     }
   }
 
+  /** While the process is short of memory, new answers get a quarter of the budget. One alone gets all of it. */
+  #mayBegin(bytes: number): boolean {
+    const { bytesMax } = this.options;
+    return this.#held + bytes <= (this.memory.isShort && this.#held > 0 ? bytesMax / 4 : bytesMax);
+  }
+
   #drop(holder: Holder): boolean {
     if (!this.#holders.delete(holder)) return false;
     this.#held -= holder.bytes;
@@ -93,6 +135,8 @@ export class AnswerBudget {
 export interface AnswerClaim {
   /** @param settled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason. */
   grow(bytes: number, settled: (refusal: AnswerRefusal | undefined) => void): void;
+  /** Waits for memory before the answer is read. `grow` uses it up first. */
+  reserve(bytes: number, settled: () => void): void;
   /**
    * Takes the memory for a whole answer at once, instead of `grow`. It is never refused: if the answer exceeds the budget, it
    * waits until no other answer holds memory.

@@ -33,11 +33,12 @@ export function apiMethods(
   for (const [name, { permission, call, stream }] of Object.entries(OPERATIONS)) {
     const meter = meters?.messagesOf(name);
     if (call !== undefined) {
-      const method = checkedMethod(name, permission, gateway.rates.method(name, call(gateway)), login, audit);
+      const rated = gateway.rates.method(name, gateway.memoryGuard.method(name, call(gateway)));
+      const method = checkedMethod(name, permission, rated, login, audit);
       unary[name] = meter ? countedMethod(method, meter) : method;
     }
     if (stream !== undefined) {
-      const rated = gateway.rates.stream(name, stream(gateway));
+      const rated = gateway.rates.stream(name, gateway.memoryGuard.stream(name, stream(gateway)));
       const guarded = login === undefined ? rated : guardedStream(permission, rated, login);
       const method = audit?.stream(name, guarded) ?? guarded;
       streams[name] = meter ? countedStream(method, meter) : method;

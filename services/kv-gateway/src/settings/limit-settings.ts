@@ -7,10 +7,9 @@ const RATE_LIMIT = 1_000_000_000;
 /** The limits for clients that gateways and members share. */
 export const LIMIT_SETTINGS = {
   maxConnections: {
-    schema: integer(1, 10_000_000),
+    schema: integer(1, 10_000_000).optional(),
     description:
-      "Largest number of client connections; more are refused. It is never more than three quarters of the files that the process may open",
-    default: 50_000,
+      "Largest number of client connections; more are refused. It is never more than three quarters of the files that the process may open. Unless given: by --memory-limit, up to 50,000",
   },
   maxConnectionsPerAddress: {
     schema: integer(1, 10_000_000),

@@ -2,7 +2,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EXIT } from "@quorate/raft-node";
 import { replaceFileAsync } from "@quorate/storage";
-import { isEncryptedUrl, type Logger, tlsOptionsOf } from "@quorate/service";
+import { isEncryptedUrl, type Logger, tlsOptionsOf, memoryBudget, processMemory } from "@quorate/service";
 import { findNatsServer, natsServerInstallation } from "@quorate/programs";
 import {
   type BrokerRoutes,
@@ -56,12 +56,14 @@ export async function startMemberBroker(
       listenUrl: options.listenNatsUrl,
       advertisedUrl: entrance?.advertisedUrl,
       entranceUrl: options.natsEntranceUrl,
+      pendingBytesMax: memoryBudget(options.memoryLimit).brokerPendingBytes,
       routes: { cluster: options.brokerCluster, ...routes.plan },
     },
     { natsClients: options.natsClients, anonymousPassword: entrance?.password },
   );
   const broker = new BrokerProcess([program, "-c", config], {
     logger: logger.child({ service: "nats-server" }),
+    memory: processMemory(),
     failed: (error) => {
       logger.error(`ending: ${error.message}`);
       process.exit(EXIT.brokerUnavailable);

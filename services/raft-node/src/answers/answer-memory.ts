@@ -4,7 +4,7 @@ import type { Clock } from "@quorate/base";
 export const REUSED_BYTES_MIN = 1024 * 1024;
 /** Sizes are rounded up to a multiple of this, so that most memory fits the next answer. */
 const STEP_BYTES = 1024 * 1024;
-/** Memory that waits for the next answer. */
+/** Memory that waits for the next answer, unless the budget has less. */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024;
 /** Unused memory is dropped after one to two of these intervals. */
 const UNUSED_MS = 5000;
@@ -17,7 +17,10 @@ export class AnswerMemory {
   #isUsed = false;
   #isScheduled = false;
 
-  constructor(private readonly dependencies: { readonly clock: Clock }) {}
+  constructor(
+    private readonly dependencies: { readonly clock: Clock },
+    private readonly keptBytesMax = KEPT_BYTES_MAX,
+  ) {}
 
   /** @returns Memory with undefined content, for the caller alone. Its buffer may be larger. */
   readonly take = (bytes: number): Uint8Array => {
@@ -33,7 +36,11 @@ export class AnswerMemory {
   giveBack(memory: ArrayBuffer): void {
     this.#kept.push(memory);
     this.#keptBytes += memory.byteLength;
-    while (this.#keptBytes > KEPT_BYTES_MAX) this.#keptBytes -= this.#kept.shift()!.byteLength;
+    while (this.#keptBytes > this.keptBytesMax) {
+      const oldest = this.#kept.shift()!;
+      this.#keptBytes -= oldest.byteLength;
+      oldest.transfer(0); // frees it now, and not at the next full collection
+    }
     this.#schedule();
   }
 

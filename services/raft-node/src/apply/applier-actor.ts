@@ -20,6 +20,8 @@ import type { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
 
 export interface ApplierOptions extends ReadAnswersOptions, AnswerEncoderOptions {
+  /** See `MemoryBudget`. */
+  readonly keptAnswerBytes?: number;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
   readonly background: BackgroundWorkOptions;
@@ -95,7 +97,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       encoder,
       kept,
     });
-    this.#memory = new AnswerMemory({ clock });
+    this.#memory = new AnswerMemory({ clock }, options.keptAnswerBytes);
     this.#readAnswers = new ReadAnswers(options, {
       state,
       reports,

@@ -1,16 +1,34 @@
 import type { LogIndex } from "@quorate/raft";
-import { SMALL_COLUMNS, STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
+import {
+  SMALL_COLUMNS,
+  STATE_COLUMNS,
+  type StateColumn,
+  type StateMachineOptions,
+} from "@quorate/state-machine";
 import { RocksSnapshotStorage, type RocksSnapshotStorageOptions } from "@quorate/storage-rocksdb";
+import type { MemoryBudget } from "@quorate/service";
 import { AppliedState } from "./applied-state";
 
 const MIB = 1024 * 1024;
 
+/** The memory of the applied state. */
+export interface StateMemory {
+  readonly store: Pick<RocksSnapshotStorageOptions<StateColumn>, "memtableBytes" | "cacheBytes">;
+  readonly rows: Pick<StateMachineOptions, "cacheBytesMax" | "scannedBytesMax">;
+}
+
 /**
- * Returns the size of the memtables for a store that may grow to `quotaBytes`. It also sets the size of the table files,
- * which RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them.
+ * Returns the sizes for a store that may grow to `quotaBytes`. The memtables also set the size of the table files, which
+ * RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a small budget.
  */
-export function memtableBytesFor(quotaBytes: number): number {
-  return Math.min(Math.max(quotaBytes / 128, 64 * MIB), 384 * MIB);
+export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMemory {
+  return {
+    store: {
+      memtableBytes: Math.min(Math.max(quotaBytes / 128, 64 * MIB), budget.stateMemtableBytes),
+      cacheBytes: budget.blockCacheBytes,
+    },
+    rows: { cacheBytesMax: budget.rowCacheBytes, scannedBytesMax: budget.scannedBytes },
+  };
 }
 
 /**
@@ -22,14 +40,15 @@ export function memtableBytesFor(quotaBytes: number): number {
 export async function openAppliedState(
   directory: string,
   compacted: LogIndex,
-  options: Pick<RocksSnapshotStorageOptions<StateColumn>, "share" | "memtableBytes"> = {},
+  { share, store, rows }: Pick<RocksSnapshotStorageOptions<StateColumn>, "share"> & Partial<StateMemory> = {},
 ): Promise<AppliedState> {
   const storage = await RocksSnapshotStorage.open<StateColumn>({
     directory,
     compacted,
-    ...options,
+    share,
+    ...store,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,
   });
-  return new AppliedState({ storage });
+  return new AppliedState({ storage }, rows);
 }

@@ -22,6 +22,7 @@ import {
 import { foundation, isNewMember } from "./data-directory";
 import { decideStart, type StartDecision } from "./start-up";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import type { ReaderMessage } from "../answers/reader-actor";
 
 export interface OpenDataDependencies {
   /** Folder of the compiled thread files. */
@@ -145,8 +146,18 @@ function openState(
     },
   );
   stack.defer(() => applier.close());
-  const reader = startReader(threadFolder, options, share, { report, logger });
-  stack.defer(() => reader.close());
+  // The thread takes 10 MiB, and a member with little work never needs it.
+  let thread: ReturnType<typeof startReader> | undefined;
+  let isClosed = false;
+  const reader: ActorRef<ReaderMessage> = {
+    tell: (message) => {
+      if (!isClosed) (thread ??= startReader(threadFolder, options, share, { report, logger })).tell(message);
+    },
+  };
+  stack.defer(async () => {
+    isClosed = true;
+    await thread?.close();
+  });
   const lateReads = new LateReads({ applier, reader, clock: systemClock, scheduler: systemScheduler });
   return { thread: applier, applier: lateReads };
 }

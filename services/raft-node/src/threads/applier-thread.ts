@@ -6,7 +6,7 @@ import { FileApplyDeaths } from "../apply/apply-crashes";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
-import { memtableBytesFor, openAppliedState } from "../disk/open-applied-state";
+import { openAppliedState, type StateMemory } from "../disk/open-applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import { APPLIER_CODECS } from "./applier-port";
 import type { ApplierReport } from "../messages/applier-messages";
@@ -21,7 +21,7 @@ export interface ApplierThreadData {
   readonly compacted: LogIndex;
   /** The last index of the log. */
   readonly logEnd: LogIndex;
-  readonly quotaBytes: number;
+  readonly memory: StateMemory;
   /** The memory through which the reader thread gets access to the state. */
   readonly share: SharedArrayBuffer;
   /** See {@link ThreadMeters.memory}. */
@@ -39,7 +39,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner) => {
   process.on("exit", () => share.close());
   const state = await openAppliedState(directory, compacted, {
     share,
-    memtableBytes: memtableBytesFor(data.quotaBytes),
+    ...data.memory,
   });
   const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock });
   const actor = new ApplierActor(

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity } from "@quorate/storage";
-import { checkWal, RocksLogStorage } from "@quorate/storage-rocksdb";
+import { checkWal, RocksLogStorage, type RocksLogStorageOptions } from "@quorate/storage-rocksdb";
 import type { Configuration } from "@quorate/raft";
 import { systemClock } from "@quorate/base";
 import { LogWriterActor, type LogWriterOptions } from "../log/log-writer-actor";
@@ -19,22 +19,24 @@ export interface LogWriterThreadData {
   /** Set if the member is new. The log is then created with these values, and must not exist yet. */
   readonly create: { readonly identity: LogIdentity; readonly configuration: Configuration } | undefined;
   readonly options: LogWriterOptions & AnchorKeeperOptions;
+  readonly memory: Pick<RocksLogStorageOptions, "cacheBytes" | "memtableBytes">;
   readonly expected: Pick<LogIdentity, "clusterId" | "memberId">;
   /** See {@link ThreadMeters.memory}. */
   readonly meters: SharedArrayBuffer;
 }
 
 void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => {
-  const { directory: member, create, options, expected, meters } = data;
+  const { directory: member, create, options, expected, meters, memory } = data;
   const directory = join(member, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   const damagedWal = existsSync(directory) ? checkWal(directory) : [];
   const anchor = SlottedAnchor.open(new AnchorFile(join(member, ANCHOR_FILE)));
   const storage = await (create === undefined
-    ? RocksLogStorage.open({ directory }, expected)
-    : RocksLogStorage.create({ directory }, create).catch((error: unknown) => {
+    ? RocksLogStorage.open({ directory, ...memory }, expected)
+    : RocksLogStorage.create({ directory, ...memory }, create).catch((error: unknown) => {
         // An earlier first start has created the log, but ended before the member had begun.
-        if (error instanceof StorageIdentityError) return RocksLogStorage.open({ directory }, expected);
+        if (error instanceof StorageIdentityError)
+          return RocksLogStorage.open({ directory, ...memory }, expected);
         throw error;
       }));
   const keeper = new AnchorKeeper(options, { anchor, storage, clock: systemClock });

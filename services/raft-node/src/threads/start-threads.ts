@@ -1,8 +1,9 @@
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
+import type { ResourceLimits } from "node:worker_threads";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { lendMemory } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import { type Logger, memoryBudget, type MemoryBudget } from "@quorate/service";
 import type { LogStart } from "@quorate/storage";
 import type { DatabaseShare } from "@quorate/storage-rocksdb";
 import { REUSED_BYTES_MIN } from "../answers/answer-memory";
@@ -18,6 +19,7 @@ import type { LogWriterThreadData } from "./log-writer-thread";
 import type { ReaderThreadData } from "./reader-thread";
 import { ThreadRef } from "./thread-ref";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import { stateMemoryOf } from "../disk/open-applied-state";
 
 /** Chunks of a snapshot in flight. Sender and receiver each need memory for this many chunks. */
 export const SNAPSHOT_WINDOW_CHUNKS = 8;
@@ -45,6 +47,19 @@ const SLICE = {
 /** The reader's heap in MiB. It answers little at a time, and keeps nothing. */
 const READER_MEMORY = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
 
+/**
+ * Returns the limits of a thread's heap. A thread that reaches them ends the process, so the old generation gets more than the whole
+ * process may take. `keepHeap` keeps it small.
+ *
+ * @param part Its part of the budget's memory for new objects.
+ */
+function heapOf({ youngBytes, limit }: MemoryBudget, part: number): ResourceLimits {
+  const MIB = 1024 * 1024;
+  // V8 divides the young generation by three.
+  const maxYoungGenerationSizeMb = 3 * Math.ceil((part * youngBytes) / MIB);
+  return { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: Math.max(4096, (2 * limit.bytes) / MIB) };
+}
+
 export type LogWriterThread = ThreadRef<LogWriterMessage, LogWriterReport | LogWriterBegun, LogFindings>;
 
 export interface ApplierFindings {
@@ -67,6 +82,7 @@ export function startLogWriter(
   },
 ): LogWriterThread {
   const { clusterId, memberId, dataDir } = options;
+  const budget = memoryBudget(options.memoryLimit);
   const data: LogWriterThreadData = {
     directory: dataDir,
     create,
@@ -77,12 +93,18 @@ export function startLogWriter(
       ...ANCHOR_LAG,
       strict: options.anchor === "strict",
     },
+    memory: { cacheBytes: budget.logCacheBytes, memtableBytes: budget.logMemtableBytes },
     expected: { clusterId, memberId },
     meters: meters.memory,
   };
   const { begun, report, failed } = handlers;
   return new ThreadRef(
-    { name: "log-writer", entry: join(folder, "log-writer-thread.js"), data },
+    {
+      name: "log-writer",
+      entry: join(folder, "log-writer-thread.js"),
+      data,
+      resourceLimits: heapOf(budget, 1 / 4),
+    },
     {
       codecs: LOG_WRITER_CODECS,
       report: (posted) => (posted.kind === "begun" ? begun() : report(posted)),
@@ -106,11 +128,12 @@ export function startApplier(
   },
 ): ApplierThread {
   const { clusterId, memberId, dataDir } = options;
+  const budget = memoryBudget(options.memoryLimit);
   const data: ApplierThreadData = {
     directory: dataDir,
     compacted: start.compacted.index,
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
-    quotaBytes: options.quotaBytes,
+    memory: stateMemoryOf(budget, options.quotaBytes),
     share: share.memory,
     meters: meters.memory,
     options: {
@@ -120,6 +143,7 @@ export function startApplier(
       firstAnswerId: BigInt(randomInt(2 ** 32)) << 32n,
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
+      keptAnswerBytes: budget.keptAnswerBytes,
       ...SLICE,
       // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),
@@ -130,7 +154,7 @@ export function startApplier(
   };
   const { report, failed } = handlers;
   const applier: ApplierThread = new ThreadRef(
-    { name: "applier", entry: join(folder, "applier-thread.js"), data },
+    { name: "applier", entry: join(folder, "applier-thread.js"), data, resourceLimits: heapOf(budget, 1) },
     {
       codecs: APPLIER_CODECS,
       report: (posted) => {

@@ -1,5 +1,6 @@
-import { parentPort, workerData } from "node:worker_threads";
+import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
+import { keepHeap, type ThreadName } from "@quorate/service";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
 
@@ -26,6 +27,7 @@ export async function runThread<Data, Message, Report>(
 ): Promise<void> {
   const { data, lanes } = workerData as ThreadData<Data>;
   const port = parentPort!;
+  keepHeap(threadName as ThreadName);
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
   process.once("uncaughtException", (error) => {
     throw asError(error);

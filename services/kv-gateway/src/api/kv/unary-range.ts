@@ -30,8 +30,6 @@ interface UnaryRangeDependencies {
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
 const ATTEMPTS_MAX = 3;
-/** Larger answers count as memory in use until the client has them. */
-const FREE_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
  * Runs a Range call. Usually one request to a node is enough. An answer in slices is joined here, within the memory for large
@@ -40,6 +38,8 @@ const FREE_BYTES_MAX = 2 * 1024 * 1024;
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
   #running: Abandonable;
+  /** Set if the answer had to wait for memory. */
+  #reserved: AnswerClaim | undefined;
 
   constructor(
     call: UnaryRangeCall,
@@ -52,12 +52,13 @@ export class UnaryRange implements Abandonable {
 
   abandon(): void {
     this.#running.abandon();
+    this.#reserved?.release();
   }
 
   /** @param whole Returns the trace context of the first request, which exists only after that request was sent. */
   #ask(context: CallContext, whole: () => TraceContext | undefined): ReadCall {
     const { request, bytes } = this.#call;
-    const { kv, done } = this.dependencies;
+    const { kv, answers, done } = this.dependencies;
     const options = {
       key: request.key,
       serializable: request.serializable,
@@ -65,25 +66,39 @@ export class UnaryRange implements Abandonable {
       takesLarge: true,
     };
     return kv.slice(bytes, options, context, (outcome) => {
-      if (outcome.kind === "failed") return done(outcome);
-      if (outcome.next === undefined)
-        return outcome.bytes.length > FREE_BYTES_MAX ? this.#answerLarge(outcome) : done(outcome);
+      if (
+        outcome.kind === "failed" ||
+        (outcome.next === undefined && !answers.counts(outcome.bytes.length))
+      ) {
+        this.#reserved?.release();
+        return done(outcome);
+      }
       const parts = partOf(this.#call.context, whole());
+      const askAgain = (): void => void (this.#running = this.#ask(parts, whole));
       // The slice is empty, because the other calls of the batch filled the answer. So there is nothing to join yet.
-      const isUnread = equalBytes(outcome.next, request.key);
-      this.#running = isUnread
-        ? this.#ask(parts, whole)
-        : new LargeRange({ ...this.#call, context: parts }, this.dependencies, outcome);
+      if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) return askAgain();
+      const { length } = outcome.bytes;
+      const isAllowed = length <= bytesMaxOf(context, answers);
+      if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length)) {
+        // An answer that waited would take the memory that it waits for. So it is dropped, and read again in its turn.
+        this.#reserved = answers.open();
+        return this.#reserved.reserve(length, askAgain);
+      }
+      const claim = this.#reserved ?? answers.open();
+      this.#reserved = undefined;
+      if (outcome.next === undefined) return this.#answerLarge(outcome, claim);
+      this.#running = new LargeRange({ ...this.#call, context: parts }, this.dependencies, outcome, claim);
     });
   }
 
   /** A whole answer has the same limits as one that is joined. */
-  #answerLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>): void {
+  #answerLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, claim: AnswerClaim): void {
     const { answers, done } = this.dependencies;
-
-    if (bytes.length > bytesMaxOf(this.#call.context, answers)) return fail(done, "answer-too-large");
+    if (bytes.length > bytesMaxOf(this.#call.context, answers)) {
+      claim.release();
+      return fail(done, "answer-too-large");
+    }
     const kept = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
-    const claim = answers.open();
     this.#running = { abandon: () => claim.release() };
     claim.grow(kept.length, (refusal) => {
       if (refusal === undefined) return answerHolding(kept, claim, done);
@@ -112,9 +127,10 @@ class LargeRange implements Abandonable {
     private readonly call: UnaryRangeCall,
     private readonly dependencies: UnaryRangeDependencies,
     first: CallOutcome,
+    claim: AnswerClaim,
   ) {
     this.#bytesMax = bytesMaxOf(call.context, dependencies.answers);
-    this.#claim = dependencies.answers.open();
+    this.#claim = claim;
     this.#buffer = new ArrayBuffer(0, { maxByteLength: this.#bytesMax });
     this.#slices = this.#open();
     this.#slices.take(first);

@@ -203,13 +203,18 @@ export interface ClientPortServerDependencies extends Omit<GrpcServerDependencie
 export class ClientPortServer implements ProtocolServers, AsyncDisposable {
   readonly #http1: Http1Server;
   readonly #http2: GrpcServer;
+  readonly #slowReaders: GrpcServerDependencies["slowReaders"];
 
   constructor(options: ClientPortServerOptions, { http, ...dependencies }: ClientPortServerDependencies) {
+    this.#slowReaders = dependencies.slowReaders;
     this.#http1 = new Http1Server(options, http, dependencies.limitReached);
     this.#http2 = new GrpcServer(options, { ...dependencies, others: serveOverHttp2(http) });
   }
 
-  readonly http1 = (socket: Socket): void => this.#http1.take(socket);
+  readonly http1 = (socket: Socket): void => {
+    this.#slowReaders?.add(socket, () => socket.writableLength);
+    this.#http1.take(socket);
+  };
 
   readonly http2 = (socket: Socket, isEncrypted: boolean): void => this.#http2.take(socket, isEncrypted);
 

@@ -27,6 +27,7 @@ import { HEADERS_MS, type IncompleteRequests } from "../../middleware/limits/inc
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { GrpcCall, contextOf } from "./call";
 import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
+import type { SlowReaders } from "../../middleware/limits/slow-readers";
 
 export interface GrpcServerOptions {
   /** The largest message that a client may send. */
@@ -62,6 +63,7 @@ export interface GrpcServerDependencies {
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
   readonly incomplete?: IncompleteRequests;
+  readonly slowReaders?: SlowReaders;
 }
 
 interface Served {
@@ -153,6 +155,7 @@ export class GrpcServer implements AsyncDisposable {
     const client: ClientOrigin = { protocol: "grpc", address };
     const { clock, others = refuseRequest } = this.dependencies;
     this.#sessions.add(session);
+    this.dependencies.slowReaders?.add(session, () => session.unsentBytes);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
     session.on("close", () => this.#sessions.delete(session));
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));

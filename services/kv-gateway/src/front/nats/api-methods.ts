@@ -44,17 +44,24 @@ export function natsMethods(
     const checked = checkedMethod(
       name,
       operation.permission,
-      rates.method(name, call(gateway)),
+      rates.method(name, gateway.memoryGuard.method(name, call(gateway))),
       login,
       audit,
     );
     return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name), rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
-    const audited = audit?.method(batchOperation(kind), kv.methodOf(kind)) ?? kv.methodOf(kind);
+    const guarded = gateway.memoryGuard.method(batchOperation(kind), kv.methodOf(kind));
+    const audited = audit?.method(batchOperation(kind), guarded) ?? guarded;
     return rates.method(BATCH, limited(audited, messageBytesMax));
   };
-  const batch = checkedMethod(BATCH, "keys", batchMethod(inBatch), login, audit);
+  const batch = checkedMethod(
+    BATCH,
+    "keys",
+    batchMethod(inBatch, gateway.answers.bytesMax / 4),
+    login,
+    audit,
+  );
   return [...methods, { service: "kv", method: "batch", call: batch, json: undefined }];
 }
 

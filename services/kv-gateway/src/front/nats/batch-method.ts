@@ -2,13 +2,18 @@ import { messageOf } from "@quorate/base";
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/wire";
 import { type ApiMethod, fail } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
-import { statusOf } from "../../call/request-failure";
+import { statusOf, definite } from "../../call/request-failure";
 
 /**
  * Answers `kv.batch`: many independent calls in one message. Each is validated, sent and answered like a single call. The answer to
  * the message waits for all of them.
+ *
+ * @param keptBytesMax Once the waiting answers have this size, further ranges are answered "too many requests".
  */
-export function batchMethod(methodOf: (kind: BatchCall["kind"]) => ApiMethod): ApiMethod {
+export function batchMethod(
+  methodOf: (kind: BatchCall["kind"]) => ApiMethod,
+  keptBytesMax = Infinity,
+): ApiMethod {
   return (request, context, done) => {
     let calls: readonly BatchCall[];
     try {
@@ -24,11 +29,16 @@ export function batchMethod(methodOf: (kind: BatchCall["kind"]) => ApiMethod): A
     }
     const answers: BatchAnswer[] = new Array<BatchAnswer>(calls.length);
     let missing = calls.length;
+    let keptBytes = 0;
     const answer = (): void => done({ kind: "ok", bytes: encodeBatchResponse(answers) });
     if (missing === 0) answer();
     calls.forEach((call, at) => {
       methodOf(call.kind)(call.bytes, context, (outcome) => {
-        answers[at] = keptAnswerOf(outcome);
+        const isTooMuch = call.kind === "range" && outcome.kind === "ok" && keptBytes >= keptBytesMax;
+        answers[at] = keptAnswerOf(
+          isTooMuch ? { kind: "failed", failure: definite("too-many-requests") } : outcome,
+        );
+        if (outcome.kind === "ok") keptBytes += outcome.bytes.length;
         missing -= 1;
         if (missing === 0) answer();
       });

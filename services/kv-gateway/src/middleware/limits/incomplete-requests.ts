@@ -1,4 +1,5 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
+import type { MemoryPressure } from "@quorate/service";
 import type { LimitListener } from "./limit-counters";
 
 /** How long the headers of a request may take. */
@@ -9,6 +10,8 @@ export interface IncompleteRequestsOptions {
   readonly bytesMax: number;
   /** How long a request may take for each {@link PROGRESS_BYTES}, in milliseconds. */
   readonly timeoutMs: number;
+  /** While it is short, only half of `bytesMax` is allowed. */
+  readonly memory?: MemoryPressure;
 }
 
 /** A request whose client has sent only a part. */
@@ -19,6 +22,10 @@ export interface IncompleteRequest {
 
 /** A large request over a slow network may take longer than the timeout, as long as so many bytes arrive within it. */
 export const PROGRESS_BYTES = 64 * 1024;
+
+/** A request is well ahead if it has so many times the average size. */
+const AHEAD = 1.25;
+const GROWING_MS = 1000;
 
 interface Held {
   readonly bytes: number;
@@ -58,7 +65,10 @@ export class IncompleteRequests {
       this.#held.delete(request);
       this.#held.set(request, { bytes, since: this.clock.now(), bytesThen: bytes });
     }
-    while (this.#bytes > this.options.bytesMax) this.#giveUpOldest("too-many");
+    const { bytesMax, memory } = this.options;
+    memory?.took(bytes - (before?.bytes ?? 0));
+    const allowed = memory?.isShort === true ? Math.max(bytesMax / 2, Math.min(bytes, bytesMax)) : bytesMax;
+    while (this.#bytes > allowed) this.#giveUp(this.#leastPromising(), "too-many");
     this.#timer ??= this.#startTimer();
   }
 
@@ -73,20 +83,28 @@ export class IncompleteRequests {
     this.#timer = undefined;
   }
 
-  #giveUpOldest(why: "too-late" | "too-many"): void {
-    const [oldest] = this.#held.keys();
-    this.release(oldest!);
+  /** Returns the oldest request, but passes over those that are well ahead and still grow. Otherwise a flood would let none finish. */
+  #leastPromising(): IncompleteRequest {
+    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD * this.#bytes) / this.#held.size);
+    const now = this.clock.now();
+    for (const [request, { bytes, since }] of this.#held)
+      if (bytes <= aheadBytes || now - since > GROWING_MS) return request;
+    throw new RangeError("Not all requests can be above their average");
+  }
+
+  #giveUp(request: IncompleteRequest, why: "too-late" | "too-many"): void {
+    this.release(request);
     this.limitReached?.(why === "too-late" ? "body-time" : "incomplete-requests");
-    oldest!.giveUp(why);
+    request.giveUp(why);
   }
 
   #startTimer(): Timer | undefined {
     const [oldest] = this.#held.values();
     if (oldest === undefined) return undefined;
     return this.clock.setTimer(Math.max(0, oldest.since + this.options.timeoutMs - this.clock.now()), () => {
-      const [next] = this.#held.values();
-      if (next !== undefined && this.clock.now() - next.since >= this.options.timeoutMs)
-        this.#giveUpOldest("too-late");
+      const [next] = this.#held;
+      if (next !== undefined && this.clock.now() - next[1].since >= this.options.timeoutMs)
+        this.#giveUp(next[0], "too-late");
       this.#timer = this.#startTimer();
     });
   }

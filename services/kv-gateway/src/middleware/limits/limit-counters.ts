@@ -13,6 +13,7 @@ const LIMITS = [
   "streams",
   "control-frames",
   "unread-answers",
+  "memory",
   "user-requests",
   "connection-requests",
   "login-attempts",

@@ -1,0 +1,31 @@
+import type * as koffi from "koffi";
+
+/** The settings of `mallopt`. */
+const M_TRIM_THRESHOLD = -1;
+const M_MMAP_THRESHOLD = -3;
+
+/** The allocator of buffers and of RocksDB. */
+export interface Allocator {
+  /** Returns its free pages to the system. Takes some milliseconds. */
+  trim(): void;
+}
+
+/**
+ * Makes glibc's allocator return freed memory. By itself it keeps up to 64 MiB for each thread, and every gap between the blocks in use.
+ * Calls do what the `MALLOC_*` variables would, however the process was started. With another allocator nothing happens.
+ *
+ * @param returnedBlockBytes See `MemoryBudget`.
+ */
+export function tuneAllocator(returnedBlockBytes: number): Allocator {
+  try {
+    // eslint-disable-next-line @typescript-eslint/no-require-imports -- the threads must not start before, and `import()` is asynchronous
+    const c = (require("koffi") as typeof koffi).load(null);
+    const trim = c.func("int malloc_trim(size_t)");
+    const set = c.func("int mallopt(int, int)");
+    set(M_MMAP_THRESHOLD, returnedBlockBytes);
+    set(M_TRIM_THRESHOLD, 2 * returnedBlockBytes);
+    return { trim: () => void trim(0) };
+  } catch {
+    return { trim: () => undefined };
+  }
+}

@@ -1,0 +1,120 @@
+import type { Clock } from "@quorate/base";
+
+export interface HeapKeeperOptions {
+  /** See `MemoryBudget`. */
+  readonly garbageBytes: number;
+}
+
+/** What a thread holds, garbage included. */
+export interface HeapUse {
+  readonly objectBytes: number;
+  readonly bufferBytes: number;
+}
+
+/** "young": the new objects. "all": every object. "shrink": the same, and the free pages go back to the system. */
+export type Collection = "young" | "all" | "shrink";
+
+export interface HeapKeeperDependencies {
+  readonly clock: Clock;
+  readonly measure: () => HeapUse;
+  readonly collect: (collection: Collection) => void;
+  /** What the process may still take before it is short of memory. */
+  readonly roomBytes: () => number;
+  /** Called after each look at the heap. */
+  readonly looked?: (hasShrunk: boolean) => void;
+}
+
+/** The time between two looks. It is short while the heap grows fast. */
+const LOOK_MS = { min: 4, max: 128 };
+/** The part of its time that a thread spends in these full collections at most. */
+const FULL_SHARE_MAX = 0.25;
+/** A thread that allocates less than {@link IDLE_BYTES} in this time is idle. */
+const IDLE_MS = 2000;
+const IDLE_BYTES = 1024 * 1024;
+/** Shrinking stops the thread, so it must have worked since the last time. */
+const WORK_BYTES = 8 * 1024 * 1024;
+/** A larger heap would stop the thread for too long. V8 shrinks it later, step by step. */
+const SHRUNK_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * Collects the garbage of one thread before it exceeds its share, and shrinks the heap once the thread is idle. V8 alone lets each thread
+ * keep hundreds of MiB of garbage, mostly buffers. A hard limit of the heap would not count buffers, and would end the process.
+ */
+export class HeapKeeper {
+  #lookMs = LOOK_MS.max;
+  #bytes: number;
+  /** The least use since the last collection of each kind. What is above may be garbage. */
+  #youngFloor: number;
+  #floor: number;
+  #nextFullAt = -Infinity;
+  #idleSince: number;
+  #recentBytes = 0;
+  /** The start counts as work. */
+  #workBytes = WORK_BYTES;
+
+  constructor(
+    private readonly options: HeapKeeperOptions,
+    private readonly dependencies: HeapKeeperDependencies,
+  ) {
+    this.#bytes = this.#youngFloor = this.#floor = sum(dependencies.measure());
+    this.#idleSince = dependencies.clock.now();
+  }
+
+  /** Runs until the thread ends. */
+  start(): void {
+    this.dependencies.clock.setTimer(this.#lookMs, () => {
+      this.look();
+      this.start();
+    });
+  }
+
+  /** Work that gives timers no turn calls this itself. */
+  look(): void {
+    const use = this.dependencies.measure();
+    const change = Math.abs(sum(use) - this.#bytes);
+    this.#bytes = sum(use);
+    if (change > this.options.garbageBytes / 8) this.#lookMs = Math.max(LOOK_MS.min, this.#lookMs / 4);
+    else if (change < this.options.garbageBytes / 32) this.#lookMs = Math.min(LOOK_MS.max, this.#lookMs * 2);
+    const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
+    if (isDue) this.#collect("shrink");
+    else this.#collectGarbage();
+    this.dependencies.looked?.(isDue);
+  }
+
+  #collectGarbage(): void {
+    const { clock, roomBytes } = this.dependencies;
+    // Collections cost time, and the survivors of two young ones need a full one. So garbage may use the room that there is.
+    const allowed = Math.max(this.options.garbageBytes, roomBytes() / 3);
+    this.#youngFloor = Math.min(this.#youngFloor, this.#bytes); // V8 collects too
+    if (this.#bytes - this.#youngFloor > allowed) this.#collect("young");
+    this.#floor = Math.min(this.#floor, this.#bytes);
+    if (this.#youngFloor - this.#floor > allowed && clock.now() >= this.#nextFullAt) this.#collect("all");
+  }
+
+  #collect(collection: Collection): void {
+    const { clock, collect, measure } = this.dependencies;
+    const startedAt = clock.now();
+    collect(collection);
+    this.#bytes = this.#youngFloor = sum(measure());
+    if (collection === "young") return;
+    this.#floor = this.#bytes;
+    this.#nextFullAt = startedAt + (clock.now() - startedAt) / FULL_SHARE_MAX;
+  }
+
+  #isIdleAfterWork(change: number): boolean {
+    const now = this.dependencies.clock.now();
+    this.#recentBytes += change;
+    if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;
+    const isIdle = this.#recentBytes <= IDLE_BYTES;
+    if (!isIdle) this.#workBytes += this.#recentBytes;
+    this.#recentBytes = 0;
+    this.#idleSince = now;
+    if (!isIdle || this.#workBytes < WORK_BYTES) return false;
+    this.#workBytes = 0;
+    return true;
+  }
+}
+
+function sum({ objectBytes, bufferBytes }: HeapUse): number {
+  return objectBytes + bufferBytes;
+}

@@ -1,0 +1,99 @@
+import { memoryLimitOf, type MemoryLimit } from "./memory-limit";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** What a member and its broker take for their code and their own objects once they have worked. Only the rest can be divided. */
+const FIXED_BYTES = 176 * MIB;
+
+/** The sizes of everything that takes much memory, in bytes unless the name says otherwise. */
+export interface MemoryBudget {
+  readonly limit: MemoryLimit;
+  /** From this resident size on, the process collects garbage at once and takes on little new work. */
+  readonly shortBytes: number;
+  /** From this one on, it also disconnects the clients with the most unread answers. */
+  readonly fullBytes: number;
+
+  readonly stateMemtableBytes: number;
+  /** RocksDB's cache for data, indexes and filters of the state. */
+  readonly blockCacheBytes: number;
+  readonly logMemtableBytes: number;
+  readonly logCacheBytes: number;
+  /** Raft's newest entries. */
+  readonly entryCacheBytes: number;
+  /** The rows written last. */
+  readonly rowCacheBytes: number;
+  /** The rows that ranges have read, and as much again for large values. */
+  readonly scannedBytes: number;
+  /** Memory of large answers that is kept for the next ones. */
+  readonly keptAnswerBytes: number;
+  /** The newest events, for watchers that lag. */
+  readonly eventWindowBytes: number;
+
+  readonly uncommittedBytes: number;
+  /** Entries on their way to one follower. */
+  readonly inflightBytes: number;
+  /** Requests of one kind that wait in the gateway. */
+  readonly queueBytes: number;
+  /** Requests that have arrived only in part. */
+  readonly incompleteBytes: number;
+  readonly largeAnswerBytes: number;
+  /** Events that wait for the client of one watch stream. */
+  readonly watchStreamBytes: number;
+  readonly connections: number;
+
+  /** New objects of one thread between two collections. */
+  readonly youngBytes: number;
+  /** Garbage of one thread, buffers included, when memory is short. */
+  readonly garbageBytes: number;
+  /** The allocator returns a freed block of this size to the system at once. Smaller ones are used again, which is faster. */
+  readonly returnedBlockBytes: number;
+
+  /** Above this size the broker collects garbage more often. */
+  readonly brokerBytes: number;
+  /** Messages that the broker holds for one client that doesn't read. */
+  readonly brokerPendingBytes: number;
+}
+
+/**
+ * Divides the memory of a member. Memtables and caches fill under any load, and take less than half. The queues and answers are never all
+ * full at once, so their sum is more than the rest; `shortBytes` keeps them within it. From 2 GiB on only the block cache grows.
+ *
+ * @param given The value of `--memory-limit`.
+ */
+export function memoryBudget(given: number | undefined, limit = memoryLimitOf(given)): MemoryBudget {
+  const spare = limit.bytes - FIXED_BYTES;
+  const share = (parts: number, min: number, max: number): number =>
+    Math.min(max, Math.max(min, Math.floor(spare / parts / KIB) * KIB));
+  const largeAnswerBytes = share(3.5, 24 * MIB, 512 * MIB);
+  return {
+    limit,
+    shortBytes: limit.bytes - share(3.5, 40 * MIB, 1024 * MIB),
+    fullBytes: limit.bytes - share(7, 24 * MIB, 512 * MIB),
+
+    stateMemtableBytes: share(6, 12 * MIB, 384 * MIB),
+    blockCacheBytes: share(12, 6 * MIB, 8192 * MIB),
+    logMemtableBytes: share(16, 6 * MIB, 32 * MIB),
+    logCacheBytes: share(100, MIB, 8 * MIB),
+    entryCacheBytes: share(40, 2 * MIB, 32 * MIB),
+    rowCacheBytes: share(40, 2 * MIB, 32 * MIB),
+    scannedBytes: share(32, MIB, 16 * MIB),
+    keptAnswerBytes: share(16, 0, 32 * MIB),
+    eventWindowBytes: share(40, 2 * MIB, 32 * MIB),
+
+    uncommittedBytes: share(16, 8 * MIB, 32 * MIB),
+    inflightBytes: share(50, 2 * MIB, 8 * MIB),
+    queueBytes: share(6, 12 * MIB, 128 * MIB),
+    incompleteBytes: share(7, 16 * MIB, 256 * MIB),
+    largeAnswerBytes,
+    watchStreamBytes: share(1024, 128 * KIB, MIB),
+    connections: Math.min(50_000, Math.floor(spare / (36 * KIB))),
+
+    youngBytes: spare < 512 * MIB ? 4 * MIB : 8 * MIB,
+    garbageBytes: share(20, 6 * MIB, 64 * MIB),
+    returnedBlockBytes: share(400, 128 * KIB, 32 * MIB),
+
+    brokerBytes: share(8, 24 * MIB, 1024 * MIB),
+    brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),
+  };
+}

@@ -1,0 +1,136 @@
+import { setFlagsFromString } from "node:v8";
+import { systemClock } from "@quorate/base";
+import { mebibytes } from "../options/file-system";
+import type { Logger } from "../telemetry/logger";
+import { tuneAllocator } from "./allocator";
+import type { HeapKeeper } from "./heap-keeper";
+import { memoryBudget, type MemoryBudget } from "./memory-budget";
+import { MemoryCells, THREADS } from "./memory-cells";
+import { textOf } from "./memory-limit";
+import { PressureGauge, type MemoryPressure } from "./memory-pressure";
+import { keepHeap, shareBudget } from "./thread-heap";
+
+/** Resident bytes by their use. */
+export interface MemoryUses {
+  /** JavaScript objects of all threads. */
+  readonly heaps: number;
+  /** Requests, answers, entries, events and cached rows. */
+  readonly buffers: number;
+  /** RocksDB's memtables and block cache, and what else native code holds. */
+  readonly databases: number;
+  /** Pages of programs and libraries. The system can drop them and read them again. */
+  readonly code: number;
+  readonly broker: number;
+}
+
+/** A measurement follows after so many bytes of requests and answers. */
+const TAKEN_BYTES_MAX = 1024 * 1024;
+const BROKER_MS = 100;
+/** The other threads become idle at about the same time as this one. Their memory is returned together. */
+const TRIM_DELAY_MS = 2500;
+
+/** Keeps a process and its broker within their budget. */
+export class ProcessMemory implements MemoryPressure {
+  /** The broker that this process has started. */
+  brokerPid: number | undefined;
+  readonly #cells = new MemoryCells();
+  readonly #gauge: PressureGauge;
+  readonly #keeper: HeapKeeper | undefined;
+  #takenBytes = 0;
+  #brokerBytes = 0;
+  #brokerMeasuredAt = -Infinity;
+  #shortages = 0;
+
+  constructor(readonly budget: MemoryBudget) {
+    const allocator = tuneAllocator(budget.returnedBlockBytes);
+    this.#gauge = new PressureGauge(budget, {
+      clock: systemClock,
+      residentBytes: () => process.memoryUsage.rss() + this.#broker(),
+      trim: () => allocator.trim(),
+    });
+    // Otherwise V8 frees buffers some time after a collection, and counts them until the next one.
+    setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+    this.#looked(false);
+    shareBudget(budget, this.#cells);
+    this.#keeper = keepHeap("main", (hasShrunk) => this.#looked(hasShrunk));
+  }
+
+  get isShort(): boolean {
+    return this.#gauge.roomBytes < 0;
+  }
+
+  get isFull(): boolean {
+    return this.#gauge.isFull;
+  }
+
+  /** How often the process has come near its limit. */
+  get shortages(): number {
+    return this.#shortages;
+  }
+
+  took(bytes: number): void {
+    this.#takenBytes += bytes;
+    if (this.#takenBytes > TAKEN_BYTES_MAX) this.#keeper?.look();
+  }
+
+  uses(): MemoryUses {
+    const resident = process.memoryUsage.rss();
+    const code = statusBytes("self", "RssFile");
+    const heaps = THREADS.reduce((bytes, thread) => bytes + this.#cells.heapBytes(thread), 0);
+    const allocated = THREADS.reduce((bytes, thread) => bytes + this.#cells.bufferBytes(thread), 0);
+    // A buffer is resident only as far as it was written.
+    const native = Math.max(0, resident - code - heaps);
+    const buffers = Math.min(allocated, native);
+    return { heaps, buffers, databases: native - buffers, code, broker: this.#broker() };
+  }
+
+  #looked(hasShrunk: boolean): void {
+    this.#takenBytes = 0;
+    if (hasShrunk) setTimeout(() => this.#gauge.trim(), TRIM_DELAY_MS).unref();
+    this.#gauge.measure();
+    if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;
+    this.#cells.roomBytes = this.#gauge.roomBytes;
+  }
+
+  #broker(): number {
+    const now = systemClock.now();
+    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_MS) return this.#brokerBytes;
+    this.#brokerMeasuredAt = now;
+    return (this.#brokerBytes = statusBytes(this.brokerPid, "VmRSS"));
+  }
+}
+
+let governed: ProcessMemory | undefined;
+
+/** `undefined` until {@link keepMemoryLimit} was called. */
+export function processMemory(): ProcessMemory | undefined {
+  return governed;
+}
+
+/**
+ * Keeps this process within its memory limit from now on. Call it before threads start. Only the first call counts.
+ *
+ * @param given The value of `--memory-limit`.
+ */
+export function keepMemoryLimit(given: number | undefined, logger?: Logger): ProcessMemory {
+  if (governed !== undefined) return governed;
+  governed = new ProcessMemory(memoryBudget(given));
+  const { bytes, source, availableBytes } = governed.budget.limit;
+  if (availableBytes !== undefined)
+    logger?.warn(
+      `the ${source} has only ${mebibytes(availableBytes)} of memory: a high load may get this process killed`,
+      {
+        remedy: `give it at least ${mebibytes(bytes)}`,
+      },
+    );
+  else if (given !== undefined && source !== "option")
+    logger?.warn(`--memory-limit is more than the ${source} has, so the limit is ${mebibytes(bytes)}`);
+  return governed;
+}
+
+/** Returns 0 on systems without /proc. */
+function statusBytes(pid: number | "self", field: "RssFile" | "VmRSS"): number {
+  const status = textOf(`/proc/${pid}/status`);
+  const at = status.indexOf(`${field}:`);
+  return at < 0 ? 0 : 1024 * Number.parseInt(status.slice(at + field.length + 1), 10);
+}

@@ -1,0 +1,68 @@
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { systemClock, type Clock } from "@quorate/base";
+import { HeapKeeper, type Collection, type HeapKeeperOptions } from "./heap-keeper";
+import { MemoryCells, type ThreadName } from "./memory-cells";
+
+/** Node hands this to every thread that starts later. */
+interface SharedBudget extends HeapKeeperOptions {
+  readonly cells: SharedArrayBuffer;
+}
+
+const SHARED_BUDGET = "quorate memory budget";
+
+const COLLECTIONS = {
+  young: { type: "minor" },
+  all: undefined,
+  shrink: { type: "major", flavor: "last-resort" },
+} as const;
+
+/** Its timers let a thread end. */
+const BACKGROUND_CLOCK: Clock = {
+  now: () => systemClock.now(),
+  setTimer(milliseconds, fire) {
+    const timer = setTimeout(fire, milliseconds).unref();
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
+export function shareBudget({ garbageBytes }: HeapKeeperOptions, cells: MemoryCells): void {
+  setEnvironmentData(SHARED_BUDGET, { garbageBytes, cells: cells.memory } satisfies SharedBudget);
+}
+
+/** Keeps the heap of this thread within the budget of its process, if that has one. */
+export function keepHeap(thread: ThreadName, looked?: (hasShrunk: boolean) => void): HeapKeeper | undefined {
+  const budget = getEnvironmentData(SHARED_BUDGET) as SharedBudget | undefined;
+  if (budget === undefined) return undefined;
+  const cells = new MemoryCells(budget.cells);
+  const keeper = new HeapKeeper(budget, {
+    clock: BACKGROUND_CLOCK,
+    measure: () => {
+      const heap = getHeapStatistics();
+      cells.measured(thread, heap.total_physical_size, heap.external_memory);
+      return { objectBytes: heap.used_heap_size, bufferBytes: heap.external_memory };
+    },
+    collect,
+    roomBytes: () => cells.roomBytes,
+    ...(looked !== undefined && { looked }),
+  });
+  keeper.start();
+  return keeper;
+}
+
+type Collector = (options?: (typeof COLLECTIONS)[Collection]) => void;
+
+let collector = (globalThis as { gc?: Collector }).gc;
+
+function collect(collection: Collection): void {
+  if (collector === undefined) {
+    // While a flag is changed, V8 refuses precompiled modules. If another thread resets it first, the next call gets the function.
+    setFlagsFromString("--expose-gc");
+    collector = runInNewContext("globalThis.gc") as Collector | undefined;
+    setFlagsFromString("--no-expose-gc");
+  }
+  const options = COLLECTIONS[collection];
+  if (options === undefined) collector?.();
+  else collector?.(options);
+}

@@ -1,0 +1,19 @@
+import { setFlagsFromString } from "node:v8";
+
+const FLAG = "--max-semi-space-size";
+/** The same as in the script `bin/quorate`. */
+const SEMI_SPACE_MIB = 8;
+
+/**
+ * Limits the memory for new objects of the main thread. On a large machine V8 would take 128 MiB for them, whatever `--memory-limit`
+ * says. It reads the size only at its start, so a process that was started without one starts again, with the same id.
+ */
+export function limitYoungGeneration(): void {
+  const { execPath, execArgv, argv, argv0, env } = process;
+  const isLimited = [...execArgv, env["NODE_OPTIONS"] ?? ""].some((words) => words.includes(FLAG));
+  // A channel to the parent would be lost.
+  if (!isLimited && process.send === undefined)
+    process.execve?.(execPath, [argv0, `${FLAG}=${SEMI_SPACE_MIB}`, ...execArgv, ...argv.slice(1)], env);
+  // The flag would override the sizes of the other threads.
+  setFlagsFromString(`${FLAG}=0`);
+}

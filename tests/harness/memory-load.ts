@@ -1,0 +1,192 @@
+import { randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
+import { setTimeout as pause } from "node:timers/promises";
+import { framed } from "@quorate/grpc";
+import { etcdserverpb as pb } from "@quorate/wire";
+
+import { CallError, etcdMethods, type UnaryMethod } from "./etcd-client";
+import { processTree } from "./process-tree";
+
+const RESOURCE_EXHAUSTED = 8;
+const RETRY_MS = 50;
+/** Random, so that no compression makes the store smaller. */
+const NOISE = randomBytes(8 * 1024 * 1024);
+
+/** Memory of a process and its descendants, in MiB. */
+export interface TreeMemory {
+  readonly resident: number;
+  readonly anonymous: number;
+  /** The sum of their peaks since the last call. The kernel notes them, so none is missed. */
+  readonly peak: number;
+}
+
+export function takeTreeMemory(pid: number): TreeMemory {
+  const statuses = processTree(pid).map((one) => {
+    const status = readFileSync(`/proc/${one}/status`, "utf8");
+    writeFileSync(`/proc/${one}/clear_refs`, "5");
+    return status;
+  });
+  const sum = (field: string): number =>
+    statuses.reduce((all, status) => all + Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]), 0) /
+    1024;
+  return { resident: sum("VmRSS"), anonymous: sum("RssAnon"), peak: sum("VmHWM") };
+}
+
+/** Loads that take much memory of a server. Calls that are refused with "too many requests" are repeated, and other failures thrown. */
+export class MemoryLoad implements Disposable {
+  /** Calls that were refused. */
+  refused = 0;
+  /** Sent with every call. */
+  token: string | undefined;
+  readonly #sessions: ClientHttp2Session[] = [];
+  readonly #stalled: ClientHttp2Session[] = [];
+
+  /** @param ca The authority of an `https:` URL. */
+  constructor(
+    private readonly url: string,
+    private readonly ca?: Buffer,
+  ) {
+    for (let at = 0; at < 8; at += 1) this.#sessions.push(this.#connect());
+  }
+
+  /** Writes the keys `PREFIX000000000` and on. */
+  write(prefix: string, keys: number, valueBytes: number, callers: number): Promise<void> {
+    return inParallel(keys, callers, (at) => {
+      const from = Math.floor(Math.random() * (NOISE.length - valueBytes));
+      const value = NOISE.subarray(from, from + valueBytes);
+      return this.call(etcdMethods.put, { key: keyOf(prefix, at), value }, at);
+    });
+  }
+
+  /** Reads pages of the keys that `write` has written, and begins again at their end. */
+  list(
+    prefix: string,
+    { keys, limit, pages, callers }: Record<"keys" | "limit" | "pages" | "callers", number>,
+  ) {
+    return inParallel(pages, callers, async (at) => {
+      const from = (at * limit) % keys;
+      const to = Math.min(keys, from + limit);
+      const request = { key: keyOf(prefix, from), rangeEnd: keyOf(prefix, to), limit };
+      const { kvs } = await this.call(etcdMethods.range, request, at);
+      if (kvs.length !== to - from) throw new Error(`A page has ${kvs.length} keys, not ${to - from}`);
+    });
+  }
+
+  /** Grants leases, each with a key. */
+  grantLeases(count: number, callers: number): Promise<void> {
+    return inParallel(count, callers, async (at) => {
+      const { ID } = await this.call(etcdMethods.leaseGrant, { TTL: 3600 }, at);
+      await this.call(etcdMethods.put, { key: keyOf("lease/", at), lease: ID }, at);
+    });
+  }
+
+  /** @returns The size of the snapshot. */
+  async saveSnapshot(): Promise<number> {
+    let bytes = 0;
+    const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Maintenance/Snapshot");
+    await ended(stream.end(framed(new Uint8Array(0))), "Snapshot", ({ length }) => (bytes += length));
+    return bytes;
+  }
+
+  /** Opens connections that each watch a prefix, and read nothing. */
+  stallWatchers(prefix: string, connections: number): Promise<void> {
+    const createRequest = { key: Buffer.from(prefix), rangeEnd: Buffer.from(`${prefix}~`) };
+    const request = framed(pb.WatchRequest.encode({ createRequest }).finish());
+    return this.#stall(connections, (session) =>
+      this.#open(session, "/etcdserverpb.Watch/Watch").write(request),
+    );
+  }
+
+  /** Opens connections that each ask for the first keys of a prefix, and don't read the answer. */
+  stallReaders(prefix: string, limit: number, connections: number): Promise<void> {
+    const { path, encode } = etcdMethods.range;
+    const request = framed(encode({ key: keyOf(prefix, 0), rangeEnd: keyOf(prefix, limit) }));
+    return this.#stall(connections, (session) => this.#open(session, path).end(request));
+  }
+
+  /** Opens connections without calls. */
+  idle(connections: number): Promise<void> {
+    return this.#stall(connections, () => undefined);
+  }
+
+  closeStalled(): void {
+    for (const session of this.#stalled.splice(0)) session.destroy();
+  }
+
+  async call<Request, Response>(method: UnaryMethod<Request, Response>, request: Request, at = 0) {
+    for (;;) {
+      const chunks: Buffer[] = [];
+      const stream = this.#open(this.#sessions[at % this.#sessions.length]!, method.path);
+      try {
+        await ended(stream.end(framed(method.encode(request))), method.path, (chunk) => chunks.push(chunk));
+        return method.decode(Buffer.concat(chunks).subarray(5));
+      } catch (error) {
+        const { code, text } = error as CallError;
+        if (code !== RESOURCE_EXHAUSTED || !text.endsWith("too many requests")) throw error;
+        this.refused += 1;
+        await pause(RETRY_MS * (1 + 4 * Math.random()));
+      }
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.closeStalled();
+    for (const session of this.#sessions) session.destroy();
+  }
+
+  #stall(connections: number, ask: (session: ClientHttp2Session) => unknown): Promise<void> {
+    return inParallel(connections, 50, async () => {
+      const session = this.#connect(65_535);
+      this.#stalled.push(session);
+      ask(session);
+      await new Promise((resolve) => void session.once("remoteSettings", resolve).once("close", resolve));
+    });
+  }
+
+  #connect(initialWindowSize = 4 * 1024 * 1024): ClientHttp2Session {
+    const options = {
+      settings: { initialWindowSize },
+      maxSessionMemory: 4096,
+      ...(this.ca && { ca: this.ca }),
+    };
+    const session = connect(this.url, options, () => session.setLocalWindowSize(4 * initialWindowSize));
+    return session.on("error", () => undefined); // its calls fail
+  }
+
+  #open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+    const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" };
+    return session
+      .request({ ...headers, ...(this.token && { token: this.token }) })
+      .on("error", () => undefined);
+  }
+}
+
+function ended(stream: ClientHttp2Stream, path: string, take: (chunk: Buffer) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let status: NodeJS.Dict<unknown> = {};
+    stream.on("data", take).on("trailers", (trailers) => (status = trailers));
+    stream.on("response", (headers) => (status = headers));
+    stream.on("close", () => {
+      const { "grpc-status": code = 14, "grpc-message": text = "closed" } = status;
+      if (code === "0") resolve();
+      else reject(new CallError(Number(code), decodeURIComponent(text as string), path));
+    });
+  });
+}
+
+function keyOf(prefix: string, at: number): Buffer {
+  return Buffer.from(prefix + String(at).padStart(9, "0"));
+}
+
+async function inParallel(
+  count: number,
+  callers: number,
+  work: (at: number) => Promise<unknown>,
+): Promise<void> {
+  let next = 0;
+  const caller = async (): Promise<void> => {
+    while (next < count) await work(next++);
+  };
+  await Promise.all(Array.from({ length: callers }, caller));
+}
