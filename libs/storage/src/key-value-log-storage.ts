@@ -39,6 +39,10 @@ import type {
   LogWrite,
 } from "./log-storage";
 
+/** Room for the row of a full batch of proposals. A batch of the store copies it at once. */
+const SCRATCH_ROW_BYTES = 1280 * 1024;
+let scratchRow: Uint8Array | undefined;
+
 /** The first rows of a new member's log. */
 export interface LogFoundation {
   readonly identity: LogIdentity;
@@ -314,7 +318,11 @@ export class KeyValueLogStorage implements LogStorage {
     const lastTerm = this.#termRuns.at(-1)?.term ?? this.#compacted.term;
     invariant(entry.term >= lastTerm, "terms never fall along the log", { term: entry.term, lastTerm });
     const key = entryKey(entry.index);
-    this.#batch.put(columnOf(this.#reader.turn, entry.index), key, entryRow(key, entry));
+    this.#batch.put(
+      columnOf(this.#reader.turn, entry.index),
+      key,
+      entryRow(key, entry, (scratchRow ??= new Uint8Array(SCRATCH_ROW_BYTES))),
+    );
     this.#lastIndex = entry.index;
     this.#lastChain = entry.chain;
     if (this.#termRuns.length > 0 && entry.term === lastTerm) return;

@@ -80,8 +80,11 @@ export function termRunKey(index: number): Uint8Array {
   return concatBytes([TERM_RUN_PREFIX, entryKey(index)]);
 }
 
-export function entryRow(key: Uint8Array, entry: Entry): Uint8Array {
-  const row = new Uint8Array(CHECKSUM_BYTES + ENTRY_HEADER_BYTES + entry.data.length);
+/** @param scratch Holds the row if it is large enough. New memory costs more than filling it. */
+export function entryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): Uint8Array {
+  const length = CHECKSUM_BYTES + ENTRY_HEADER_BYTES + entry.data.length;
+  const row =
+    scratch !== undefined && length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);
   writeUint64(row, 4, entry.term);
   row[12] = ENTRY_TYPES.indexOf(entry.type);
   writeUint64(row, 13, entry.chain);

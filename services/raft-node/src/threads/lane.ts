@@ -7,6 +7,8 @@ export interface LaneCodec<Message> {
   /** Writes a frequent message as numbers and bytes. @returns False if the message is to be cloned instead. */
   write(message: Message, record: RecordWriter): boolean;
   read(record: RecordReader): Message;
+  /** True if the receiver needs the bytes of a record only in the turn in which it gets them. */
+  readonly isBorrowed?: boolean;
   /** Prepares a message for cloning. */
   pack(message: Message): Packed;
   unpack(value: never): Message;
@@ -91,6 +93,8 @@ export class LaneReceiver<Message> {
   readonly #port: MessagePort;
   #taken = 0;
   #isClosed = false;
+  /** The buffers of borrowed records that came through the port. */
+  readonly #borrowed: ArrayBuffer[] = [];
 
   /** @param receive Gets all messages that have arrived. The lane doesn't keep the thread alive. */
   constructor(
@@ -141,14 +145,15 @@ export class LaneReceiver<Message> {
     counters[FIRST] = record.at;
     Atomics.store(counters, TAKEN, sent);
     this.receive(messages);
+    // Memory that is freed at once is used again. The garbage collector would let megabytes of new memory come first.
+    while (this.#borrowed.length > 0) this.#borrowed.pop()!.transfer(0);
   }
 
   #fromPort(): Message {
     const posted: unknown = receiveMessageOnPort(this.#port)!.message;
-    const isRecord = types.isArrayBuffer(posted);
-    return isRecord
-      ? this.#read(new RecordReader(new RecordMemory(posted)))
-      : this.codec.unpack(posted as never);
+    if (!types.isArrayBuffer(posted)) return this.codec.unpack(posted as never);
+    if (this.codec.isBorrowed === true) this.#borrowed.push(posted);
+    return this.#read(new RecordReader(new RecordMemory(posted)));
   }
 
   #read(record: RecordReader): Message {

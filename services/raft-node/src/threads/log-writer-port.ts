@@ -16,6 +16,7 @@ export interface LogFindings {
 
 /** Writes are records, except the rare one that restarts the log. */
 const MESSAGES: LaneCodec<LogWriterMessage> = {
+  isBorrowed: true, // a turn of the log writer ends with the sync
   write(message, record) {
     if (message.kind !== "write" || message.write.restart !== undefined) return false;
     const { truncateFrom, hardState, entries } = message.write;

@@ -7,11 +7,11 @@ import { LOG_WRITER_CODECS } from "./log-writer-port";
 function carry(codec: LaneCodec<never>, message: unknown) {
   const { sending, receiving } = openLane();
   let [arrived, isCloned]: [unknown, boolean] = [undefined, false];
-  const receiver = new LaneReceiver(receiving, codec, ([one]) => (arrived = one));
+  const receiver = new LaneReceiver(receiving, codec, ([one]) => (arrived = shown(one)));
   const pack = (one: never) => ((isCloned = true), codec.pack(one));
   new LaneSender(sending, { ...codec, pack }).send([message as never]);
   receiver.close();
-  return { arrived: shown(arrived), isCloned };
+  return { arrived, isCloned };
 }
 
 /** Cloned values come from outside the test's context, so they are compared as plain data. */
