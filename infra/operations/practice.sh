@@ -9,6 +9,7 @@
 #
 #   crash m2        all processes of the machine are killed
 #   lose m2         the machine is gone, with its disk
+#   practice_etcd   starts etcd on m1 to m3, for docs/operating/coming-from-etcd.md
 #   practice_end    stops everything, and deletes $PRACTICE
 
 PRACTICE=${PRACTICE:-$PWD/.quorate/practice}
@@ -25,6 +26,7 @@ ssh() { # MACHINE COMMAND...
 
 # Only in commands for `ssh`, whose $MACHINE they read.
 systemctl() { # start|stop|restart UNIT...
+  if [ "$1" = --no-block ]; then shift; fi
   local verb=$1 unit
   shift
   for unit in "$@"; do
@@ -40,11 +42,20 @@ runuser() { # -u USER -- COMMAND...
 journalctl() { command cat "$PRACTICE/$MACHINE/log"; }
 cat() { command cat "$@" | translate; }
 
+unit_text() {
+  if [ "$1" != etcd ]; then
+    command cat "$PRACTICE_UNITS/${1%%@*}$([[ $1 != *@* ]] || echo @).service"
+    return
+  fi
+  printf '%s\n' EnvironmentFile=/etc/default/etcd ExecStart=/usr/local/bin/etcd KillSignal=SIGTERM
+  sed 's/ .DAEMON_ARGS//' "$PRACTICE/$MACHINE"/etc/etcd.service.d/*.conf 2> /dev/null || true
+}
+
 start_unit() {
   local name=${1#*@} line file command
-  line=$(sed -e "s/%i/$name/g" "$PRACTICE_UNITS/${1%%@*}$([[ $1 != *@* ]] || echo @).service" | translate)
+  line=$(unit_text "$1" | sed -e "s/%i/$name/g" | translate)
   file=$(sed -n 's/^EnvironmentFile=//p' <<< "$line")
-  command=$(sed -n 's#^ExecStart=/usr/local/bin/##p' <<< "$line")
+  command=$(sed -n 's#^ExecStart=/usr/local/bin/##p' <<< "$line" | tail -n 1)
   # shellcheck disable=SC2046,SC2086 # a word for each variable and flag
   env -u QUORATE_NATS_URL ETCD_LISTEN_NATS_URL="$(translate <<< nats://127.0.0.1:4222)" \
     $([ -z "$file" ] || grep '^[A-Z]' "$file" | tr -d '"') $command >> "$PRACTICE/$MACHINE/log" 2>&1 < /dev/null &
@@ -53,7 +64,7 @@ start_unit() {
 
 stop_unit() {
   local pid signal
-  signal=$(sed -n 's/^KillSignal=//p' "$PRACTICE_UNITS/${1%%@*}$([[ $1 != *@* ]] || echo @).service")
+  signal=$(unit_text "$1" | sed -n 's/^KillSignal=//p')
   pid=$(command cat "$PRACTICE/$MACHINE/$1.pid")
   kill -s "$signal" "$pid" 2> /dev/null || true
   while kill -0 "$pid" 2> /dev/null; do sleep 0.1; done
@@ -101,6 +112,7 @@ translate() {
     rules+=(
       -e "s#(127\.0\.0\.1|localhost):(23|42)([0-9]{2})([^0-9]|\$)#127.0.0.1:$ports\3\4#g"
       -e "s#/var/lib/quorate#$PRACTICE/$machine/lib#g; s#/etc/quorate#$PRACTICE/$machine/etc#g"
+      -e "s#/var/lib/etcd#$PRACTICE/$machine/lib/etcd#g; s#/etc/(default|systemd/system)/etcd#$PRACTICE/$machine/etc/etcd#g"
     )
   fi
   sed -E "${rules[@]}"
@@ -115,6 +127,18 @@ crash() {
 lose() {
   crash "$1"
   rm -r "${PRACTICE:?}/$1"
+}
+
+practice_etcd() {
+  local number
+  for number in 1 2 3; do
+    printf 'ETCD_%s\n' "NAME=m$number" DATA_DIR=/var/lib/etcd \
+      {LISTEN,ADVERTISE}"_CLIENT_URLS=http://10.0.0.$number:2379" {LISTEN,INITIAL_ADVERTISE}"_PEER_URLS=http://10.0.0.$number:2380" \
+      INITIAL_CLUSTER=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380 |
+      ssh "m$number" "cat > /etc/default/etcd"
+    ssh "m$number" systemctl start etcd
+  done
+  until ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://10.0.0.1:2379 etcdctl put greeting hello; do sleep 1; done
 }
 
 practice_end() {

@@ -1,9 +1,10 @@
-import { cp, readdir, readFile, rename } from "node:fs/promises";
+import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import type { etcdserverpb } from "@quorate/wire";
 
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
-import { run } from "../harness/child-process";
+import { killAndWait, run, succeed } from "../harness/child-process";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdMembers } from "../harness/etcd-members";
 import { EtcdWatch } from "../harness/etcd-watch";
@@ -150,7 +151,7 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
 
     members.start("m2");
     members.start("m3");
-    // Two of them begin without data, and must not answer from their empty state.
+    // m1 lacks the end of the log, and must not answer without it.
     const first = members.founders.map((name) =>
       eventually(`${name} to answer`, { withinMs: WITHIN_MS }, () =>
         clients.get(name)!.range({ key: Buffer.from("load/1"), serializable: true }, 1000),
@@ -179,8 +180,10 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
         ![...events].some((event) => event.startsWith(`${key} `) && event.endsWith(` ${revision}`)),
     );
     expect(lost).toEqual([]);
-    for (const name of members.founders)
+    for (const name of members.founders) {
       expect(await digestOf(members.planOf(name).dataDir)).toBe(digests.get(name));
+      expect(members.logOf(name)).toContain("took over the data of etcd");
+    }
   }, 240_000);
 
   it("lets watches and writes go on after their last revision", async () => {
@@ -272,4 +275,192 @@ whereEtcdIsInstalled("a folder of a single etcd", () => {
     const { grantedTTL, keys } = await client.call(etcdMethods.leaseTimeToLive, { ID: ID ?? 0, keys: true });
     expect([`${grantedTTL}`, keys.map(textOf)]).toEqual(["5000", ["key"]]);
   }, 120_000);
+});
+
+// Goal: prepared data give what etcd has at its end, whatever has happened since, or else they are not used. The tests build on each other.
+whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
+  let members: MemberCluster;
+  let etcd: EtcdMembers;
+  let client: EtcdClient;
+  let revision: number;
+  let expected: Awaited<ReturnType<typeof contentsOf>>;
+  let leases: Awaited<ReturnType<typeof leasesOf>>;
+  const folder = (): string => members.planOf("m1").dataDir;
+  const prepared = (dataDir = folder()): string => join(dataDir, "quorate", "prepared");
+  const serving = (): Promise<unknown> =>
+    eventually("m1 to serve", { withinMs: WITHIN_MS }, () => client.range({ key: Buffer.from("key") }, 2000));
+  const put = (key: string, lease: etcdserverpb.PutRequest["lease"] = 0): Promise<unknown> =>
+    client.put({ key: Buffer.from(key), value: Buffer.alloc(20_000, key), lease });
+  const range = (prefix: string) => ({ key: Buffer.from(prefix), rangeEnd: Buffer.from(`${prefix}~`) });
+  const compactAll = async (): Promise<void> => {
+    const { header } = await client.put({ key: Buffer.from("compacted") });
+    await client.compact({ revision: header!.revision!, physical: true });
+  };
+
+  async function takeover(...words: readonly string[]): Promise<string> {
+    const { exitCode, stdout, stderr } = await members.takeover("m1", ...words).ended;
+    return `${exitCode} ${stdout}${stderr}`;
+  }
+
+  /** Starts a member on a copy of the stopped etcd's folder. @returns Its log. */
+  async function servesAllAfter(change: (dataDir: string) => Promise<unknown>): Promise<string> {
+    const dataDir = `${folder()}.copy`;
+    await succeed("cp", ["-a", folder(), dataDir]);
+    await change(dataDir);
+    members.start("m1", "--data-dir", dataDir);
+    await serving();
+    expect(await contentsOf(client, members.planOf("m1").address, revision)).toEqual(expected);
+    expect(await leasesOf(client)).toEqual(leases);
+    expect(await readdir(join(dataDir, "quorate"))).not.toContain("prepared");
+    await members.kill("m1");
+    await rm(dataDir, { recursive: true });
+    return members.logOf("m1");
+  }
+
+  beforeAll(async () => {
+    members = await MemberCluster.plan({ members: 1, flags: ["--snapshot-count", "100"] });
+    etcd = new EtcdMembers(members);
+    client = new EtcdClient({ address: members.planOf("m1").address });
+  });
+
+  afterAll(async () => {
+    client?.close();
+    await etcd?.[Symbol.asyncDispose]();
+    await members?.[Symbol.asyncDispose]();
+  });
+
+  it("is made in spite of kills, compactions and a defragmentation, and has etcd's hash", async () => {
+    etcd.start("m1");
+    await serving();
+    await Promise.all(Array.from({ length: 100 }, (_, at) => put(`old/${at % 4}/${at}`)));
+    const record = (): Promise<string> => readFile(join(prepared(), "prepared.json"), "utf8");
+    const slow = members.takeover("m1", "prepare", "--rate", "1KiB");
+    await eventually("the first step", { withinMs: WITHIN_MS }, async () => {
+      const logs = (await readdir(join(prepared(), "state"))).filter((name) => name.endsWith(".log"));
+      return (await stat(join(prepared(), "state", logs[0]!))).size > 500_000;
+    });
+    expect(await takeover("prepare")).toMatch(/^1 Error: Another process prepares/);
+    await killAndWait(slow.child);
+    await cp(prepared(), `${folder()}.half`, { recursive: true });
+    // Some of these keys are copied already, and nothing is left of their deletes.
+    await client.deleteRange(range("old/0/"));
+    await compactAll();
+    await client.call(etcdMethods.defragment, {});
+
+    const load = new MixedLoad([client], 2);
+    await load.untilAcknowledged(100, WITHIN_MS);
+    const before = await record();
+    const killed = members.takeover("m1", "prepare", "--follow");
+    await eventually("a step", { withinMs: WITHIN_MS, everyMs: 1 }, async () => (await record()) !== before);
+    await killAndWait(killed.child);
+    const underLoad = await takeover("prepare");
+    await load.stop();
+    // This load may compact faster than the copy is verified.
+    expect(underLoad).toMatch(/^0 (?:(?:Verified|Not verified).*\n)?Prepared member /);
+    expect(await takeover("prepare", "--hash-kv")).toMatch(
+      /^0 Verified: the hash .* as etcd's HashKV.\nPrepared/,
+    );
+    expect(await takeover("prepare")).toContain("(0 revisions were new)");
+  }, 120_000);
+
+  it("is not changed by a check, which names all that is refused at once", async () => {
+    await client.call(etcdMethods.alarm, { action: 1, alarm: 2, memberID: 1 });
+    const flags = ["--proxy", "on", "--election-timeout", "soon", "--backend-batch-limit", "5"];
+    const said = await eventually("the alarm", { withinMs: WITHIN_MS }, async () => {
+      const text = await takeover("check", "-o", "json", ...flags);
+      return text.includes("CORRUPT") && text;
+    });
+    await client.call(etcdMethods.alarm, { action: 2, alarm: 2, memberID: 1 });
+    const { findings } = JSON.parse(said.slice(2)) as { findings: Record<string, string>[] };
+    const lines = findings.map(({ subject, state, text }) => `${subject} ${state}: ${text}`).join("\n");
+    expect(said).toMatch(/^1 /);
+    for (const line of [
+      /^flags error: .*--proxy/m,
+      /^flags error: .*--election-timeout/m,
+      /^flags warning: .*--backend-batch-limit/m,
+      /^refused error: .*CORRUPT/m,
+      /^room ok: up to /m,
+      /^prepared data ok: up to revision/m,
+      /^outage ok: about \d+ s without a preparation, \d+ s with/m,
+    ])
+      expect(lines).toMatch(line);
+    const files = (): Promise<string> =>
+      succeed("find", [join(folder(), "quorate"), "-printf", "%p %s %T@\n"]);
+    const before = await files();
+    expect(await takeover("check")).toMatch(/^0 /);
+    expect(await files()).toBe(before);
+  }, 120_000);
+
+  it("is brought up to date at the switch, also with deletes of which a compaction has left nothing", async () => {
+    const [{ ID: early }, { ID: late }] = [
+      await client.leaseGrant({ TTL: 900 }),
+      await client.leaseGrant({ TTL: 901 }),
+    ];
+    await put("leased/early", early);
+    await put("leased/later");
+    expect(await takeover("prepare")).toMatch(/^0 Prepared/);
+    await put("leased/later", late);
+    for (const ID of [early, late]) await client.leaseRevoke({ ID });
+    await client.deleteRange(range("old/1/"));
+    await client.txn({
+      success: [{ requestTxn: { success: [{ requestDeleteRange: { key: Buffer.from("old/2/2") } }] } }],
+    });
+    await client.deleteRange({ key: Buffer.from("old/3/3") });
+    await compactAll();
+    await put("old/1/1", (await client.leaseGrant({ TTL: 902 })).ID);
+    revision = Number((await client.put({ key: Buffer.from("last") })).header?.revision);
+    expected = await contentsOf(client, members.planOf("m1").address, revision);
+    leases = await leasesOf(client);
+    await etcd.end("m1", "SIGKILL");
+
+    const log = await servesAllAfter(() => Promise.resolve());
+    expect(log).toContain("going on from the prepared data");
+    expect(log).not.toContain("are not used");
+  }, 120_000);
+
+  async function flipByteOfTable(dataDir: string): Promise<void> {
+    const state = join(prepared(dataDir), "state");
+    const path = join(
+      state,
+      (await readdir(state)).find((name) => name.endsWith(".sst"))!,
+    );
+    const bytes = await readFile(path);
+    bytes[10]! ^= 1;
+    await writeFile(path, bytes);
+  }
+
+  async function replaceBy(other: string, dataDir: string): Promise<void> {
+    await rm(prepared(dataDir), { recursive: true });
+    await succeed("cp", ["-a", other, prepared(dataDir)]);
+  }
+
+  /** With the same flags, another etcd gets the same ids. */
+  async function ofAnotherEtcd(dataDir: string): Promise<void> {
+    const other = `${folder()}.other`;
+    etcd.start("m1", other);
+    await serving();
+    await put("foreign");
+    await compactAll();
+    const following = members.takeover("m1", "prepare", "--follow", "--data-dir", other);
+    await eventually("it to follow", { withinMs: WITHIN_MS }, () =>
+      following.output.stdout.includes("Following"),
+    );
+    await put("foreign");
+    await etcd.end("m1", "SIGTERM");
+    const { exitCode, stdout } = await following.ended;
+    expect(`${exitCode} ${stdout}`).toMatch(/^0 .*etcd has stopped. Prepared up to revision 4./s);
+    await replaceBy(prepared(other), dataDir);
+  }
+
+  it.each([
+    ["damaged", flipByteOfTable, "they are damaged"],
+    ["half made", (dataDir: string) => replaceBy(`${folder()}.half`, dataDir), "they are half made"],
+    ["of another cluster with the same ids", ofAnotherEtcd, "etcd's log does not go on from them"],
+  ])(
+    "is converted anew if the prepared data are %s",
+    async (_, change, why) => {
+      expect(await servesAllAfter(change)).toContain(`the prepared data are not used: ${why}`);
+    },
+    120_000,
+  );
 });

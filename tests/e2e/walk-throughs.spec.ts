@@ -22,8 +22,8 @@ interface WalkThrough {
   readonly page: string;
   /** Their titles, in the order in which they are carried out. */
   readonly sections: readonly string[];
-  /** The section of topologies.md that starts the cluster. */
-  readonly start?: string;
+  /** The section of topologies.md that starts the cluster. `null`: `given` does that. */
+  readonly start?: string | null;
   /** What has happened before: commands for the shell. */
   readonly given?: string;
   /** What happens before the last section. */
@@ -61,6 +61,14 @@ const walkThroughs: readonly WalkThrough[] = [
     page: "backup-and-restore.md",
     sections: ["Schedule backups", "Restore a cluster"],
     betweenSections: "lose m1; lose m2; lose m3",
+    losesWrites: true,
+  },
+  {
+    page: "coming-from-etcd.md",
+    sections: ["Check", "Prepare", "Switch", "Verify", "The way back"],
+    needs: ["etcd"],
+    start: null,
+    given: "practice_etcd",
     losesWrites: true,
   },
   {
@@ -125,7 +133,7 @@ describe("the operator's manual", () => {
       try {
         await run(command(". infra/operations/practice.sh"));
         await runSection("README.md", "What the commands assume");
-        await runSection("topologies.md", start);
+        if (start !== null) await runSection("topologies.md", start);
         if (page !== "topologies.md") await run(functionsOf("Add a member"));
         if (!losesWrites) load = startLoad();
         if (given !== undefined) await run(command(given));

@@ -52,6 +52,7 @@ const ALL_SERVE_MS = 60_000;
  * at first.
  */
 export class MemberCluster implements AsyncDisposable {
+  readonly #commands: ChildProcess[] = [];
   readonly #earlierLogs = new Map<string, string>();
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
@@ -216,12 +217,29 @@ export class MemberCluster implements AsyncDisposable {
     });
   }
 
+  /** Runs `quorate takeover check` or `prepare` with the flags of a member. */
+  takeover(
+    name: string,
+    ...words: readonly string[]
+  ): { readonly child: ChildProcess; readonly output: CapturedOutput; readonly ended: Promise<Finished> } {
+    const [command = "", ...more] = words;
+    const args = [this.#program, "takeover", command, ...this.planOf(name).flags, ...more];
+    const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"] });
+    const output = new CapturedOutput(child);
+    this.#commands.push(child);
+    const ended = new Promise<Finished>((resolve) => {
+      child.once("close", (exitCode, signal) => resolve({ exitCode, signal, ...output }));
+    });
+    return { child, output, ended };
+  }
+
   get #program(): string {
     return this.options.program ?? serviceMain("quorate");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#running.values()].map(({ child }) => killAndWait(child)));
+    await Promise.all(this.#commands.map((child) => killAndWait(child)));
     await this.folder[Symbol.asyncDispose]();
   }
 }

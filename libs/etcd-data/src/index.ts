@@ -5,8 +5,12 @@ export { decodeLeaseRow, encodeLeaseRow, type EtcdLease } from "./rows/lease-row
 export { revisionOfKey } from "./rows/revision-key";
 export { isDatabase } from "./bbolt/meta-page";
 export { readAtOf } from "./file/read-at";
-export { EtcdLog, isLogFileName, type LoggedEntry } from "./log/etcd-log";
+export { ChangingDatabase } from "./bbolt/changing-database";
+export { EtcdLog, isLogFileName, type LogBookmark, type LoggedEntry } from "./log/etcd-log";
+export { readLogFile } from "./log/read-log-file";
 export {
+  decodeLoggedCaller,
+  decodeLoggedRequest,
   decodeMemberAttributes,
   type ChangeKind,
   type LoggedCaller,
@@ -16,6 +20,6 @@ export {
 export { type EtcdConfigurationChange, type EtcdEntryId } from "./log/raft-messages";
 export { decodeSnapshotFile, type EtcdSnapshotFile } from "./log/snapshot-file";
 export { InputFile } from "./file/input-file";
-export { etcdAuthRows, etcdChanges, etcdLeases } from "./rows/etcd-rows";
+export { etcdAuthRows, etcdChanges, EtcdHistory, etcdLeases, type EtcdChange } from "./rows/etcd-rows";
 export { EtcdSnapshot } from "./snapshot/etcd-snapshot";
 export { SpoolFile } from "./snapshot/spool-file";

@@ -45,7 +45,7 @@ export function logFiles(
 }
 
 export function readable(files: readonly { name: string; bytes: Uint8Array }[]): EtcdLogFile[] {
-  return files.map(({ name, bytes }) => ({ name, read: () => bytes }));
+  return files.map(({ name, bytes }) => ({ name, read: (offset) => bytes.subarray(offset) }));
 }
 
 function entryBytes({

@@ -21,7 +21,7 @@ export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./eve
 export { decodeEventRow, EventFormatError } from "./event-row";
 export { KeyValueHash, workOf, type HashRun } from "./hash-kv";
 export { leaseOfLatest } from "./latest-row";
-export { LoadingSession } from "./loading-session";
+export { forgetKey, LoadingSession, type LoadedChange } from "./loading-session";
 export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./key-range";
 export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./range";
@@ -33,7 +33,7 @@ export { RowCache } from "./row-cache";
 export { ScannedRows } from "./scanned-rows";
 export { SortedRange, type SortedRangeResult } from "./sorted-range";
 export { storedChange } from "./stored-key-value";
-export { UnreadValue, type StoredVersion } from "./stored-version";
+export { UnreadValue, versionInLatest, withValues, type StoredVersion } from "./stored-version";
 export { rollbackTo } from "./rollback";
 export { checkTxn, choosePath, runTxn, withoutPrevKv, type TxnPath, type TxnStore } from "./txn";
 export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./txn-kind";
@@ -54,6 +54,7 @@ export {
   UPDATES_IN_EVENTS,
   type ValueLayout,
 } from "./value-layout";
+export { versionAt } from "./versions";
 export { VersionRows, type VersionRow } from "./version-rows";
 export * from "./view";
 export {

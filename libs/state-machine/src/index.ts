@@ -30,4 +30,6 @@ export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";
 export type { RestoredRows, RestoringStore } from "./restoring/restoring-store";
 export { FIRST_TERM, RestoreError, StateRestorer } from "./restoring/state-restorer";
 export { StateLoader, type LoadedPosition } from "./restoring/state-loader";
+export { LoadedState, type SharedRow } from "./restoring/loaded-state";
+export { hashOfVersion } from "./restoring/loading-hash";
 export * from "./types";

@@ -12,3 +12,7 @@ export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";
 export { runMember } from "./run-member";
+export { StoredMemberError } from "./folder/member-file";
+export { checkTakeover } from "./takeover/check-takeover";
+export { becomeUserOfEtcd } from "./takeover/etcd-user";
+export { prepareTakeover } from "./takeover/prepare";

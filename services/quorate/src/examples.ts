@@ -56,6 +56,11 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   top: ["quorate top", "quorate top --once --limit 20"],
   usage: ["quorate usage", "quorate usage /registry/ --sort-by growth"],
   audit: ["quorate audit --key jobs/1", "quorate audit --denied --since 2h"],
+  "takeover check": ["quorate takeover check --config-file /etc/etcd/etcd.yaml"],
+  "takeover prepare": [
+    "quorate takeover prepare --config-file /etc/etcd/etcd.yaml",
+    "quorate takeover prepare --data-dir /var/lib/etcd --rate 100MiB --follow",
+  ],
   export: ["quorate export --prefix jobs/ --output jobs.jsonl"],
   import: ["quorate import jobs.jsonl --into-non-empty"],
   "backup now": ["quorate backup now --target ./backups"],

@@ -9,6 +9,7 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
     (await import("./admin/broker/broker-config-command.js")).brokerConfigCommand(),
   certs: async () => (await import("./admin/certs/certs-command.js")).certsCommand(),
   check: async () => (await import("./admin/check/check-command.js")).checkProgram(),
+  takeover: async () => (await import("./admin/takeover/takeover-command.js")).takeoverProgram(),
   export: async () => (await import("./admin/export/export-command.js")).exportCommand(),
   import: async () => (await import("./admin/import/import-command.js")).importCommand(),
   restore: async () => (await import("./admin/restore/restore-command.js")).restoreCommand(),

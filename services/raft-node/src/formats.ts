@@ -36,6 +36,11 @@ export const FORMATS = {
   peers: PEER_FORMAT_MAX,
   /** The file `founding.json`, which directories of the oldest builds lack. */
   founding: FOUNDING_FORMAT,
+  /**
+   * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also for the rows "loading" of the
+   * state beside it. etcd still has these data, so a build converts anew if it finds another format.
+   */
+  prepared: 1,
   /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */
   clusterVersion: CLUSTER_VERSION_MAX,
 } as const;

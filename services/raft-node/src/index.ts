@@ -1,5 +1,6 @@
 export { anchorOf, LOG_DIRECTORY } from "./log/log-end";
 export { hasBegun } from "./startup/data-directory";
+export { FORMATS } from "./formats";
 export { EXIT } from "./exit-codes";
 export { awaitFounding } from "./startup/founding/await-founding";
 export type { FoundingDecision } from "./startup/founding/decide-founding";

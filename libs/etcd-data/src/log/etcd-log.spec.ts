@@ -1,7 +1,8 @@
 import { textOf } from "@quorate/base";
 import { DamagedLogError } from "../file/errors";
 import { logFiles, readable, TEST_IDS, type TestRecord } from "../../testing/log-files";
-import { EtcdLog } from "./etcd-log";
+import { EtcdLog, type LogBookmark } from "./etcd-log";
+import { decodeLoggedRequest } from "./logged-request";
 
 const entries = (term: number, from: number, to: number): TestRecord[] =>
   Array.from({ length: to - from + 1 }, (_, at) => ({ entry: [term, from + at], put: `key ${from + at}` }));
@@ -21,11 +22,10 @@ describe("the log of an etcd member", () => {
   it("is read over several files, with the requests of its entries", () => {
     const log = read(entries(1, 1, 3), [...entries(1, 4, 5), { commit: 4 }]);
     expect(log).toMatchObject({ ...TEST_IDS, commit: 4, last: { term: 1, index: 5 } });
-    const changes = [...log.changes(log.after(3))].map(({ entry, change }) => [
-      entry.index,
-      change?.request.kind,
-      textOf(change && "data" in change.request ? change.request.data.subarray(2) : new Uint8Array(0)),
-    ]);
+    const changes = [...log.changes(log.after(3))].map(({ index, data }) => {
+      const request = decodeLoggedRequest(data);
+      return [index, request.kind, textOf("data" in request ? request.data.subarray(2) : new Uint8Array(0))];
+    });
     expect(changes).toEqual([
       [4, "put", "key 4"],
       [5, "put", "key 5"],
@@ -97,6 +97,36 @@ describe("the log of an etcd member", () => {
     expect(ids(log, 4)).toBe("1/5 1/6");
     expect(() => log.after(3)).toThrow(/entries 4 to 4 are missing/);
     expect(() => read([...entries(1, 1, 2), ...entries(1, 4, 4)])).toThrow(/entry 4 does not follow/);
+  });
+});
+
+describe("a bookmark in a log", () => {
+  const first = entries(1, 1, 3);
+  const second = [...entries(1, 4, 8), { commit: 6 }];
+  const request = { index: 8, margin: { entries: 1, bytes: 100 }, outlineAfter: 0 };
+  const bookmark = JSON.parse(JSON.stringify(read(first, second).bookmark(request))) as LogBookmark;
+
+  it("lies before the commit, and lets reading go on without the files before it", () => {
+    const files = logFiles(first, [...second, ...entries(2, 7, 9)], entries(2, 10, 10));
+    files[0]!.bytes.fill(7);
+    const log = new EtcdLog(readable(files), bookmark);
+    expect(log).toMatchObject({ ...TEST_IDS, commit: 6 });
+    expect(ids(log, 4)).toBe("1/5 1/6 2/7 2/8 2/9 2/10");
+    expect([log.covers(4, 10), log.covers(3, 10), log.covers(4, 11)]).toEqual([true, false, false]);
+    const whole = read(first, [...second, ...entries(2, 7, 9)], entries(2, 10, 10));
+    expect([...log.changes(log.after(4))]).toEqual([...whole.changes(whole.after(4))]);
+  });
+
+  it.each<[string, TestRecord[][]]>([
+    ["with another entry before it", [[...entries(1, 1, 2), { entry: [1, 3], put: "key X" }], second]],
+    [
+      "with another entry behind it",
+      [first, [...entries(1, 4, 4), { entry: [1, 5], put: "key X" }, ...entries(1, 6, 8)]],
+    ],
+    ["that was set back", [first, entries(1, 4, 5)]],
+    ["without its file", [first]],
+  ])("is not found in a log %s", (_, files) => {
+    expect(() => new EtcdLog(readable(logFiles(...files)), bookmark)).toThrow(DamagedLogError);
   });
 });
 

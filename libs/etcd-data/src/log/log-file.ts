@@ -21,6 +21,9 @@ export interface LogRecord {
   readonly data: Uint8Array;
   /** Where `data` begins in the file. */
   readonly offset: number;
+  /** Where the frame begins in the file, and the checksum before it. Reading can begin there. */
+  readonly frame: number;
+  readonly checksum: number;
 }
 
 const KINDS: readonly (LogRecordKind | undefined)[] = [
@@ -31,7 +34,7 @@ const KINDS: readonly (LogRecordKind | undefined)[] = [
   "checksum",
   "snapshot",
 ];
-const LENGTH_BYTES = 8;
+export const LENGTH_BYTES = 8;
 const SECTOR_BYTES = 512;
 
 export interface LogFileOptions {
@@ -41,6 +44,8 @@ export interface LogFileOptions {
   readonly isLast: boolean;
   /** The checksum at the end of the file before it. `undefined`: this is the first file, whose checksum is taken as it is. */
   readonly checksum: number | undefined;
+  /** The frame of the file with which the bytes begin. `checksum` is then the one before it. Default 0. */
+  readonly start?: number;
 }
 
 /**
@@ -51,26 +56,23 @@ export interface LogFileOptions {
  */
 export function* logRecords(
   file: Uint8Array,
-  { name, isLast, checksum }: LogFileOptions,
+  { name, isLast, checksum, start = 0 }: LogFileOptions,
 ): Generator<LogRecord, number, undefined> {
   const view = new DataView(file.buffer, file.byteOffset, file.byteLength);
   const damaged = (at: number, what: string): DamagedLogError =>
-    new DamagedLogError(`${name}, byte ${at}`, what);
+    new DamagedLogError(`${name}, byte ${start + at}`, what);
   let current = checksum ?? 0;
   let at = 0;
   while (at + LENGTH_BYTES <= file.length) {
-    const low = view.getUint32(at, true);
-    const high = view.getUint32(at + 4, true);
-    if (low === 0 && high === 0) return current;
-    const length = (high & 0xff_ffff) * 2 ** 32 + low;
-    const padding = high >>> 31 === 1 ? (high >>> 24) & 0x7 : 0;
+    const end = frameEnd(view, at);
+    if (end === undefined) return current;
+    const length = recordLength(view, at);
     const from = at + LENGTH_BYTES;
-    const end = from + length + padding;
     if (end > file.length) {
       if (isLast) return current;
       throw damaged(at, "the file ends in a record");
     }
-    const isTorn = (): boolean => isLast && hasEmptySector(file, from, end);
+    const isTorn = (): boolean => isLast && hasEmptySector(file, { from, to: end, offset: start });
     const record = recordIn(file.subarray(from, from + length));
     if (record === undefined) {
       if (isTorn()) return current;
@@ -88,12 +90,25 @@ export function* logRecords(
         if (isTorn()) return current;
         throw damaged(at, "the checksum of a record is wrong");
       }
+      const offset = start + data.byteOffset - file.byteOffset;
+      yield { kind, data, offset, frame: start + at, checksum: current };
       current = next;
-      yield { kind, data, offset: data.byteOffset - file.byteOffset };
     }
     at = end;
   }
   return current;
+}
+
+/** @returns `undefined` if the zeros behind the last frame begin at `at`. */
+export function frameEnd(view: DataView, at: number): number | undefined {
+  const high = view.getUint32(at + 4, true);
+  if (high === 0 && view.getUint32(at, true) === 0) return undefined;
+  const padding = high >>> 31 === 1 ? (high >>> 24) & 0x7 : 0;
+  return at + LENGTH_BYTES + recordLength(view, at) + padding;
+}
+
+function recordLength(view: DataView, at: number): number {
+  return (view.getUint32(at + 4, true) & 0xff_ffff) * 2 ** 32 + view.getUint32(at, true);
 }
 
 function recordIn(
@@ -112,9 +127,12 @@ function recordIn(
  * Whether a sector that the frame covers holds only zeros. Disks write whole sectors, so a crash leaves those that were not written
  * as they were allocated. Any other difference is damage.
  */
-function hasEmptySector(file: Uint8Array, from: number, to: number): boolean {
+function hasEmptySector(
+  file: Uint8Array,
+  { from, to, offset }: { readonly from: number; readonly to: number; readonly offset: number },
+): boolean {
   for (let start = from; start < to;) {
-    const end = Math.min(to, start - (start % SECTOR_BYTES) + SECTOR_BYTES);
+    const end = Math.min(to, start - ((offset + start) % SECTOR_BYTES) + SECTOR_BYTES);
     if (file.subarray(start, end).every((byte) => byte === 0)) return true;
     start = end;
   }

@@ -1,9 +1,9 @@
 import { copyOf } from "@quorate/base";
 import { EtcdBucket } from "./etcd-schema";
-import type { DatabaseReader } from "../bbolt/database-reader";
+import type { BucketReader, DatabaseReader, Row } from "../bbolt/database-reader";
 import { type EtcdAuthRows, decodeMessage, mvccpb } from "@quorate/wire";
 import { type EtcdLease, decodeLeaseRow } from "./lease-row";
-import { type EtcdRevision, revisionOfKey } from "./revision-key";
+import { type EtcdRevision, revisionKey, revisionOfKey } from "./revision-key";
 import { DamagedDatabaseError } from "../file/errors";
 
 /** Reads the users and roles of an etcd database. @throws {DamagedDatabaseError} */
@@ -22,16 +22,51 @@ export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
 }
 
 /** Reads the history of an etcd database, by revision. @throws {DamagedDatabaseError | DecodeError} */
-export function* etcdChanges(
-  reader: DatabaseReader,
-): Generator<EtcdRevision & { readonly stored: mvccpb.KeyValue }> {
-  const history = reader.bucket(EtcdBucket.KEY);
-  if (history === undefined)
-    throw new DamagedDatabaseError("bucket key", "it is missing, so this is not an etcd database");
-  for (const { key, value } of history.rows()) {
-    const revision = revisionOfKey(key);
-    if (revision === undefined)
-      throw new DamagedDatabaseError("bucket key", "one of its keys is not a revision");
-    yield { ...revision, stored: decodeMessage("KeyValue", mvccpb.KeyValue, value) };
+export function etcdChanges(reader: DatabaseReader): Generator<EtcdChange> {
+  return new EtcdHistory(reader).changes();
+}
+
+export interface EtcdChange extends EtcdRevision {
+  readonly stored: mvccpb.KeyValue;
+  /** The row as etcd hashes it. */
+  readonly row: Row;
+}
+
+/** The changes of keys in an etcd database. All methods throw {@link DamagedDatabaseError}. */
+export class EtcdHistory {
+  readonly #bucket: BucketReader;
+
+  constructor(reader: DatabaseReader) {
+    const bucket = reader.bucket(EtcdBucket.KEY);
+    if (bucket === undefined)
+      throw new DamagedDatabaseError("bucket key", "it is missing, so this is not an etcd database");
+    this.#bucket = bucket;
   }
+
+  /** By revision, from (`main`, `sub`) on. @throws {DecodeError} */
+  *changes(main = 0, sub = 0): Generator<EtcdChange> {
+    const from = main === 0 && sub === 0 ? undefined : revisionKey({ main, sub, isTombstone: false });
+    for (const row of this.#bucket.rows(from)) {
+      const { main, sub, isTombstone } = revisionOf(row.key);
+      yield { main, sub, isTombstone, row, stored: decodeMessage("KeyValue", mvccpb.KeyValue, row.value) };
+    }
+  }
+
+  /** 0 if there is no change. */
+  lastRevision(): number {
+    const key = this.#bucket.lastKey();
+    return key === undefined ? 0 : revisionOf(key).main;
+  }
+
+  /** Estimates which share of the history comes before a revision, from 0 to 1. */
+  shareBefore(main: number): number {
+    return this.#bucket.shareBefore(revisionKey({ main, sub: 0, isTombstone: false }));
+  }
+}
+
+function revisionOf(key: Uint8Array): EtcdRevision {
+  const revision = revisionOfKey(key);
+  if (revision === undefined)
+    throw new DamagedDatabaseError("bucket key", "one of its keys is not a revision");
+  return revision;
 }

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
-import { binaryString } from "@quorate/base";
+import { binaryString, EMPTY_BYTES, utf8 } from "@quorate/base";
 import { readEvents, type Event, type Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { resolveRevisions } from "../../../mvcc/testing/request-arbitraries";
-import { rangeRequest } from "../../../mvcc/testing/requests";
+import { putRequest, rangeRequest } from "../../../mvcc/testing/requests";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import { StateMachine } from "../state-machine";
 import { resolveSequences } from "../../testing/lease-arbitraries";
@@ -12,7 +12,8 @@ import { logs } from "../../testing/log-arbitraries";
 import { NaiveState } from "../../testing/naive-state";
 import { StateFixture } from "../../testing/state-fixture";
 import type { Command, CommittedEntry } from "../types";
-import { StateLoader } from "./state-loader";
+import { countStoredBytes } from "../stored-bytes";
+import { StateLoader, type LoadedPosition } from "./state-loader";
 
 /*
  * Random histories. What etcd would keep of them is loaded into an empty store, also after a compaction that ended in the middle. The
@@ -78,26 +79,11 @@ describe("a state that is loaded from an etcd store", () => {
           const { compactRevision } = position;
 
           const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-          const loader = new StateLoader({ compactRevision, clusterVersion, inlineBytesMax: 1 }, { store });
+          const loader = new StateLoader({ clusterVersion, inlineBytesMax: 1 }, { store });
           const events = [...readEvents(source.view, 0 as Revision)];
           const kept = keptByEtcd(events, compactRevision, done);
-          for (const event of kept) loader.load(event);
-          const id = 7n as MemberId;
-          loader.finish({
-            position,
-            membership: {
-              founded: true,
-              clusterId: 1n,
-              clusterVersion,
-              members: [{ id, name: "m", peerUrls: [], clientUrls: [] }],
-              removed: [],
-              configuration: { incoming: [id], outgoing: [], learners: [] },
-              changes: [],
-            },
-            leases: source.machine.leases(),
-            alarms: source.machine.condition.alarms,
-            auth: source.machine.auth,
-          });
+          loader.load(kept, { compactRevision, hasGaps: false, note: "" });
+          loader.finish(restOf(source.machine, clusterVersion)).seal(0);
           const machine = new StateMachine({ inlineBytesMax: 1 }, { view: store });
           const write = (fill: (batch: ReturnType<typeof store.batch>) => unknown): void => {
             const batch = store.batch();
@@ -127,6 +113,128 @@ describe("a state that is loaded from an etcd store", () => {
     );
   });
 });
+
+describe("a state that is loaded in rounds, while etcd writes and compacts", () => {
+  it("answers like its source, has the hash of one that is loaded at once, and keeps nothing that is compacted", () => {
+    fc.assert(
+      fc.property(
+        logs,
+        fc.array(
+          fc.record({ entries: fc.nat({ max: 12 }), done: fc.nat({ max: 60 }), isWhole: fc.boolean() }),
+        ),
+        fc.nat({ max: 12 }),
+        (log, rounds, later) => {
+          const entries = resolveSequences(resolveRevisions(log, 8), new NaiveState()).map(
+            (commands, at): CommittedEntry => ({
+              index: at + 1,
+              term: 1,
+              commands: commands.map((command) => withoutSequencesUpTo(Infinity, command)),
+            }),
+          );
+          const rest = entries.splice(entries.length - Math.min(later, entries.length));
+          const source = new StateFixture();
+          const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+          for (const round of [...rounds, { entries: Infinity, done: Infinity, isWhole: true }]) {
+            source.apply(entries.splice(0, round.entries));
+            // Each round has a loader of its own, as after a restart.
+            loadRound(new StateLoader(OPTIONS, { store }), source, round);
+          }
+          const state = new StateLoader(OPTIONS, { store }).finish(restOf(source.machine));
+          state.apply(rest);
+
+          source.apply(rest);
+          const other = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+          const atOnce = new StateLoader<number>(OPTIONS, { store: other });
+          loadRound(atOnce, source, { done: Infinity, isWhole: true });
+          const sealed = atOnce.finish(restOf(source.machine));
+          expect(state.hash()).toBe(sealed.hash());
+          state.adopt(sealed.seal(7));
+
+          const machine = new StateMachine(OPTIONS, { view: store });
+          expectAlike(machine, source.machine);
+          expect(machine.position.effectHash).toBe(7);
+          for (let isMore = true; isMore;) {
+            const batch = store.batch();
+            isMore = machine.compactStep(batch, 3);
+            batch.write({ sync: false });
+          }
+          expectAlike(machine, source.machine);
+          expect(machine.condition.storedBytes).toBe(countStoredBytes(store));
+          for (const column of ["meta", "history"] as const) {
+            const isOwn = (key: string): boolean => column === "meta" && key === "compaction";
+            const [found, expected] = [store, other].map((each) =>
+              keysOf(each, column).filter((key) => !isOwn(key)),
+            );
+            expect(found).toEqual(expected);
+          }
+        },
+      ),
+      { numRuns: RUNS },
+    );
+  });
+
+  it("has another hash if a value differs, also one that is superseded", () => {
+    const hashWith = (value: string): number => {
+      const source = new StateFixture();
+      const commands = [value, "last"].map((text): Command => ({
+        kind: "put",
+        request: putRequest(utf8("key"), utf8(text)),
+      }));
+      source.apply([{ index: 1, term: 1, commands }]);
+      const loader = new StateLoader<number>(OPTIONS, { store: new MemoryKeyValueStore(STATE_COLUMNS) });
+      loadRound(loader, source, { done: 0, isWhole: true });
+      return loader.finish(restOf(source.machine)).hash();
+    };
+    expect(hashWith("one")).not.toBe(hashWith("two"));
+  });
+});
+
+const OPTIONS = { clusterVersion: 5, inlineBytesMax: 1 };
+
+/** Loads what etcd still has behind the loader's revision. A whole round also forgets the keys whose rows etcd has lost, and compacts. */
+function loadRound(
+  loader: StateLoader<number>,
+  source: StateFixture,
+  { done, isWhole }: { readonly done: number; readonly isWhole: boolean },
+): void {
+  const { revision, compactRevision } = source.machine.position;
+  const kept = keptByEtcd([...readEvents(source.view, 0 as Revision)], compactRevision, done);
+  const changes = kept.filter(({ main }) => main > (loader.note ?? 0));
+  loader.load(changes, { compactRevision, hasGaps: true, note: revision });
+  if (!isWhole) return;
+  const rows = new Set(kept.map(({ main, kv }) => `${main} ${binaryString(kv.key)}`));
+  const versions = [...loader.versionsIn(EMPTY_BYTES, undefined)];
+  loader.forget(
+    versions.filter((kv) => !rows.has(`${kv.modRevision} ${binaryString(kv.key)}`)).map(({ key }) => key),
+  );
+  for (let isMore = true; isMore;) isMore = loader.compactStep(compactRevision, 3);
+}
+
+function keysOf(store: MemoryKeyValueStore<StateColumn>, column: StateColumn): string[] {
+  const keys: string[] = [];
+  using rows = store.scan(column, EMPTY_BYTES, undefined);
+  for (let row = rows.next(); row !== undefined; row = rows.next()) keys.push(binaryString(row.key));
+  return keys;
+}
+
+function restOf(machine: StateMachine, clusterVersion = OPTIONS.clusterVersion): LoadedPosition {
+  const id = 7n as MemberId;
+  return {
+    position: machine.position,
+    membership: {
+      founded: true,
+      clusterId: 1n,
+      clusterVersion,
+      members: [{ id, name: "m", peerUrls: [], clientUrls: [] }],
+      removed: [],
+      configuration: { incoming: [id], outgoing: [], learners: [] },
+      changes: [],
+    },
+    leases: machine.leases(),
+    alarms: machine.condition.alarms,
+    auth: machine.auth,
+  };
+}
 
 function positionText({ main, sub }: Event): string {
   return `${main}.${sub}`;

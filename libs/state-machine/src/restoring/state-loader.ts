@@ -1,14 +1,45 @@
 import type { AuthState } from "@quorate/auth";
-import { EMPTY_BYTES, invariant } from "@quorate/base";
+import { binaryString, copyOf, EMPTY_BYTES, invariant, textOf, utf8 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
-import { leaseOfLatest, LoadingSession, type Event, type Revision } from "@quorate/mvcc";
+import {
+  compactEvents,
+  forgetKey,
+  LARGE_VALUES_IN_EVENTS,
+  LoadingSession,
+  versionInLatest,
+  type KeyValue,
+  type LoadedChange,
+  type Revision,
+  type StoredVersion,
+} from "@quorate/mvcc";
 import { Alarms } from "../alarms";
 import { storeAuth } from "../auth-row";
+import type { StateBatch } from "../columns";
+import {
+  ALL_ATTACHMENTS,
+  ATTACHMENT_BYTES,
+  attachmentKey,
+  attachmentsOf,
+  encodeRecord,
+  idOfRecordKey,
+  LEASE_BYTES,
+  recordKey,
+} from "../lease-rows";
+import { storedLeaseKeys } from "../leases";
 import type { Membership } from "../membership/membership";
 import { storeMembership } from "../membership/membership-row";
-import { stateFormatAt, storeFormat, storePosition, valueLayoutOf } from "../meta-rows";
-import { attachmentKey, encodeRecord, recordKey } from "../lease-rows";
+import {
+  loadCompaction,
+  stateFormatAt,
+  storeCompaction,
+  storeFormat,
+  storePosition,
+  storeStoredBytes,
+  valueLayoutOf,
+} from "../meta-rows";
 import type { Alarm, AppliedPosition } from "../types";
+import { LoadedState } from "./loaded-state";
+import { hashOfVersion, LoadingHash, type LoadingSums } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
 /** What an etcd store holds besides its history. */
@@ -27,56 +58,158 @@ export interface LoadedPosition {
 }
 
 export interface StateLoaderOptions {
-  readonly compactRevision: Revision;
   /** The cluster version that the store begins with. It decides where values are stored. */
   readonly clusterVersion: number;
   /** See `StateMachineOptions`. */
   readonly inlineBytesMax?: number;
 }
 
-/** Changes in memory before they are written. A single transaction may be larger. */
-const LOADED_BYTES = 4 * 1024 * 1024;
-const BATCH_ROWS = 1000;
+export interface LoadOptions<Note> {
+  /** The highest that etcd has had so far. */
+  readonly compactRevision: Revision;
+  /** A compaction of etcd may have taken away changes of keys that are loaded already. */
+  readonly hasGaps: boolean;
+  readonly note: Note;
+}
+
+/** A row of `meta`, in JSON. The keys of the other rows that exist only during the loading begin alike. */
+const LOADING = utf8("loading");
+
+interface LoadingRow<Note> extends LoadingSums {
+  readonly storedBytes: number;
+  readonly note: Note | undefined;
+}
 
 /**
- * Fills an empty store with the contents of an etcd store, so that revisions, versions and leases stay the same:
+ * Fills a store with the contents of an etcd store, so that revisions, versions and leases stay the same:
  *
  * ```text
- *   load(change) …      finish(…)
+ *   load(…), forget(…), compactStep(…) …      finish(…)
  * ```
  *
- * The state is valid only after `finish` has returned and a later batch was synced. After an exception the store must be deleted.
+ * Each call before `finish` writes one batch, so another loader can go on with the store after a crash. `finish` reads no keys.
+ *
+ * @template Note How far the caller has come. It is stored in JSON, in the same batch as the changes.
  */
-export class StateLoader {
+export class StateLoader<Note> {
   readonly #store: RestoringStore;
   readonly #options: StateLoaderOptions;
-  #session: { readonly changes: LoadingSession; readonly write: () => void; bytes: number } | undefined;
-  #main = 0;
+  readonly #hash: LoadingHash;
+  #storedBytes: number;
+  #note: Note | undefined;
 
-  /** @param store Must be empty. */
+  /** @param store Must be empty, or have a note. */
   constructor(options: StateLoaderOptions, { store }: { readonly store: RestoringStore }) {
     this.#store = store;
     this.#options = options;
+    const text = store.get("meta", LOADING);
+    const row = text && (JSON.parse(textOf(text)) as LoadingRow<Note>);
+    this.#hash = new LoadingHash(row ?? { current: 0, ended: 0 });
+    this.#storedBytes = row?.storedBytes ?? 0;
+    this.#note = row?.note;
   }
 
-  /** Loads the next change of etcd's history, by revision. */
-  load(change: Pick<Event, "kind" | "main" | "sub" | "kv">): void {
-    const { main, kv } = change;
-    invariant(main >= this.#main, "changes are loaded in order", { main, before: this.#main });
-    if (main > this.#main && (this.#session?.bytes ?? 0) >= LOADED_BYTES) this.#flush();
-    this.#main = main;
-    const session = (this.#session ??= this.#begin());
-    session.changes.load(change);
-    session.bytes += kv.key.length + kv.value.length;
+  /** `undefined`: nothing was loaded, or the loading was finished. */
+  get note(): Note | undefined {
+    return this.#note;
   }
 
-  finish({ position, membership, leases, alarms, auth }: LoadedPosition): void {
-    this.#flush();
+  /** The sum of `hashOfVersion` over the current versions, modulo 2^32. */
+  get currentSum(): number {
+    return this.#hash.current;
+  }
+
+  /** Loads the next changes of etcd's history: whole revisions, in order. */
+  load(given: readonly LoadedChange[], { compactRevision, hasGaps, note }: LoadOptions<Note>): void {
+    const changes = hasGaps ? this.#closeGaps(given) : given;
+    const batch = this.#store.batch();
+    const { clusterVersion, inlineBytesMax } = this.#options;
+    const layout = valueLayoutOf(stateFormatAt(clusterVersion), inlineBytesMax);
+    const session = new LoadingSession({ compactRevision, layout }, { view: this.#store, batch });
+    session.prefetch(changes.map(({ kv }) => kv.key));
+    for (const change of changes) {
+      const { kind, main, kv } = change;
+      const ended = session.load(change);
+      const begun = kind === "put" ? kv : undefined;
+      this.#hash.changed(main, ended && hashOfVersion(ended), begun && hashOfVersion(begun));
+      this.#move(batch, kv.key, ended?.lease ?? NO_LEASE, begun?.lease ?? NO_LEASE);
+    }
+    this.#storedBytes += session.flush();
+    this.#hash.flush(batch);
+    this.#note = note;
+    this.#write(batch);
+  }
+
+  /** Removes keys that etcd has deleted, if a compaction took the deletes away before they were loaded. Each key must be named once. */
+  forget(keys: readonly Uint8Array[]): void {
+    if (keys.length === 0) return;
+    const batch = this.#store.batch();
+    const compaction = loadCompaction(this.#store);
+    for (const key of keys) {
+      const gone = forgetKey({ view: this.#store, batch }, key, compaction);
+      if (gone === undefined) continue;
+      this.#storedBytes -= gone.freedBytes;
+      this.#hash.forgotten(hashOfVersion(gone.kv));
+      this.#move(batch, key, gone.kv.lease, NO_LEASE);
+    }
+    this.#write(batch);
+  }
+
+  /**
+   * Deletes some of the versions that etcd has compacted.
+   *
+   * @param compactRevision All changes up to it must be loaded.
+   * @returns True if more steps are needed.
+   */
+  compactStep(compactRevision: Revision, budget: number): boolean {
+    const before = loadCompaction(this.#store);
+    if (before.done >= compactRevision) return false;
+    const batch = this.#store.batch();
+    const { inlineBytesMax = LARGE_VALUES_IN_EVENTS.inlineBytesMax } = this.#options;
+    const limits = { budget, inlineBytesMax };
+    const { progress, freedBytes } = compactEvents(this.#store, batch, before, compactRevision, limits);
+    this.#storedBytes -= freedBytes;
+    storeCompaction(batch, progress);
+    if (progress.done > before.done) LoadingHash.compact(this.#store, batch, progress.done);
+    this.#write(batch);
+    return progress.done < compactRevision;
+  }
+
+  /** Stores a note, and makes everything before it durable. */
+  sync(note: Note): void {
+    this.#note = note;
+    this.#write(this.#store.batch(), true);
+  }
+
+  /** The current versions of `keys`, in their order. Large values are not read. */
+  versionsOf(keys: readonly Uint8Array[]): (StoredVersion | undefined)[] {
+    return this.#store
+      .getMany("latest", keys)
+      .map((row, at) => row && versionInLatest(keys[at]!, copyOf(row)));
+  }
+
+  /** The current versions from the key `from` to before `to`. Large values are not read. */
+  *versionsIn(from: Uint8Array, to: Uint8Array | undefined): Generator<StoredVersion> {
+    using rows = this.#store.scan("latest", from, to);
+    for (let row = rows.next(); row !== undefined; row = rows.next())
+      yield versionInLatest(copyOf(row.key), copyOf(row.value));
+  }
+
+  /** The keys whose current version has this lease. */
+  leaseKeys(id: LeaseId): readonly Uint8Array[] {
+    return storedLeaseKeys(this.#store, id);
+  }
+
+  /** Ends the loading. After a crash before the state is sealed, the store must be deleted. */
+  finish({ position, membership, leases, alarms, auth }: LoadedPosition): LoadedState {
     const { clusterVersion } = membership;
     invariant(clusterVersion === this.#options.clusterVersion, "a state is loaded for one cluster version");
     const batch = this.#store.batch();
+    batch.del("meta", LOADING);
     for (const lease of leases)
       batch.put("lease", recordKey(lease.id), encodeRecord({ ...lease, sequence: position.index }));
+    this.#detachFromMissing(batch, new Set(leases.map(({ id }) => id)));
+    storeStoredBytes(batch, this.#storedBytes + leases.length * LEASE_BYTES);
     storeFormat(batch, stateFormatAt(clusterVersion));
     storePosition(batch, position);
     storeMembership(batch, membership);
@@ -85,38 +218,62 @@ export class StateLoader {
     for (const alarm of alarms) active.change({ action: "activate", ...alarm });
     active.flush(batch);
     batch.write({ sync: false });
-    this.#attachKeys(new Set(leases.map(({ id }) => id)));
+    this.#note = undefined;
+    const { inlineBytesMax } = this.#options;
+    return new LoadedState(
+      { inlineBytesMax, loadingRows: LOADING },
+      { store: this.#store, hash: this.#hash },
+    );
   }
 
-  /** As in etcd, a key stays for ever if its lease is missing. */
-  #attachKeys(leases: ReadonlySet<LeaseId>): void {
-    let batch = this.#store.batch();
-    let rowsInBatch = 0;
-    using rows = this.#store.scan("latest", EMPTY_BYTES, undefined);
-    for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      const lease = leaseOfLatest(row.value);
-      if (lease === NO_LEASE || !leases.has(lease)) continue;
-      batch.put("lease", attachmentKey(lease, row.key), EMPTY_BYTES);
-      rowsInBatch += 1;
-      if (rowsInBatch < BATCH_ROWS) continue;
-      batch.write({ sync: false });
-      batch = this.#store.batch();
-      rowsInBatch = 0;
+  /**
+   * A put that doesn't follow the known version of its key shows that this version has ended in a gap. It must not stay readable until
+   * the put, so it goes, as it did in etcd.
+   *
+   * @returns The changes without those before a gap of their key.
+   */
+  #closeGaps(changes: readonly LoadedChange[]): readonly LoadedChange[] {
+    const stored = this.versionsOf(changes.map(({ kv }) => kv.key));
+    const known = new Map<string, Pick<KeyValue, "createRevision" | "version"> | undefined>();
+    const gaps = new Map<string, number>();
+    for (const [at, { kind, kv }] of changes.entries()) {
+      const name = binaryString(kv.key);
+      const before = known.has(name) ? known.get(name) : stored[at];
+      known.set(name, kind === "put" ? kv : undefined);
+      if (kind === "delete" || before === undefined) continue;
+      if (kv.createRevision !== before.createRevision || kv.version !== before.version + 1)
+        gaps.set(name, at);
     }
-    batch.write({ sync: false });
+    this.forget([...gaps.values()].map((at) => changes[at]!.kv.key));
+    return changes.filter(({ kv }, at) => at >= (gaps.get(binaryString(kv.key)) ?? 0));
   }
 
-  #begin() {
-    const batch = this.#store.batch();
-    const { compactRevision, clusterVersion, inlineBytesMax } = this.#options;
-    const layout = valueLayoutOf(stateFormatAt(clusterVersion), inlineBytesMax);
-    const changes = new LoadingSession({ compactRevision, layout }, { view: this.#store, batch });
-    return { changes, write: () => batch.write({ sync: false }), bytes: 0 };
+  #move(batch: StateBatch, key: Uint8Array, from: LeaseId, to: LeaseId): void {
+    if (from === to) return;
+    if (from !== NO_LEASE) batch.del("lease", attachmentKey(from, key));
+    if (to !== NO_LEASE) batch.put("lease", attachmentKey(to, key), EMPTY_BYTES);
+    const attachments = Number(to !== NO_LEASE) - Number(from !== NO_LEASE);
+    this.#storedBytes += attachments * (ATTACHMENT_BYTES + key.length);
   }
 
-  #flush(): void {
-    this.#session?.changes.flush();
-    this.#session?.write();
-    this.#session = undefined;
+  /** As in etcd, a key stays for ever if its lease is missing. Of a lease that exists, few rows are read. */
+  #detachFromMissing(batch: StateBatch, leases: ReadonlySet<LeaseId>): void {
+    using rows = this.#store.scan("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to, { keysOnly: true });
+    for (let row = rows.next(); row !== undefined; row = rows.next()) {
+      const id = idOfRecordKey(row.key);
+      if (leases.has(id)) {
+        rows.seek(attachmentsOf(id).to);
+        continue;
+      }
+      batch.del("lease", row.key);
+      this.#storedBytes -= row.key.length;
+    }
+  }
+
+  #write(batch: ReturnType<RestoringStore["batch"]>, sync = false): void {
+    const { current, ended } = this.#hash;
+    const row: LoadingRow<Note> = { current, ended, storedBytes: this.#storedBytes, note: this.#note };
+    batch.put("meta", LOADING, utf8(JSON.stringify(row)));
+    batch.write({ sync });
   }
 }

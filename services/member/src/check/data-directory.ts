@@ -17,19 +17,8 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const { dir, quotaBytes } = data;
   const fileSystem = fileSystemOf(dir);
   const { path, kind, freeBytes } = fileSystem;
-  try {
-    accessSync(path, constants.W_OK | constants.X_OK);
-  } catch (error) {
-    const remedy = hasErrorCode(error, ["EROFS"])
-      ? "Mount the disk for writing"
-      : "Give the directory to the user that runs this process";
-    return [
-      failure(SUBJECT, {
-        text: `${dir} can't be written (${path === dir ? "" : `${path}: `}${systemReason(error)})`,
-        remedy: `${remedy}, or use another one.`,
-      }),
-    ];
-  }
+  const unwritable = checkWritable(dir);
+  if (unwritable.length > 0) return unwritable;
   if (!statSync(path).isDirectory())
     return [failure(SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." })];
   const advice = fileSystemAdvice(kind);
@@ -44,6 +33,25 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
       ? ok("free space", `${mebibytes(freeBytes)}, above the quota`)
       : warning("free space", space),
   ];
+}
+
+/** @returns Only a failure. */
+export function checkWritable(dir: string): Finding[] {
+  const { path } = fileSystemOf(dir);
+  try {
+    accessSync(path, constants.W_OK | constants.X_OK);
+  } catch (error) {
+    const remedy = hasErrorCode(error, ["EROFS"])
+      ? "Mount the disk for writing"
+      : "Give the directory to the user that runs this process";
+    return [
+      failure(SUBJECT, {
+        text: `${dir} can't be written (${path === dir ? "" : `${path}: `}${systemReason(error)})`,
+        remedy: `${remedy}, or use another one.`,
+      }),
+    ];
+  }
+  return [];
 }
 
 /** @returns `undefined` if the next start goes on with the data of the last one. */

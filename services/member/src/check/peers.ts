@@ -27,14 +27,9 @@ const ABSENT = new Set([
  * other.
  */
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
-  let greetings: Greetings;
-  try {
-    if (reasonForRelay(options, urls) === undefined) reasonInFiles(options);
-    greetings = new Greetings(options, urls);
-  } catch (error) {
-    if (error instanceof TlsFilesError) return [filesFinding(error)];
-    throw error;
-  }
+  const ofFiles = checkPeerFiles({ urls, options });
+  if (ofFiles.length > 0) return ofFiles;
+  const greetings = new Greetings(options, urls);
   const found = await Promise.all(urls.map((url) => greetings.of(url, ANSWER_MS)));
   const problems = found.map((greeting) => ("server" in greeting ? undefined : greeting));
   const isAbsent = (problem: NodeJS.ErrnoException | undefined): boolean => ABSENT.has(problem?.code ?? "");
@@ -55,4 +50,16 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
       remedy: "Compare the peer URLs, certificates and CAs of both members.",
     });
   });
+}
+
+/** Reads the files for connections to the other members. @returns Only failures. */
+export function checkPeerFiles({ urls, options }: PlannedPeers): Finding[] {
+  try {
+    if (reasonForRelay(options, urls) === undefined) reasonInFiles(options);
+    void new Greetings(options, urls);
+    return [];
+  } catch (error) {
+    if (error instanceof TlsFilesError) return [filesFinding(error)];
+    throw error;
+  }
 }

@@ -17,15 +17,12 @@ import { checkSyncLatency } from "./sync-latency";
  * @param syncMs Time for measuring the sync latency; 0: no measurement.
  */
 export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Finding[]> {
-  const { data, startsBroker } = plan;
+  const { data } = plan;
   const directory = data === undefined ? [] : checkDataDirectory(data);
   const isUsable = directory.every(({ state }) => state !== "error");
   const members = await runningMembers(plan);
   const findings = [
-    checkNode(),
-    ...(data === undefined ? [] : engineFindings()),
-    ...(startsBroker ? [checkBrokerProgram()] : []),
-    checkOpenFiles(),
+    ...checkPrograms(plan),
     ...directory,
     ...(data === undefined || !isUsable || syncMs === 0 ? [] : [checkSyncLatency(data.dir, syncMs)]),
     ...(await checkAddresses(plan.listens, data?.dir)),
@@ -38,6 +35,16 @@ export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Findin
   ];
   // Several checks read the same files.
   return [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()];
+}
+
+/** Checks that the programs of the process can run on this machine. */
+export function checkPrograms({ data, startsBroker }: CheckPlan): Finding[] {
+  return [
+    checkNode(),
+    ...(data === undefined ? [] : engineFindings()),
+    ...(startsBroker ? [checkBrokerProgram()] : []),
+    checkOpenFiles(),
+  ];
 }
 
 /** On the wrong processor, loading the engine may end this process. */

@@ -108,6 +108,7 @@ export class MemberIdentification implements AsyncDisposable {
       { cluster, clusterId: folder.clusterId, peerUrls, hasYielded },
       { greetings: new Greetings(this.options, peerUrls), clock: systemClock },
     );
+    let identity = given;
     const takeover = new Takeover(
       { name, cluster, folder, dataDir, nodeDir, electionTimeoutMs, isAlone },
       {
@@ -118,11 +119,14 @@ export class MemberIdentification implements AsyncDisposable {
           const transport = this.#untilStarted.use(await this.#connect(`quorate member ${name} takeover`));
           return { transport, subjects: this.#subjects, cluster: clusterViewOf(this.#cluster, transport) };
         },
+        connectAsNode: async () => ({
+          transport: await this.#connect(`quorate member ${name} handover`, "node"),
+          subjects: this.#subjects,
+        }),
+        begun: (hasRun) => writeMember(dataDir, (identity = { ...given, hasRun })),
       },
     );
-    // The source has its data from now on, and must never begin without them.
-    const identity = { ...given, hasRun: (await takeover.run()) === "source" };
-    await writeMember(dataDir, identity);
+    await takeover.run();
     return identity;
   }
 
@@ -181,11 +185,11 @@ export class MemberIdentification implements AsyncDisposable {
   }
 
   /** Connects to the broker for the steps before the services start: requests to the cluster, and messages between founders. */
-  #connect(name: string): Promise<Transport> {
+  #connect(name: string, role: "client" | "node" = "client"): Promise<Transport> {
     const { natsUrl, brokerCredentials } = this.settings;
     const { login, ...access } = brokerAccess({ ...this.options, natsUrl, brokerCredentials });
     const { inboxPrefix, acceptsReply } = brokerUserOptions(this.#cluster, {
-      roles: ["client"],
+      roles: [role],
       user: login,
     });
     return connectWithRetry(

@@ -99,10 +99,15 @@ function isFlag(name: string): boolean {
  * Reads the options of a member. They come either from a configuration file, or from flags, `QUORATE_*` variables and `ETCD_*`
  * variables, in this order of precedence.
  *
+ * @param counts Leaves out flags, so that a check can go on behind those that are refused.
  * @throws {ConfigurationError} Options are invalid.
  * @throws {InformationRequest} `--help` or `--version` was given.
  */
-export function parseMemberOptions(argv: readonly string[], environment: Environment): ParsedMemberOptions {
+export function parseMemberOptions(
+  argv: readonly string[],
+  environment: Environment,
+  counts: (flag: GivenFlag) => boolean = () => true,
+): ParsedMemberOptions {
   const { env, warnings: unused } = withoutClientVariables(argv, environment);
   const line = flagsOfArguments(argv, SWITCHES);
   const [stray] = line.rest.filter((word) => !word.startsWith("-"));
@@ -128,7 +133,7 @@ export function parseMemberOptions(argv: readonly string[], environment: Environ
     pushAll(warnings, unused);
     if (variables.unknown.length > 0)
       warnings.push(`no flag belongs to ${variables.unknown.join(", ")}, so these variables have no effect`);
-    return finish([...weaker, ...ofLine], line.rest, env, warnings);
+    return finish([...weaker, ...ofLine].filter(counts), line.rest, env, warnings);
   }
   const { given, unknown } = flagsOfFile(file, isFlag);
   if (unknown.length > 0)
@@ -138,7 +143,7 @@ export function parseMemberOptions(argv: readonly string[], environment: Environ
     warnings.push(
       `only the configuration file ${file} counts, so these have no effect: ${overridden.join(", ")}`,
     );
-  return finish(given, line.rest, {}, warnings);
+  return finish(given.filter(counts), line.rest, {}, warnings);
 }
 
 function finish(

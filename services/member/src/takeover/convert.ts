@@ -1,58 +1,285 @@
-import { crc32, hexId, utf8 } from "@quorate/base";
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start */
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setImmediate as yieldToOthers } from "node:timers/promises";
+import { crc32, hexId, messageOf, pause, utf8 } from "@quorate/base";
+import type { Logger } from "@quorate/service";
+import type {
+  AppliedPosition,
+  CommittedEntry,
+  LoadedPosition,
+  LoadedState,
+  Membership,
+} from "@quorate/state-machine";
+import { syncDirectory } from "@quorate/storage";
 import { drawTokenKey } from "@quorate/tokens";
-import { loadState, type LoadStateRequest } from "@quorate/restore";
+import { tryLock } from "../folder/file-lock";
 import type { EtcdFolder } from "./etcd-folder";
 import type { EtcdMember } from "./etcd-members";
-import { loggedCommands, type LoggedCommandsOptions } from "./logged-commands";
+import type { Handover, Offer } from "./handover";
+import { CLUSTER_VERSION, type CopyProgress, type Pace } from "./history-copy";
+import { loggedCommand, type EntryWithRequest, type LoggedCommandsOptions } from "./logged-commands";
+import { openCopy, type OpenCopy } from "./open-copy";
+import {
+  HALF_MADE,
+  judgePrepared,
+  preparedDirectory,
+  preparedLock,
+  RECORD_FILE,
+  writePrepared,
+} from "./prepared-record";
 
-type Loaded = ReturnType<LoadStateRequest["rest"]>;
-type Membership = Loaded["membership"];
+export interface ConversionOptions extends LoggedCommandsOptions {
+  readonly folder: EtcdFolder;
+  /** Quorate's directory inside the folder of etcd. */
+  readonly dataDir: string;
+  /** The raft-node's directory in it. */
+  readonly nodeDir: string;
+}
+
+/** A state in the raft-node's directory. It is on disk, and has no log yet. */
+export interface ConvertedState extends Pick<Offer, "hash" | "rows"> {
+  readonly position: AppliedPosition;
+  readonly membership: Membership;
+}
+
+const ENTRIES_PER_BATCH = 200;
+/** `quorate takeover prepare` ends within a step when it sees that a member has started. */
+const LOCK_MS = 10_000;
+const LOCK_PAUSE_MS = 10;
+const REPORT_MS = 5000;
 
 /**
- * No earlier build can take over users of etcd, so the cluster can begin with this version. It must not rise: each member of etcd is
- * converted alone, maybe by another build.
+ * Makes a member's state from the data of its stopped etcd. It begins at once with the database, whose entries are all committed, and
+ * goes on from prepared data if it can. The rest of the log follows when it is known whose log counts.
  */
-const CLUSTER_VERSION = 4;
+export class Conversion implements AsyncDisposable {
+  /** The folder of etcd. */
+  readonly #given: string;
+  readonly #copied: Promise<void>;
+  #open: OpenCopy | undefined;
+  #lock: Disposable | undefined;
+  #isPrepared = false;
+  #isEnded = false;
+  #isDone = false;
+  #reportAt = performance.now() + REPORT_MS;
 
-/**
- * Writes the state of an etcd member to `directory`: the contents of its database, and the effects of all later entries of its log.
- * Entries that etcd had not committed yet count, too, as a new leader would commit them.
- *
- * @returns The position of the state.
- */
-export async function convertState(
-  folder: EtcdFolder,
-  directory: string,
-  options: LoggedCommandsOptions,
-): ReturnType<typeof loadState> {
-  const { file, store } = folder.openStore();
-  using _file = file;
-  const { last, behindDatabase } = folder;
-  const { consistentIndex, compactRevision } = store;
-  return await loadState({
-    directory,
-    compactRevision,
-    clusterVersion: CLUSTER_VERSION,
-    changes: store.changes(),
-    rest: () => ({
-      position: {
-        index: consistentIndex,
-        term: store.term ?? last.term,
-        revision: store.revision,
-        compactRevision,
-        effectHash: seedOf(folder),
-      } as Loaded["position"],
-      membership: membershipOf(folder),
-      leases: store.leases.map(({ id, ttlSeconds, remainingSeconds }) => ({
-        id: id as Loaded["leases"][number]["id"],
-        ttlSeconds: Number(ttlSeconds),
-        remainingSeconds: Number(remainingSeconds),
-      })),
-      alarms: store.alarms,
-      auth: store.auth(drawTokenKey()),
-    }),
-    entries: (leases) => loggedCommands(folder.log, behindDatabase, leases, options),
-  });
+  constructor(
+    private readonly options: ConversionOptions,
+    private readonly dependencies: { readonly logger: Logger },
+  ) {
+    this.#given = dirname(options.dataDir);
+    // An earlier start may have ended in the middle. Nothing has used its files.
+    this.#removeParts();
+    this.#copied = this.#copy();
+    this.#copied.catch(() => undefined); // whoever needs the copy gets the error
+  }
+
+  /** Resolves with the last entry whose effects are copied. */
+  async copied(): Promise<number> {
+    await this.#copied;
+    return this.options.folder.withStore(({ consistentIndex }) => consistentIndex);
+  }
+
+  /** Applies all later entries of the log. Those that etcd had not committed yet count, too, as a new leader would commit them. */
+  async asSource(): Promise<ConvertedState> {
+    const { folder } = this.options;
+    const converted = await this.#finish(
+      () => folder.log.changes(folder.behindDatabase),
+      (state) => state.seal(seedOf(folder)),
+    );
+    return converted!;
+  }
+
+  /** Applies the source's entries. @returns `undefined` if the result differs from the source's. */
+  asCopyOf({ entries, hash, rows }: Handover): Promise<ConvertedState | undefined> {
+    return this.#finish(
+      () => entries,
+      (state, own) => {
+        if (own !== hash) return undefined;
+        state.adopt(rows);
+        return rows;
+      },
+    );
+  }
+
+  /** The member begins without data. Prepared data are of no use any more. */
+  async discard(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.#removeParts();
+    this.#removePrepared();
+  }
+
+  /** Prepared data stay for the next start, unless they were used. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    await this.#copied.catch(() => undefined);
+    await this.#close().catch(() => undefined);
+    this.#lock?.[Symbol.dispose]();
+    if (this.#isDone) return;
+    // etcd needs the room if the operator goes back. An empty state keeps a raft-node from founding a cluster here.
+    this.#removeParts();
+    mkdirSync(join(this.options.nodeDir, "state"));
+  }
+
+  async #copy(): Promise<void> {
+    const { logger } = this.dependencies;
+    const { folder } = this.options;
+    if (!existsSync(preparedDirectory(this.#given))) {
+      logger.info("converting all data of etcd, because none were prepared");
+      return this.#catchUp(this.options.nodeDir, undefined);
+    }
+    if (!(await this.#takeLock())) return this.#copyAnew("another process holds them");
+    const verdict = judgePrepared(this.#given, folder);
+    if (verdict.kind !== "usable")
+      return this.#copyAnew(verdict.kind === "unusable" ? verdict.why : HALF_MADE);
+    const { bookmark, progress } = verdict.record;
+    logger.info("going on from the prepared data", { revision: progress.revision });
+    try {
+      this.#isPrepared = true;
+      writePrepared(this.#given, { bookmark, progress, isClosed: false });
+      await this.#catchUp(preparedDirectory(this.#given), progress);
+    } catch (error) {
+      if (this.#isEnded) throw error;
+      await this.#copyAnew(messageOf(error));
+    }
+  }
+
+  async #copyAnew(why: string): Promise<void> {
+    this.dependencies.logger.warn(`the prepared data are not used: ${why}. Converting all data of etcd anew`);
+    await this.#close().catch(() => undefined);
+    this.#isPrepared = false;
+    if (this.#lock !== undefined) this.#removePrepared();
+    await this.#catchUp(this.options.nodeDir, undefined);
+  }
+
+  async #catchUp(directory: string, expected: CopyProgress | undefined): Promise<void> {
+    const { log, databasePath } = this.options.folder;
+    this.#open = await openCopy({ directory, databasePath, expected, pace: (done) => this.#pace(done) });
+    await this.#open.copy.catchUp(() => Promise.resolve(log));
+  }
+
+  async #pace({ what, share }: Parameters<Pace>[0]): Promise<void> {
+    if (performance.now() >= this.#reportAt) {
+      this.#reportAt = performance.now() + REPORT_MS;
+      this.dependencies.logger.info("converting the data of etcd", {
+        what,
+        percent: Math.floor(100 * share),
+      });
+    }
+    await yieldToOthers();
+    if (this.#isEnded) throw new Error("the conversion is needed no more");
+  }
+
+  async #takeLock(): Promise<boolean> {
+    for (const end = performance.now() + LOCK_MS; performance.now() < end; await pause(LOCK_PAUSE_MS)) {
+      // A user who may not open the file can't use the data either.
+      const lock = await tryLock(preparedLock(this.#given), "exclusive").catch(() => null);
+      if (lock === null) return false;
+      this.#lock = lock;
+      if (lock !== undefined) return true;
+    }
+    return false;
+  }
+
+  /** @param end Makes the state durable, and returns its shared rows; `undefined` if it is of no use. */
+  async #finish(
+    entries: () => Iterable<EntryWithRequest>,
+    end: (state: LoadedState, hash: number) => Offer["rows"] | undefined,
+  ): Promise<ConvertedState | undefined> {
+    await this.#copied;
+    try {
+      const { copy, directory } = this.#open!;
+      // From here on the copy has entries that etcd may never commit.
+      if (this.#isPrepared) rmSync(join(directory, RECORD_FILE));
+      const state = copy.loader.finish(positionOf(this.options.folder));
+      await this.#apply(state, entries());
+      const hash = state.hash();
+      const rows = end(state, hash);
+      if (rows === undefined) return undefined;
+      const { position, membership } = state;
+      await this.#close();
+      this.#moveHere(directory);
+      return { position, membership, hash, rows };
+    } catch (error) {
+      if (!this.#isPrepared) throw error;
+      await this.#copyAnew(messageOf(error));
+      return this.#finish(entries, end);
+    }
+  }
+
+  async #apply(state: LoadedState, entries: Iterable<EntryWithRequest>): Promise<void> {
+    let waiting: CommittedEntry[] = [];
+    const apply = (): void => {
+      if (waiting.length > 0) state.apply(waiting);
+      waiting = [];
+    };
+    const leases = (): ReturnType<LoadedState["leases"]> => {
+      apply();
+      return state.leases();
+    };
+    for (const entry of entries) {
+      const committed = loggedCommand(entry, leases, this.options);
+      waiting.push(committed);
+      if (waiting.length < ENTRIES_PER_BATCH) continue;
+      apply();
+      await yieldToOthers();
+    }
+    apply();
+  }
+
+  #moveHere(directory: string): void {
+    const { nodeDir } = this.options;
+    if (directory !== nodeDir) {
+      renameSync(join(directory, "state"), join(nodeDir, "state"));
+      for (const changed of [directory, nodeDir]) syncDirectory(changed);
+      this.#removePrepared();
+    }
+    this.#isDone = true;
+  }
+
+  async #close(): Promise<void> {
+    const open = this.#open;
+    this.#open = undefined;
+    await open?.[Symbol.asyncDispose]();
+  }
+
+  /** The log goes first: no member starts from a state alone. */
+  #removeParts(): void {
+    for (const part of ["raft", "anchor", "state"])
+      rmSync(join(this.options.nodeDir, part), { recursive: true, force: true });
+  }
+
+  #removePrepared(): void {
+    try {
+      for (const path of [preparedDirectory(this.#given), preparedLock(this.#given)])
+        rmSync(path, { recursive: true, force: true });
+    } catch (error) {
+      this.dependencies.logger.warn("cannot delete the prepared data, which are needed no more", { error });
+    }
+  }
+}
+
+/** What etcd's database holds besides the history. All of it is small, and so never prepared. */
+function positionOf(folder: EtcdFolder): LoadedPosition {
+  return folder.withStore((store) => ({
+    position: {
+      index: store.consistentIndex,
+      term: store.term ?? folder.last.term,
+      revision: store.revision,
+      compactRevision: store.compactRevision,
+      effectHash: 0,
+    } as AppliedPosition,
+    membership: membershipOf(folder),
+    leases: store.leases.map(({ id, ttlSeconds, remainingSeconds }) => ({
+      id: id as LoadedPosition["leases"][number]["id"],
+      ttlSeconds: Number(ttlSeconds),
+      remainingSeconds: Number(remainingSeconds),
+    })),
+    alarms: store.alarms,
+    auth: store.auth(drawTokenKey()),
+  }));
 }
 
 /**

@@ -4,17 +4,17 @@ import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import {
   DamagedLogError,
-  DatabaseReader,
   decodeSnapshotFile,
   EtcdLog,
   isLogFileName,
   type EtcdEntryId,
   type EtcdSnapshotFile,
   type LoggedEntry,
-  InputFile,
+  type LogBookmark,
+  readLogFile,
 } from "@quorate/etcd-data";
 import { EtcdMembers } from "./etcd-members";
-import { EtcdStore } from "./etcd-store";
+import { EtcdDatabase, type EtcdStore } from "./etcd-store";
 
 const SNAPSHOT_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/;
 
@@ -47,21 +47,38 @@ export class EtcdFolder {
   readonly voters: readonly (readonly bigint[])[];
   /** The entries whose effects the database lacks. */
   readonly behindDatabase: readonly LoggedEntry[];
-  readonly #databasePath: string;
+  readonly databasePath: string;
+  /** The index of the newest snapshot file; 0 if there is none. */
+  readonly snapshotIndex: number;
 
-  /** @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data. */
-  constructor(places: EtcdPlaces) {
-    this.log = new EtcdLog(
-      namesIn(places.log)
-        .filter(isLogFileName)
-        .map((name) => ({ name, read: () => readFileSync(join(places.log, name)) })),
-    );
+  /**
+   * Reads the log from `bookmark` on if it is in this log, and else all of it.
+   *
+   * @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data.
+   */
+  static read(places: EtcdPlaces, bookmark: LogBookmark | undefined): EtcdFolder {
+    try {
+      return new EtcdFolder(places, bookmark);
+    } catch (error) {
+      if (bookmark === undefined || !(error instanceof DamagedLogError)) throw error;
+      return new EtcdFolder(places);
+    }
+  }
+
+  /** @throws {DamagedLogError | DamagedDatabaseError} etcd itself would not start with these data, or the bookmark is of no use. */
+  constructor(
+    readonly places: EtcdPlaces,
+    readonly bookmark?: LogBookmark,
+  ) {
+    this.log = logOf(places, logNames(places), bookmark);
     const snapshot = newestSnapshot(places.snapshots, this.log);
-    this.#databasePath = databaseOf(places.snapshots, snapshot?.at.index ?? 0);
-    const entries = this.log.after(snapshot?.at.index ?? 0);
+    this.snapshotIndex = snapshot?.at.index ?? 0;
+    this.databasePath = databaseOf(places.snapshots, this.snapshotIndex);
+    const entries = this.log.outline(this.snapshotIndex);
 
-    const lastLogged = entries.at(-1) ?? snapshot?.at ?? { term: 0, index: 0 };
-    const { consistentIndex, term } = withStore(this.#databasePath, (store) => ({
+    const { last = { term: 0, index: 0 } } = this.log;
+    const lastLogged = last.index > this.snapshotIndex ? last : (snapshot?.at ?? last);
+    const { consistentIndex, term } = withStore(this.databasePath, (store) => ({
       consistentIndex: store.consistentIndex,
       term: store.term ?? lastLogged.term,
     }));
@@ -74,7 +91,7 @@ export class EtcdFolder {
     this.members = new EtcdMembers();
     if (snapshot !== undefined) this.members.loadSnapshot(snapshot);
     const isInDatabase = snapshot !== undefined && this.members.all.length === 0;
-    if (isInDatabase) withStore(this.#databasePath, (_, reader) => this.members.loadDatabase(reader));
+    if (isInDatabase) withStore(this.databasePath, ({ reader }) => this.members.loadDatabase(reader));
     const loaded = isInDatabase ? Math.max(consistentIndex, snapshot.at.index) : 0;
     let voters = [this.members.voters];
     for (const entry of entries) {
@@ -94,13 +111,33 @@ export class EtcdFolder {
 
   /** Calls `use` with the contents of the database. */
   withStore<T>(use: (store: EtcdStore) => T): T {
-    return withStore(this.#databasePath, use);
+    return withStore(this.databasePath, use);
   }
 
-  /** Opens the database for a longer use. The caller must close `file`. */
-  openStore(): { readonly file: Disposable; readonly store: EtcdStore } {
-    const file = new InputFile(this.#databasePath);
-    return { file, store: new EtcdStore(new DatabaseReader({ readAt: file.readAt })) };
+  /** Whether the log goes on from `bookmark`. */
+  hasBookmark(bookmark: LogBookmark): boolean {
+    if (JSON.stringify(bookmark) === JSON.stringify(this.bookmark)) return true;
+    try {
+      return logOf(this.places, logNames(this.places), bookmark).memberId === this.memberId;
+    } catch (error) {
+      if (error instanceof DamagedLogError) return false;
+      throw error;
+    }
+  }
+
+  /** Whether etcd has deleted the file of its log in which `bookmark` is. */
+  hasPurged(bookmark: LogBookmark): boolean {
+    return logNames(this.places).every((name) => name.slice(0, 16) > bookmark.file.slice(0, 16));
+  }
+
+  /** Returns a log with all entries behind `index`, if at most `filesMax` files must be read for it. */
+  logAfter(index: number, filesMax: number): EtcdLog | undefined {
+    if (this.log.covers(index, this.last.index)) return this.log;
+    const names = logNames(this.places);
+    const first = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
+    if (first < 0 || names.length - first > filesMax) return undefined;
+    const log = logOf(this.places, names.slice(first));
+    return log.covers(index, this.last.index) ? log : undefined;
   }
 
   toString(): string {
@@ -109,10 +146,10 @@ export class EtcdFolder {
 }
 
 /** Reads only the last file with entries, because this happens at every start. */
-export function lastLogFile({ log }: Pick<EtcdPlaces, "log">): EtcdLog | undefined {
-  for (const name of namesIn(log).filter(isLogFileName).sort().reverse()) {
+export function lastLogFile(places: Pick<EtcdPlaces, "log">): EtcdLog | undefined {
+  for (const name of logNames(places).reverse()) {
     try {
-      const file = new EtcdLog([{ name, read: () => readFileSync(join(log, name)) }]);
+      const file = logOf(places, [name]);
       if (file.last !== undefined) return file;
     } catch (error) {
       // etcd can't run with a damaged log, and Quorate doesn't need it any more.
@@ -121,6 +158,19 @@ export function lastLogFile({ log }: Pick<EtcdPlaces, "log">): EtcdLog | undefin
     }
   }
   return undefined;
+}
+
+/** In order. */
+function logNames({ log }: Pick<EtcdPlaces, "log">): string[] {
+  return namesIn(log).filter(isLogFileName).sort();
+}
+
+function logOf({ log }: Pick<EtcdPlaces, "log">, names: readonly string[], from?: LogBookmark): EtcdLog {
+  const files = names.map((name) => ({
+    name,
+    read: (offset: number) => readLogFile(join(log, name), offset),
+  }));
+  return new EtcdLog(files, from);
 }
 
 /** A damaged snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks entries. */
@@ -149,10 +199,9 @@ function databaseOf(folder: string, snapshotIndex: number): string {
   return isOlder ? received : own;
 }
 
-function withStore<T>(path: string, use: (store: EtcdStore, reader: DatabaseReader) => T): T {
-  using file = new InputFile(path);
-  const reader = new DatabaseReader({ readAt: file.readAt });
-  return use(new EtcdStore(reader), reader);
+function withStore<T>(path: string, use: (store: EtcdStore) => T): T {
+  using database = new EtcdDatabase(path);
+  return database.read(use);
 }
 
 function namesIn(folder: string): string[] {

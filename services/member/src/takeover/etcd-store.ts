@@ -1,15 +1,17 @@
 import { copyOf, maxOf } from "@quorate/base";
 import {
+  ChangingDatabase,
   type DatabaseReader,
   EtcdBucket,
   EtcdMeta,
   revisionOfKey,
   type EtcdLease,
   etcdAuthRows,
-  etcdChanges,
+  EtcdHistory,
+  type EtcdChange,
   etcdLeases,
 } from "@quorate/etcd-data";
-import type { LoadStateRequest } from "@quorate/restore";
+import type { Alarm, StateLoader } from "@quorate/state-machine";
 import {
   alarmsFromWire,
   decodeEtcdAuth,
@@ -19,8 +21,7 @@ import {
   signedId,
 } from "@quorate/wire";
 
-type Change = LoadStateRequest["changes"] extends Iterable<infer T> ? T : never;
-type Alarms = ReturnType<LoadStateRequest["rest"]>["alarms"];
+export type Change = Parameters<StateLoader<unknown>["load"]>[0][number];
 
 /** The contents of an etcd database as of its consistent index. */
 export class EtcdStore {
@@ -30,10 +31,11 @@ export class EtcdStore {
   readonly term: number | undefined;
   /** -1: never compacted. */
   readonly compactRevision: number;
-  /** The newest revision that `changes` has returned so far, at least the compact revision. */
-  revision: number;
+  /** Up to here etcd has deleted what is compacted. */
+  readonly finishedCompaction: number;
+  #history: EtcdHistory | undefined;
 
-  constructor(private readonly reader: DatabaseReader) {
+  constructor(readonly reader: DatabaseReader) {
     const meta = new Map(
       reader.rowsOf(EtcdBucket.META).map(({ key, value }) => [Buffer.from(key).toString(), copyOf(value)]),
     );
@@ -46,25 +48,15 @@ export class EtcdStore {
       return row === undefined ? -1 : (revisionOfKey(row)?.main ?? -1);
     });
     this.compactRevision = maxOf(compactions);
-    this.revision = Math.max(1, this.compactRevision);
+    this.finishedCompaction = compactions[1]!;
   }
 
-  /** All changes by revision. @throws {DamagedDatabaseError} */
-  *changes(): Generator<Change> {
-    for (const { main, sub, isTombstone, stored } of etcdChanges(this.reader)) {
-      this.revision = Math.max(this.revision, main);
-      // `snapshot restore --bump-revision` writes a revision without a key.
-      if (stored.key.length === 0) continue;
-      const kv = {
-        key: stored.key,
-        createRevision: isTombstone ? 0 : saturatingNumber(stored.createRevision),
-        modRevision: main,
-        version: isTombstone ? 0 : saturatingNumber(stored.version),
-        value: stored.value,
-        lease: signedId(stored.lease),
-      };
-      yield { kind: isTombstone ? "delete" : "put", main, sub, kv } as Change;
-    }
+  get history(): EtcdHistory {
+    return (this.#history ??= new EtcdHistory(this.reader));
+  }
+
+  get revision(): number {
+    return Math.max(1, this.compactRevision, this.history.lastRevision());
   }
 
   get leases(): readonly EtcdLease[] {
@@ -76,12 +68,48 @@ export class EtcdStore {
     return decodeEtcdAuth(etcdAuthRows(this.reader), tokenKey);
   }
 
-  get alarms(): Alarms {
+  get alarms(): readonly Alarm[] {
     return this.reader.rowsOf(EtcdBucket.ALARM).flatMap(({ key }) =>
       // The key is the whole alarm.
       alarmsFromWire([decodeMessage("AlarmMember", etcdserverpb.AlarmMember, key)]),
     );
   }
+}
+
+/** etcd's database, which a running etcd may change. */
+export class EtcdDatabase implements Disposable {
+  readonly #file: ChangingDatabase;
+  #store: EtcdStore | undefined;
+
+  constructor(path: string) {
+    this.#file = new ChangingDatabase(path);
+  }
+
+  /** As `ChangingDatabase.read`. The store is the same object until etcd commits. */
+  read<T>(use: (store: EtcdStore) => T): T {
+    return this.#file.read((reader) => {
+      if (this.#store?.reader !== reader) this.#store = new EtcdStore(reader);
+      return use(this.#store);
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#file[Symbol.dispose]();
+  }
+}
+
+/** @returns `undefined` for the revision without a key that `snapshot restore --bump-revision` writes. */
+export function changeOf({ main, sub, isTombstone, stored }: EtcdChange): Change | undefined {
+  if (stored.key.length === 0) return undefined;
+  const kv = {
+    key: stored.key,
+    createRevision: isTombstone ? 0 : saturatingNumber(stored.createRevision),
+    modRevision: main,
+    version: isTombstone ? 0 : saturatingNumber(stored.version),
+    value: stored.value,
+    lease: signedId(stored.lease),
+  };
+  return { kind: isTombstone ? "delete" : "put", main, sub, kv } as Change;
 }
 
 function numberIn(row: Uint8Array | undefined): number | undefined {

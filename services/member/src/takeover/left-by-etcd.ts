@@ -3,6 +3,7 @@ import { asError } from "@quorate/base";
 import { lockHolder } from "../folder/lock-holder";
 import { StoredMemberError } from "../folder/member-file";
 import { etcdPlaces, EtcdFolder } from "./etcd-folder";
+import { preparedBookmark } from "./prepared-record";
 
 const START_ETCD = "Nothing was changed. Start etcd again";
 /** More keys of etcd 2 are named by their directories. */
@@ -17,7 +18,11 @@ interface LeftByEtcd {
 /** @throws {StoredMemberError} etcd runs there, or its data can't be taken over whole. The text says what to do. */
 export function readEtcdFolder(left: LeftByEtcd): EtcdFolder {
   const etcd = read(left);
-  checkTakeover(etcd, left.folder);
+  const refusals = refusalsOf(etcd);
+  if (refusals.length > 0)
+    throw new StoredMemberError(
+      `Cannot take over the data of etcd in ${left.folder}: ${refusals.join(" Also, ")}`,
+    );
   return etcd;
 }
 
@@ -29,7 +34,7 @@ function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
       `Cannot take over the data of etcd in ${folder}: etcd runs there (process ${holder}). Stop it first.`,
     );
   try {
-    return new EtcdFolder(places);
+    return EtcdFolder.read(places, preparedBookmark(folder));
   } catch (error) {
     const { code, message } = asError(error) as NodeJS.ErrnoException;
     const remedy =
@@ -42,11 +47,10 @@ function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
   }
 }
 
-/** Checks that nothing of etcd's data would be missing afterwards. */
-function checkTakeover(folder: EtcdFolder, dataDir: string): void {
-  const refuse = (why: string): never => {
-    throw new StoredMemberError(`Cannot take over the data of etcd in ${dataDir}: ${why}`);
-  };
+/** Returns all reasons why something of etcd's data would be missing after a takeover, each with what to do. */
+export function refusalsOf(folder: EtcdFolder): string[] {
+  const refusals: string[] = [];
+  const refuse = (why: string): void => void refusals.push(why);
   const { members, memberId, behindDatabase } = folder;
   if (members.removed.includes(memberId))
     refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
@@ -54,8 +58,9 @@ function checkTakeover(folder: EtcdFolder, dataDir: string): void {
   for (const { index, content } of behindDatabase) {
     if (content.kind !== "other") continue;
     const { request } = content;
-    if (request.kind === "unknown")
-      refuse(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
+    if (request.kind !== "unknown") continue;
+    refuse(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
+    break;
   }
   const keys = members.clientKeys(Date.now());
   if (keys.length > 0)
@@ -68,6 +73,7 @@ function checkTakeover(folder: EtcdFolder, dataDir: string): void {
       "etcd has raised the alarm CORRUPT, so its members hold different data, and it is not known which are right. " +
         `${START_ETCD}, replace the damaged members, and run \`etcdctl alarm disarm\`.`,
     );
+  return refusals;
 }
 
 /** Names all keys, or else the directories at the top that hold them. So one round of deleting is enough. */

@@ -1,11 +1,9 @@
 import type { ChangeKind, LoggedCaller } from "@quorate/etcd-data";
 import { drawTokenKey } from "@quorate/tokens";
-import type { LoadStateRequest } from "@quorate/restore";
+import type { Command } from "@quorate/state-machine";
 import { decodeMessage, etcdserverpb, permissionOf, rangeOf } from "@quorate/wire";
 import { hashSync } from "bcryptjs";
 
-type Entry = ReturnType<LoadStateRequest["entries"]> extends Iterable<infer T> ? T : never;
-type Command = Entry["commands"][number];
 type Caller = NonNullable<Command["caller"]>;
 type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];
 

@@ -1,5 +1,10 @@
-import type { EtcdLog, LoggedEntry, LoggedRequest } from "@quorate/etcd-data";
-import type { LoadStateRequest } from "@quorate/restore";
+import {
+  decodeLoggedCaller,
+  decodeLoggedRequest,
+  type EtcdEntryId,
+  type LoggedRequest,
+} from "@quorate/etcd-data";
+import type { Command, CommittedEntry, LoadedState } from "@quorate/state-machine";
 import {
   decodeAlarmQuery,
   decodeCompactRequest,
@@ -15,9 +20,7 @@ import {
 } from "@quorate/wire";
 import { authCommandOf, callerOf } from "./logged-auth";
 
-type Leases = ReturnType<Parameters<LoadStateRequest["entries"]>[0]>;
-type Entry = ReturnType<LoadStateRequest["entries"]> extends Iterable<infer T> ? T : never;
-type Command = Entry["commands"][number];
+type Leases = ReturnType<LoadedState["leases"]>;
 type TxnRequest = ReturnType<typeof decodeTxnRequest>;
 type RequestOp = TxnRequest["success"][number];
 
@@ -26,20 +29,25 @@ export interface LoggedCommandsOptions {
   readonly electionTimeoutMs: number;
 }
 
-/** Returns the entries with commands that change the state in the same way as etcd does it. */
-export function* loggedCommands(
-  log: Pick<EtcdLog, "changes">,
-  entries: readonly LoggedEntry[],
+/** An entry of etcd's log with its request. That is empty unless it changes keys, leases, alarms, users or roles. */
+export interface EntryWithRequest extends EtcdEntryId {
+  readonly data: Uint8Array;
+}
+
+/**
+ * Returns the entry with a command that changes the state in the same way as etcd does it.
+ *
+ * @param leases Returns the leases before this entry.
+ */
+export function loggedCommand(
+  { term, index, data }: EntryWithRequest,
   leases: () => Leases,
   options: LoggedCommandsOptions,
-): Generator<Entry> {
-  for (const { entry, change } of log.changes(entries)) {
-    const { term, index } = entry;
-    const command = change && commandOf(change.request, term, leases, options);
-    const commands =
-      command === undefined ? [] : [{ ...command, caller: callerOf(command.kind, change!.caller) }];
-    yield { term, index, commands };
-  }
+): CommittedEntry {
+  const command = commandOf(decodeLoggedRequest(data), term, leases, options);
+  const commands =
+    command === undefined ? [] : [{ ...command, caller: callerOf(command.kind, decodeLoggedCaller(data)) }];
+  return { term, index, commands };
 }
 
 function commandOf(

@@ -9,6 +9,7 @@ import {
   reportText,
   type ReportText,
 } from "./ballot-text";
+import { isHandoverQuestion } from "./handover";
 
 /** The answer of another member. */
 export type PeerAnswer =
@@ -57,7 +58,7 @@ export class TakeoverPeers implements Disposable {
     const { self, clusterId, answer } = options;
     this.#answering = transport.subscribe(subjects.founding(self), ({ payload, reply }) => {
       const question = decodeBallotQuestion(payload, clusterId);
-      if (reply === undefined) return;
+      if (reply === undefined || isHandoverQuestion(payload)) return;
       const { report, agrees } = answer(question ?? { kind: "report" });
       const copy = {
         clusterId: hexId(clusterId),

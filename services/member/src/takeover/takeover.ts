@@ -1,7 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { mkdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
-import { hexId, pause, type Clock } from "@quorate/base";
+import { hexId, messageOf, pause, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import { continueCluster, prepareFounding } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
@@ -17,9 +14,10 @@ import {
   type Choice,
   type Report,
 } from "./ballot";
-import { convertState } from "./convert";
+import { Conversion, type ConvertedState } from "./convert";
 import type { EtcdFolder } from "./etcd-folder";
 import { nameOf } from "./etcd-members";
+import { Handovers, type HandoverDependencies, type Offered } from "./handover";
 import { TakeoverPeers, type PeerAnswer } from "./takeover-peers";
 import { beginTakeover, readTakeover, writeTakeover, type TakeoverRecord } from "./takeover-record";
 
@@ -46,21 +44,37 @@ export interface TakeoverDependencies {
   }>;
   /** Called while no choice is known. @throws {OtherNameError} The other members are under another name. */
   readonly checkName?: () => void;
+  /** Another connection, whose answers only members can read. It may stay open after the takeover. */
+  readonly connectAsNode: () => Promise<HandoverDependencies>;
+  /** Stores the identity of the member. `hasData`: it must never begin without them. */
+  readonly begun: (hasData: boolean) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 type Connection = Awaited<ReturnType<TakeoverDependencies["connect"]>>;
+interface Following {
+  readonly conversion: Conversion;
+  readonly handovers: Handovers;
+}
 type Answers = ReadonlyMap<bigint, PeerAnswer>;
 
-const PAUSE_MS = 300;
+/** Clients wait meanwhile, so the members ask each other often. */
+const PAUSE_MS = 40;
+/** The source offers its state this long. Members that come later get a snapshot. */
+const OFFER_MS = 3_600_000;
+/** Files of etcd's log that the source reads for a member that is behind. It answers nothing else meanwhile. */
+const OFFERED_FILES_MAX = 3;
+/** How often a member asks a running cluster for an offer before it gets a snapshot. */
+const OFFER_ATTEMPTS = 2;
 /** How long a member waits for the same thing before it says so. Members rarely start at the same moment. */
 const SILENT_MS = 5000;
 const REPEAT_TEXT_MS = 30_000;
 
 /**
- * The first start on data that etcd has left. The members agree whose data the new cluster continues. That member, the source, converts
- * them. The others begin without data when the source runs, and get its state as a snapshot.
+ * The first start on data that etcd has left. Each member converts its database, and meanwhile they agree whose log the new cluster
+ * continues. That member, the source, gives the others the rest of its log. One whose state then differs begins without data, and gets a
+ * snapshot.
  *
  * Each step is on disk before the next one, so a member that ends at any point goes on from there.
  */
@@ -81,38 +95,44 @@ export class Takeover {
     this.#directoryId = prepareFounding(nodeDir).directoryId;
   }
 
-  /**
-   * @returns Whether this member is the source, and has its data now, or begins without data.
-   * @throws {StoredMemberError} This member must not start.
-   */
-  async run(): Promise<"source" | "joined"> {
-    const others = this.#folder.members.all.map(({ id }) => id).filter((id) => id !== this.#folder.memberId);
+  /** @throws {StoredMemberError} This member must not start. */
+  async run(): Promise<void> {
+    const { memberId, clusterId, members } = this.#folder;
+    await using conversion = new Conversion(this.options, this.dependencies);
+    const others = members.all.map(({ id }) => id).filter((id) => id !== memberId);
     if (others.length === 0 || this.options.isAlone === true) {
-      const source = this.#folder.memberId;
-      this.#keepChoice({ source, directories: new Map([[source, this.#directoryId]]) });
-      await this.#convert();
-      return "source";
+      this.#keepChoice({ source: memberId, directories: new Map([[memberId, this.#directoryId]]) });
+      return void (await this.#beSource(conversion));
     }
-    const connection = await this.dependencies.connect();
+    const { clock } = this.dependencies;
+    await using stack = new AsyncDisposableStack();
+    const [connection, asNode] = await Promise.all([
+      this.dependencies.connect(),
+      this.dependencies.connectAsNode(),
+    ]);
+    const handovers = stack.use(new Handovers({ memberId, clusterId }, asNode));
     using peers = new TakeoverPeers(
-      {
-        self: this.#folder.memberId,
-        clusterId: this.#folder.clusterId,
-        answer: (question) => this.#answer(question),
-      },
+      { self: memberId, clusterId, answer: (question) => this.#answer(question) },
       connection,
     );
     for (;;) {
       const answers = await peers.ask(others, { kind: "report" });
-      if (await this.#mayJoin(answers, connection)) return "joined";
+      if (await this.#mayJoin(answers, connection))
+        return await this.#follow(await this.#offering(others, handovers), { conversion, handovers });
       if (this.#choice === undefined) await this.#choose(answers, (question) => peers.ask(others, question));
-      if (this.#choice?.source === this.#folder.memberId) {
-        await this.#convert();
-        return "source";
+      const choice = this.#choice;
+      if (choice?.source === memberId) {
+        handovers.offer(await this.#beSource(conversion));
+        const kept = stack.move();
+        return void clock.setTimer(OFFER_MS, () => void kept.disposeAsync());
       }
       if (this.#choice === undefined) this.dependencies.checkName?.();
+      // A member that took part with this directory has never run, so it needn't wait until the source does.
+      const tookPart = choice?.directories.get(memberId) === this.#directoryId;
+      if (tookPart && (await handovers.hasOffer(choice.source)))
+        return await this.#follow(choice.source, { conversion, handovers });
       this.#logWaiting(answers);
-      await pause(PAUSE_MS, this.dependencies.clock);
+      await pause(PAUSE_MS, clock);
     }
   }
 
@@ -198,42 +218,94 @@ export class Takeover {
     return true;
   }
 
-  async #convert(): Promise<void> {
-    const { dataDir, nodeDir, cluster, name, electionTimeoutMs } = this.options;
-    const { logger } = this.dependencies;
+  async #beSource(conversion: Conversion): Promise<Offered> {
     const folder = this.#folder;
-    const { memberId, clusterId, members } = folder;
-    logger.info("taking over the data of etcd", {
-      member: hexId(memberId),
-      cluster: hexId(clusterId),
+    this.dependencies.logger.info("taking over the data of etcd", {
+      member: hexId(folder.memberId),
+      cluster: hexId(folder.clusterId),
       index: folder.last.index,
       entriesBehindDatabase: folder.behindDatabase.length,
-      into: dataDir,
+      into: this.options.dataDir,
     });
-    // An earlier start may have ended in the middle. Nothing has used its files. The log goes first: no member starts from a state alone.
-    const removeParts = (): void => {
-      for (const part of ["raft", "anchor", "state"])
-        rmSync(join(nodeDir, part), { recursive: true, force: true });
+    const { directories } = this.#choice!;
+    const state = await conversion.asSource();
+    await this.#begin(state, directories);
+    const entriesAfter: Offered["entriesAfter"] = (index) => {
+      const log = folder.logAfter(index, OFFERED_FILES_MAX);
+      return log?.changes(log.after(index));
     };
-    removeParts();
-    const converted = convertState(folder, nodeDir, { electionTimeoutMs });
-    const { index, term, revision, effectHash } = await converted.catch((error: unknown) => {
-      // etcd needs the room if the operator goes back. An empty state keeps a raft-node from founding a cluster here.
-      removeParts();
-      mkdirSync(join(nodeDir, "state"));
-      throw error;
-    });
-    type Configuration = Parameters<typeof continueCluster>[1]["configuration"];
-    const learners = members.all.filter(({ isLearner }) => isLearner).map(({ id }) => id);
+    return { hash: state.hash, rows: state.rows, directories, entriesAfter };
+  }
+
+  /** Returns the source if it offers its state. */
+  async #offering(others: readonly bigint[], handovers: Handovers): Promise<bigint | undefined> {
+    const asked = this.#choice === undefined ? others : [this.#choice.source];
+    for (let attempt = 0; attempt < OFFER_ATTEMPTS; attempt += 1) {
+      const offers = asked.map(async (id) =>
+        (await handovers.hasOffer(id)) ? id : Promise.reject(new Error()),
+      );
+      const source = await Promise.any(offers).catch(() => undefined);
+      if (source !== undefined) return source;
+    }
+    return undefined;
+  }
+
+  /** Begins with this member's own copy if it equals the source's state, and else without data. */
+  async #follow(source: bigint | undefined, by: Following): Promise<void> {
+    const own =
+      source === undefined
+        ? "the member with the newest data offers them no more"
+        : await this.#ownCopy(source, by).catch(messageOf);
+    if (typeof own !== "string") return this.#begin(own.state, own.directories);
+    this.dependencies.logger.warn(
+      `this member gets a snapshot, and doesn't use its own data of etcd: ${own}`,
+    );
+    await by.conversion.discard();
+    await this.dependencies.begun(false);
+  }
+
+  /** @returns Why the copy is of no use, as a text. */
+  async #ownCopy(
+    source: bigint,
+    { conversion, handovers }: Following,
+  ): Promise<{ readonly state: ConvertedState; readonly directories: Choice["directories"] } | string> {
+    const handover = await handovers.fetch(source, await conversion.copied());
+    if (typeof handover === "string") return handover;
+    const state = await conversion.asCopyOf(handover);
+    if (state === undefined) return `their hash differs from that of ${this.#nameOf(source)}`;
+    if (!state.membership.members.some(({ id }) => id === this.#folder.memberId))
+      return `${this.#nameOf(source)} doesn't know this member`;
+    this.dependencies.logger.info(
+      `this member uses its own copy, whose hash is that of ${this.#nameOf(source)}`,
+      {
+        entries: handover.entries.length,
+      },
+    );
+    return { state, directories: handover.directories };
+  }
+
+  async #begin(
+    { position, membership, hash }: ConvertedState,
+    directories: Choice["directories"],
+  ): Promise<void> {
+    const { nodeDir, cluster, name } = this.options;
+    const { memberId, clusterId } = this.#folder;
+    const { index, term, revision, effectHash } = position;
     await continueCluster(nodeDir, {
       ...{ cluster, clusterId, memberId, memberName: name },
       directoryId: this.#directoryId,
-      directories: this.#choice!.directories,
-      configuration: { incoming: members.voters, outgoing: [], learners } as unknown as Configuration,
+      directories,
+      configuration: membership.configuration,
       at: { index, term },
       seed: effectHash,
     });
-    logger.info("took over the data of etcd, which stay as they are", { revision, index, term });
+    await this.dependencies.begun(true);
+    this.dependencies.logger.info("took over the data of etcd, which stay as they are", {
+      revision,
+      index,
+      term,
+      hash,
+    });
   }
 
   #lostData(): StoredMemberError {
@@ -260,7 +332,7 @@ export class Takeover {
     const choice = this.#choice;
     if (choice !== undefined)
       return (
-        `waiting for ${this.#nameOf(choice.source)}, which has the newest data of etcd: the others get them from there. If it is lost for good ` +
+        `waiting for ${this.#nameOf(choice.source)}, which has the newest data of etcd: the others get the end of its log. If it is lost for good ` +
         `and no member serves as Quorate yet, move ${this.options.dataDir} away on all members, and start them again`
       );
     const missing = missingVoters([this.#report, ...reportsIn(answers)]).map((id) => {

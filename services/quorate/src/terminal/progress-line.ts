@@ -36,6 +36,37 @@ export class ProgressLine {
   }
 }
 
+const BAR_WIDTH = 30;
+/** Time between two lines in a log, in milliseconds. */
+const LOGGED_EVERY_MS = 10_000;
+
+/** Shows how far a long command has come: as a bar on a terminal, and as a line now and then in a log. */
+export class ProgressBar {
+  #shownAt = performance.now();
+  #isOpen = false;
+
+  constructor(private readonly output: Pick<NodeJS.WriteStream, "isTTY" | "write">) {}
+
+  /** @param share From 0 to 1; 0 if it is unknown. */
+  show(what: string, share: number): void {
+    const { isTTY } = this.output;
+    const now = performance.now();
+    const isDue = now - this.#shownAt >= (isTTY ? EVERY_MS : LOGGED_EVERY_MS);
+    if (!isDue && (!isTTY || (this.#isOpen && share < 1))) return;
+    this.#shownAt = now;
+    this.#isOpen = isTTY;
+    const bar = "#".repeat(Math.floor(share * BAR_WIDTH)).padEnd(BAR_WIDTH, "-");
+    const text = share === 0 ? what : `[${bar}] ${String(Math.floor(share * 100)).padStart(3)} % ${what}`;
+    this.output.write(isTTY ? `\r${text}\x1b[K` : `${text}\n`);
+  }
+
+  /** Must come before other output. */
+  end(): void {
+    if (this.#isOpen) this.output.write("\n");
+    this.#isOpen = false;
+  }
+}
+
 const NOTICE_MS = 2000;
 
 /** Calls `notice` every two seconds until `work` has ended, so that nobody takes a slow command for one that hangs. */

@@ -17,7 +17,7 @@ import {
   type Finding,
   runChecks,
 } from "@quorate/member";
-import { exitCodeOf, renderFindings } from "./check-output";
+import { exitCodeOf, formatOf, renderFindings } from "./check-output";
 
 const SYNC_MS = 1000;
 
@@ -87,11 +87,6 @@ function planned(service: CheckPlan["service"], argv: readonly string[]): Planne
 
 function understood(plan: CheckPlan): Planned {
   return { plan, findings: [ok("options", "understood")] };
-}
-
-function formatOf(text: string): "table" | "json" {
-  if (text === "table" || text === "json") return text;
-  throw usageError(`-o "${text}" is neither table nor json.`);
 }
 
 function syncMsOf(text: string): number {

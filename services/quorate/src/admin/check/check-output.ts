@@ -1,10 +1,16 @@
 import { printable } from "@quorate/base";
 import { jsonLine, table } from "../../output/output-format";
+import { usageError } from "../../terminal/command-error";
 import type { Finding } from "@quorate/member";
 
 /** Returns 1 if the process could not start; warnings don't count. */
 export function exitCodeOf(findings: readonly Finding[]): 0 | 1 {
   return findings.some(({ state }) => state === "error") ? 1 : 0;
+}
+
+export function formatOf(text: string): "table" | "json" {
+  if (text === "table" || text === "json") return text;
+  throw usageError(`-o "${text}" is neither table nor json.`);
 }
 
 export function renderFindings(findings: readonly Finding[], format: "table" | "json"): Uint8Array {

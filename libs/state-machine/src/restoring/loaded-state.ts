@@ -1,0 +1,137 @@
+import { afterPrefix, binaryString, copyOf, crc32, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
+import type { LeaseRecord } from "@quorate/lease";
+import { versionAt, withValues, type Event, type Revision } from "@quorate/mvcc";
+import { META_ROWS, metaRowOf } from "../columns";
+import { ALL_RECORDS } from "../lease-rows";
+import { loadPosition, storePosition } from "../meta-rows";
+import type { Membership } from "../membership/membership";
+import { loadMembership } from "../membership/membership-row";
+import { CLUSTER_VERSION_MAX } from "../cluster-version";
+import { StateMachine } from "../state-machine";
+import type { AppliedPosition, CommittedEntry } from "../types";
+import { hashOfVersion, type LoadingHash } from "./loading-hash";
+import type { RestoringStore } from "./restoring-store";
+
+/** A row that must be equal on all members, and that they can't make alike from their own data of etcd. */
+export interface SharedRow {
+  readonly column: "meta" | "lease";
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/**
+ * A store that was loaded from etcd's database, and gets the rest of etcd's log:
+ *
+ * ```text
+ *   apply(entries) …      seal(seed) on one member, adopt(rows) on those with the same hash
+ * ```
+ */
+export class LoadedState {
+  readonly #store: RestoringStore;
+  readonly #hash: LoadingHash;
+  readonly #machine: StateMachine;
+
+  constructor(
+    private readonly options: {
+      readonly inlineBytesMax: number | undefined;
+      readonly loadingRows: Uint8Array;
+    },
+    { store, hash }: { readonly store: RestoringStore; readonly hash: LoadingHash },
+  ) {
+    this.#store = store;
+    this.#hash = hash;
+    this.#machine = new StateMachine({ inlineBytesMax: options.inlineBytesMax }, { view: store });
+  }
+
+  get position(): AppliedPosition {
+    return loadPosition(this.#store);
+  }
+
+  get membership(): Membership {
+    return loadMembership(this.#store, CLUSTER_VERSION_MAX);
+  }
+
+  leases(): readonly LeaseRecord[] {
+    return this.#machine.leases();
+  }
+
+  apply(entries: readonly CommittedEntry[]): void {
+    const batch = this.#store.batch();
+    const { revision } = this.#machine.position;
+    const applied = this.#machine.apply(entries, batch);
+    this.#addToHash(applied.events, revision);
+    this.#hash.flush(batch);
+    batch.write({ sync: false });
+  }
+
+  /** Covers the index, all readable versions, and which leases exist. Only before `seal` or `adopt`. */
+  hash(): number {
+    const { index, revision, compactRevision } = this.position;
+    const versions = this.#hash.hashFrom(this.#store, compactRevision);
+    const leases = this.leases().map(({ id }) => id);
+    return crc32(utf8([index, revision, compactRevision, versions, leases.join(" ")].join()));
+  }
+
+  /**
+   * Makes the state durable.
+   *
+   * @param seed The first effect hash of the new cluster.
+   * @returns The rows for `adopt`: leases, users, alarms, members and the position. Members of etcd may differ in these, for example in the
+   * salts of passwords.
+   */
+  seal(seed: number): readonly SharedRow[] {
+    const position = { ...this.position, effectHash: seed };
+    const batch = this.#store.batch();
+    storePosition(batch, position);
+    this.#end(batch);
+    return this.#sharedRows();
+  }
+
+  /** Takes the rows of the member that has sealed a state with the same hash, and makes the state durable. */
+  adopt(rows: readonly SharedRow[]): void {
+    const batch = this.#store.batch();
+    for (const { column, key } of this.#sharedRows()) batch.del(column, key);
+    for (const { column, key, value } of rows) batch.put(column, key, value);
+    this.#end(batch);
+  }
+
+  #end(batch: ReturnType<RestoringStore["batch"]>): void {
+    const { loadingRows } = this.options;
+    this.#store.clearRange("meta", loadingRows, afterPrefix(loadingRows)!);
+    // This sync also makes all writes before it durable.
+    batch.write({ sync: true });
+  }
+
+  #sharedRows(): SharedRow[] {
+    const shared: SharedRow[] = [];
+    using meta = this.#store.scan("meta", EMPTY_BYTES, undefined);
+    for (let row = meta.next(); row !== undefined; row = meta.next()) {
+      const name = metaRowOf(row.key);
+      if (name !== undefined && META_ROWS[name] === "cluster")
+        shared.push({ column: "meta", key: copyOf(row.key), value: copyOf(row.value) });
+    }
+    using leases = this.#store.scan("lease", ALL_RECORDS.from, ALL_RECORDS.to);
+    for (let row = leases.next(); row !== undefined; row = leases.next())
+      shared.push({ column: "lease", key: copyOf(row.key), value: copyOf(row.value) });
+    return shared;
+  }
+
+  /** @param stored The revision of the store, which doesn't have the events yet. */
+  #addToHash(events: readonly Event[], stored: Revision): void {
+    const known = new Map<string, number | undefined>();
+    for (const { kind, main, kv, supersededRevision } of events) {
+      const name = binaryString(kv.key);
+      const isStored = !known.has(name) && supersededRevision !== 0;
+      const ended = isStored ? this.#hashAt(kv.key, stored) : known.get(name);
+      const begun = kind === "put" ? hashOfVersion(kv) : undefined;
+      known.set(name, begun);
+      this.#hash.changed(main, ended, begun);
+    }
+  }
+
+  #hashAt(key: Uint8Array, revision: Revision): number {
+    const version = versionAt(this.#store, key, revision);
+    invariant(version !== undefined, "a superseded version is in the store");
+    return hashOfVersion(withValues(this.#store, [version])[0]!);
+  }
+}

@@ -1,0 +1,26 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { closeSync, openSync } from "node:fs";
+
+const [SHARED, EXCLUSIVE, NO_WAIT] = [1, 2, 4];
+
+let flock: ((descriptor: number, operation: number) => number) | undefined;
+
+/** Node has no locks on files, hence the call of the C library. */
+export async function loadFileLocks(): Promise<void> {
+  flock ??= (await import("koffi")).load(null).func("int flock(int, int)") as NonNullable<typeof flock>;
+}
+
+/**
+ * Locks a file as etcd locks its database. The lock ends with the process at the latest, and counts in all containers.
+ *
+ * @param kind A file that is locked exclusively is created if it is missing.
+ * @returns `undefined` if another process has the lock.
+ */
+export async function tryLock(path: string, kind: "shared" | "exclusive"): Promise<Disposable | undefined> {
+  await loadFileLocks();
+  const descriptor = kind === "shared" ? openSync(path, "r") : openSync(path, "a", 0o600);
+  if (flock!(descriptor, (kind === "shared" ? SHARED : EXCLUSIVE) | NO_WAIT) === 0)
+    return { [Symbol.dispose]: () => closeSync(descriptor) };
+  closeSync(descriptor);
+  return undefined;
+}

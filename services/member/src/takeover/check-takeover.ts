@@ -1,0 +1,152 @@
+import { messageOf } from "@quorate/base";
+import { storeOptionsOf } from "@quorate/raft-node";
+import { fileSystemOf, mebibytes } from "@quorate/service";
+import { checkAddresses } from "../check/addresses";
+import { checkCertificate } from "../check/certificates";
+import { planOfMember } from "../check/check-plan";
+import { failure, ok, warning, type Finding } from "../check/finding";
+import { checkPeerFiles } from "../check/peers";
+import { checkPrograms } from "../check/run-checks";
+import { checkWritable } from "../check/data-directory";
+import { givenDirectory } from "../folder/member-directory";
+import type { MemberOptions } from "../options/member-options";
+import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdStore } from "./etcd-store";
+import { refusalsOf } from "./left-by-etcd";
+import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "./prepare";
+import { HALF_MADE, judgePrepared, type PreparedVerdict } from "./prepared-record";
+
+/** Stopping, starting, the ballot and the election. These three figures are rounded up from tests/performance/RESULTS.md. */
+const SWITCH_SECONDS = 4;
+const BYTES_PER_SECOND = 60 * 1024 * 1024;
+const ROWS_PER_SECOND = 50_000;
+/** A store needs more than its rows while it merges its files. */
+const ROOM_FACTOR = 1.5;
+const SAMPLES = 16;
+const SAMPLE_ROWS = 64;
+/** What bbolt needs for a row besides its value. */
+const ROW_OVERHEAD_BYTES = 40;
+const PREPARE = "Run `quorate takeover prepare` on every member, shortly before the switch or with --follow.";
+
+interface Work {
+  readonly bytes: number;
+  readonly seconds: number;
+}
+
+/**
+ * Tells whether a member with these options could take the place of the etcd on this machine, and what that would cost. Changes nothing.
+ * Checks of the machine and the addresses are named only if they fail.
+ */
+export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
+  const plan = planOfMember(options);
+  const { findings, isRunning } = await checkFolder(options);
+  const certificates = [
+    ...(await Promise.all(plan.certificates.map((each) => checkCertificate(each, Date.now())))).flat(),
+    ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
+  ];
+  // etcd listens on all addresses but that of the broker.
+  const free = plan.listens.filter(({ flag }) => !isRunning && flag !== "--listen-nats-url");
+  const machine = [...checkPrograms(plan), ...(await checkAddresses(free, undefined))];
+  const all = [
+    ...findings,
+    ...(certificates.length === 0 ? [ok("certificates", "no files are given")] : certificates),
+    ...machine.filter(({ state }) => state !== "ok"),
+  ];
+  return [...new Map(all.map((finding) => [JSON.stringify(finding), finding])).values()];
+}
+
+async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[]; isRunning: boolean }> {
+  try {
+    const folder = folderToTakeOver(options);
+    const etcd = await readRunningEtcd(options, undefined);
+    const isRunning = await isEtcdRunning(etcd.databasePath);
+    return { findings: findingsOf(etcd, options, { folder, isRunning }), isRunning };
+  } catch (error) {
+    const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
+    const remedy = isDenied ? "Run this as the user of etcd." : "See docs/operating/coming-from-etcd.md.";
+    const text = `${givenDirectory(options)} can't be taken over: ${messageOf(error).replace(/\.$/, "")}`;
+    return { findings: [failure("data of etcd", { text, remedy })], isRunning: true };
+  }
+}
+
+function findingsOf(
+  etcd: EtcdFolder,
+  options: MemberOptions,
+  { folder, isRunning }: { readonly folder: string; readonly isRunning: boolean },
+): Finding[] {
+  const verdict = judgePrepared(folder, etcd);
+  const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
+  const { revision, all, rest } = etcd.withStore((store) => {
+    const whole = workOf(store);
+    const share = copied >= store.revision ? 0 : 1 - store.history.shareBefore(copied + 1);
+    return {
+      revision: store.revision,
+      all: whole,
+      rest: { bytes: share * whole.bytes, seconds: share * whole.seconds },
+    };
+  });
+  const { length } = etcd.members.all;
+  const facts = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${mebibytes(all.bytes)}`;
+  const unprepared = `about ${Math.round(SWITCH_SECONDS + all.seconds)} s without a preparation`;
+  const now = copied > 0 ? `, ${Math.round(SWITCH_SECONDS + rest.seconds)} s with what is prepared now` : "";
+  return [
+    ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${facts}`),
+    ...refusalsOf(etcd).map((why) => {
+      const [, text = why, remedy = ""] =
+        /^(.*?)\.(?: Nothing was changed\.)?(?: ([A-Z].*))?$/s.exec(why) ?? [];
+      return failure("refused", {
+        text,
+        remedy: remedy.replace("Start etcd again", "Run etcd") || "Use a later Quorate.",
+      });
+    }),
+    ...checkWritable(folder),
+    roomFinding(folder, rest.bytes),
+    ...quotaFindings(all.bytes, storeOptionsOf(options).quotaBytes),
+    preparedFinding(verdict, revision),
+    ok(
+      "outage",
+      `${unprepared}, ${SWITCH_SECONDS} s with a fresh one${now}, if all members are switched at once`,
+    ),
+  ];
+}
+
+/** An upper estimate, because free pages count, too. */
+function workOf({ reader: { meta }, history, revision }: EtcdStore): Work {
+  let [rows, sampled] = [0, 0];
+  for (let sample = 0; sample < SAMPLES; sample += 1) {
+    const end = rows + SAMPLE_ROWS;
+    for (const { row } of history.changes(Math.floor((revision * sample) / SAMPLES))) {
+      sampled += row.value.length + ROW_OVERHEAD_BYTES;
+      if ((rows += 1) === end) break;
+    }
+  }
+  const bytes = meta.highWater * meta.pageBytes;
+  const allRows = rows === 0 ? 0 : (bytes * rows) / sampled;
+  return { bytes, seconds: bytes / BYTES_PER_SECOND + allRows / ROWS_PER_SECOND };
+}
+
+function roomFinding(folder: string, bytes: number): Finding {
+  const { freeBytes } = fileSystemOf(folder);
+  const needed = ROOM_FACTOR * bytes + FREE_BYTES_MIN;
+  const text = `up to ${mebibytes(needed)} more are needed, and ${mebibytes(freeBytes)} are free`;
+  if (freeBytes >= needed) return ok("room", text);
+  const remedy = "Make room on this disk. After `etcdctl defrag`, the estimate leaves out etcd's free pages.";
+  return (freeBytes < bytes ? failure : warning)("room", { text, remedy });
+}
+
+function quotaFindings(bytes: number, quotaBytes: number): Finding[] {
+  if (bytes <= quotaBytes) return [];
+  const text = `etcd's database is above the quota of ${mebibytes(quotaBytes)}, so Quorate may raise the alarm NOSPACE`;
+  return [warning("quota", { text, remedy: "Raise --quota-backend-bytes, or compact etcd." })];
+}
+
+function preparedFinding(verdict: PreparedVerdict, revision: number): Finding {
+  const subject = "prepared data";
+  if (verdict.kind === "none") return warning(subject, { text: "there are none", remedy: PREPARE });
+  if (verdict.kind === "usable") {
+    const copied = verdict.record.progress.revision;
+    return ok(subject, `up to revision ${copied}; ${revision - copied} revisions are newer`);
+  }
+  const why = verdict.kind === "unusable" ? verdict.why : HALF_MADE;
+  return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE });
+}

@@ -1,0 +1,47 @@
+import { readFile } from "node:fs/promises";
+import * as http from "node:http";
+import * as https from "node:https";
+import { json } from "node:stream/consumers";
+import { hexId } from "@quorate/base";
+import type { MemberOptions } from "../options/member-options";
+import type { EtcdFolder } from "./etcd-folder";
+import type { EtcdHash } from "./verify-copy";
+
+const ANSWER_MS = 120_000;
+
+/**
+ * Asks the etcd that runs in a folder for its HashKV, as its peers do it. Its flags name the certificates for that, but no login of a
+ * client. etcd 3.4 and 3.5 commit nothing while they hash.
+ *
+ * @throws {Error} There is no answer with a hash.
+ */
+export async function askEtcdForHash(
+  { clusterId, memberId, members }: EtcdFolder,
+  revision: number,
+  options: MemberOptions,
+): Promise<EtcdHash> {
+  const url = new URL("/members/hashkv", members.all.find(({ id }) => id === memberId)?.peerUrls[0]);
+  const files = [
+    options.peerClientCertFile ?? options.peerCertFile,
+    options.peerClientKeyFile ?? options.peerKeyFile,
+    options.peerTrustedCaFile,
+  ];
+  const [cert, key, ca] = await Promise.all(files.map(async (path) => (path ? readFile(path) : undefined)));
+  const body = JSON.stringify({ revision });
+  const request = (url.protocol === "https:" ? https : http).request(url, {
+    headers: { "X-Etcd-Cluster-ID": hexId(clusterId), "Content-Length": body.length },
+    agent: false,
+    signal: AbortSignal.timeout(ANSWER_MS),
+    // With certificates that they make themselves, members of etcd don't verify each other.
+    ...{ cert, key, ca, rejectUnauthorized: !options.peerAutoTls || cert !== undefined },
+  });
+  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    request.on("response", resolve).on("error", reject).end(body);
+  });
+  if (response.statusCode !== 200) {
+    response.destroy();
+    throw new Error(`${url.href} answers with status ${response.statusCode}`);
+  }
+  const answer = (await json(response)) as { readonly hash?: number; readonly compact_revision?: number };
+  return { hash: answer.hash ?? 0, compactRevision: answer.compact_revision ?? 0 };
+}

@@ -1,0 +1,388 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
+import { mkdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf, pause } from "@quorate/base";
+import { DamagedLogError, type LogBookmark } from "@quorate/etcd-data";
+import { fileSystemOf, mebibytes } from "@quorate/service";
+import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
+import { tryLock } from "../folder/file-lock";
+import { lockHolder } from "../folder/lock-holder";
+import {
+  givenDirectory,
+  hasTakenOver,
+  INSIDE_ETCD,
+  isEtcdFolder,
+  memberDirectory,
+} from "../folder/member-directory";
+import { StoredMemberError } from "../folder/member-file";
+import type { MemberOptions } from "../options/member-options";
+import { EtcdFolder, etcdPlaces } from "./etcd-folder";
+import { askEtcdForHash } from "./etcd-hash";
+import {
+  STEP_BYTES,
+  UnusableCopyError,
+  type CopyProgress,
+  type HistoryCopy,
+  type Pace,
+  type Phase,
+} from "./history-copy";
+import { refusalsOf } from "./left-by-etcd";
+import { openCopy, type OpenCopy } from "./open-copy";
+import {
+  judgePrepared,
+  preparedBookmark,
+  preparedDirectory,
+  preparedLock,
+  writePrepared,
+} from "./prepared-record";
+import { verifyCopy } from "./verify-copy";
+
+export interface PrepareSettings {
+  /** Of etcd's database; `Infinity`: no limit. */
+  readonly bytesPerSecond: number;
+  /** Goes on until etcd stops. */
+  readonly follows: boolean;
+  /** Asks etcd for its HashKV whatever its size, also if the copy was verified before. */
+  readonly asksForHash: boolean;
+}
+
+export interface PrepareDependencies {
+  readonly say: (text: string) => void;
+  /** @param share From 0 to 1; 0 if it is unknown. */
+  readonly progress: (what: Phase, share: number) => void;
+  /** Ends the work in order. */
+  readonly signal: AbortSignal;
+}
+
+/** etcd commits nothing while it hashes, which takes about a quarter of a second at this size. */
+export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
+const FOLLOW_MS = 1000;
+const ROOM_MS = 200;
+/** A starting member waits this long for the prepared data. */
+const LOOK_MS = 25;
+/** etcd gives up the lock of its database for a moment when it defragments. */
+const RELOCK_MS = 100;
+/** Rounds that only copy what etcd has written during the round before. */
+const ROUNDS_MAX = 5;
+/** Opening a store repeats its last writes, which the member should not have to do. */
+const REOPEN_BYTES = 16 * 1024 * 1024;
+/** Members that etcd stopped a moment earlier get these entries from the source. */
+const MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
+/** etcd may be writing the last record of its log, or deleting its first file. */
+const READ_ATTEMPTS = 5;
+/** The logs of all restores end alike, in this term. */
+const RESTORED_TERM = 1;
+
+/** etcd needs this much for the next files of its log. It ends if the disk is full. */
+export const FREE_BYTES_MIN = 256 * 1024 * 1024;
+
+class Stopped extends Error {}
+class NoRoom extends Error {}
+
+/** @throws {StoredMemberError} The folder has no data of etcd that wait for a takeover. */
+export function folderToTakeOver(options: MemberOptions): string {
+  const folder = givenDirectory(options);
+  // An error says more than `false` if this user may not look into the folder.
+  statSync(join(folder, "member", "snap"), { throwIfNoEntry: false });
+  if (hasTakenOver(folder))
+    throw new StoredMemberError(
+      `A member of Quorate has started in ${folder} already. To begin again with the data of etcd, stop all members, and move ` +
+        `${join(folder, INSIDE_ETCD)} away on each. That drops what was written to Quorate.`,
+    );
+  if (!isEtcdFolder(folder) || memberDirectory(options) === folder)
+    throw new StoredMemberError(
+      `${folder} holds no data of etcd. Give the flags, variables or configuration file of the etcd on this machine.`,
+    );
+  return folder;
+}
+
+/** Also works if etcd runs in another container. */
+export async function isEtcdRunning(databasePath: string): Promise<boolean> {
+  if (lockHolder(databasePath) !== undefined) return true;
+  using lock = await tryLock(databasePath, "shared");
+  return lock === undefined;
+}
+
+/** Reads a folder in which etcd may run. */
+export async function readRunningEtcd(
+  options: MemberOptions,
+  bookmark: LogBookmark | undefined,
+): Promise<EtcdFolder> {
+  const places = etcdPlaces(givenDirectory(options), options.walDir);
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return EtcdFolder.read(places, bookmark);
+    } catch (error) {
+      const mayPass = error instanceof DamagedLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
+      if (!mayPass || attempt === READ_ATTEMPTS) throw error;
+      await pause(LOOK_MS);
+    }
+  }
+}
+
+/**
+ * Converts the history of a running etcd into `quorate/prepared` in its folder, or brings that up to date. A kill at any moment leaves
+ * data with which the next run goes on, or that it replaces.
+ *
+ * @returns Whether the prepared data are whole.
+ * @throws {StoredMemberError} The text says what to do.
+ */
+export async function prepareTakeover(
+  options: MemberOptions,
+  settings: PrepareSettings,
+  dependencies: PrepareDependencies,
+): Promise<boolean> {
+  const folder = folderToTakeOver(options);
+  mkdirSync(join(folder, INSIDE_ETCD), { recursive: true, mode: 0o700 });
+  using lock = await tryLock(preparedLock(folder), "exclusive");
+  if (lock === undefined) throw new StoredMemberError(`Another process prepares ${folder} already.`);
+  // A member that has started since then doesn't look at the lock.
+  folderToTakeOver(options);
+  const etcd = await readRunningEtcd(options, preparedBookmark(folder));
+  for (const why of refusalsOf(etcd)) dependencies.say(`Warning: a member would refuse this folder: ${why}`);
+  return await new Preparation({ options, settings, folder }, etcd, dependencies).run();
+}
+
+class Preparation {
+  #etcd: EtcdFolder;
+  #bookmark: LogBookmark | undefined;
+  #open: OpenCopy | undefined;
+  /** When the next step may begin, by the rate. */
+  #due = 0;
+  #roomDue = 0;
+  #isFollowing = false;
+
+  constructor(
+    private readonly given: {
+      readonly options: MemberOptions;
+      readonly settings: PrepareSettings;
+      readonly folder: string;
+    },
+    etcd: EtcdFolder,
+    private readonly dependencies: PrepareDependencies,
+  ) {
+    this.#etcd = etcd;
+  }
+
+  async run(): Promise<boolean> {
+    try {
+      return await this.#goOnOrBegin();
+    } catch (error) {
+      if (!(error instanceof NoRoom)) throw error;
+      this.#remove();
+      throw new StoredMemberError(
+        `Less than ${mebibytes(FREE_BYTES_MIN)} were free for etcd in ${this.given.folder}, so the prepared data were removed. ` +
+          "`quorate takeover check` tells how much room they need.",
+      );
+    }
+  }
+
+  async #goOnOrBegin(): Promise<boolean> {
+    const { folder } = this.given;
+    const verdict = judgePrepared(folder, this.#etcd);
+    let why = verdict.kind === "unusable" ? verdict.why : undefined;
+    if ("record" in verdict) {
+      this.#bookmark = verdict.record.bookmark;
+      try {
+        return await this.#work(verdict.record.progress);
+      } catch (error) {
+        if (!isOfCopy(error)) throw error;
+        why = messageOf(error);
+      }
+    }
+    if (why !== undefined)
+      this.dependencies.say(`The data that were prepared earlier are not used: ${why}. Beginning anew.`);
+    this.#remove();
+    try {
+      this.#moveBookmark(this.#etcd.withStore((store) => store.consistentIndex));
+      return await this.#work(undefined);
+    } catch (error) {
+      if (!(error instanceof UnusableCopyError)) throw error;
+      this.#remove();
+      throw new StoredMemberError(
+        `The prepared data were removed, because ${error.message}. etcd is as it was.`,
+      );
+    }
+  }
+
+  async #work(expected: CopyProgress | undefined): Promise<boolean> {
+    try {
+      await this.#openCopy(expected);
+      try {
+        await this.#prepare();
+        if (this.given.settings.follows) await this.#follow();
+      } catch (error) {
+        if (!(error instanceof Stopped)) throw error;
+      }
+      if (hasTakenOver(this.given.folder))
+        this.dependencies.say("A member has started, and takes the prepared data.");
+      return (await this.#close()).wholeAt !== undefined;
+    } finally {
+      await this.#open?.[Symbol.asyncDispose]();
+      this.#open = undefined;
+    }
+  }
+
+  async #prepare(): Promise<void> {
+    const { say } = this.dependencies;
+    const from = this.#copy.progress.revision;
+    await this.#rounds();
+    if (!this.#copy.progress.wasCompared || this.given.settings.asksForHash) {
+      await this.#verify();
+      await this.#rounds();
+    }
+    await this.#reopen();
+    const { revision } = this.#copy.progress;
+    const added = from === 0 ? "" : ` (${revision - from} revisions were new)`;
+    say(
+      `Prepared ${String(this.#etcd)} up to revision ${revision}${added}, in ${preparedDirectory(this.given.folder)}.`,
+    );
+  }
+
+  async #rounds(): Promise<void> {
+    for (let round = 0; round < ROUNDS_MAX; round += 1) if ((await this.#round()) < STEP_BYTES) return;
+  }
+
+  async #follow(): Promise<void> {
+    const { say } = this.dependencies;
+    const isRunning = (): Promise<boolean> => isEtcdRunning(this.#etcd.databasePath);
+    this.#isFollowing = true;
+    if (await isRunning()) say("Following etcd until it stops.");
+    for (let unflushed = 0, hasStopped = false; !hasStopped;) {
+      // The data should be closed by the time that a member has started.
+      for (const end = performance.now() + FOLLOW_MS; performance.now() < end && (await isRunning());)
+        await this.#wait(RELOCK_MS);
+      if (!(await isRunning()))
+        hasStopped = await this.#wait(RELOCK_MS).then(async () => !(await isRunning()));
+      const index = this.#copy.database.read((store) => store.consistentIndex);
+      if (index !== this.#copy.progress.wholeAt) unflushed += await this.#round();
+      if (unflushed < REOPEN_BYTES || hasStopped) continue;
+      await this.#reopen();
+      unflushed = 0;
+    }
+    say(`etcd has stopped. Prepared up to revision ${this.#copy.progress.revision}.`);
+  }
+
+  /** @returns The bytes that were new. */
+  async #round(): Promise<number> {
+    const copy = this.#copy;
+    const bytes = await copy.catchUp(async () => (await this.#readAgain()).log);
+    await this.#readAgain();
+    this.#moveBookmark(copy.progress.wholeAt!);
+    this.#record();
+    await copy.compact();
+    return bytes;
+  }
+
+  async #verify(): Promise<void> {
+    const { options, settings } = this.given;
+    const { say } = this.dependencies;
+    const { databasePath } = this.#etcd;
+    const { revision } = this.#copy.progress;
+    let unasked: string | undefined;
+    if (!(await isEtcdRunning(databasePath))) unasked = "etcd doesn't run";
+    else if (!settings.asksForHash && statSync(databasePath).size > HASHED_BYTES_MAX)
+      unasked = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
+    const etcds =
+      unasked === undefined
+        ? await askEtcdForHash(this.#etcd, revision, options).catch(
+            (error) => void (unasked = messageOf(error)),
+          )
+        : undefined;
+    const result = await verifyCopy(this.#copy, etcds);
+    this.#copy.sync({ wasCompared: true });
+    if (result === "overtaken")
+      return say("Not verified, because etcd has compacted meanwhile. --hash-kv tries again.");
+    say(
+      result === "hash"
+        ? `Verified: the hash at revision ${revision} is ${etcds!.hash}, as etcd's HashKV.`
+        : `Verified against etcd's database at revision ${revision}, without its HashKV: ${unasked ?? "it covers other revisions"}.`,
+    );
+  }
+
+  /** @throws {UnusableCopyError} The folder has got another log. */
+  async #readAgain(): Promise<EtcdFolder> {
+    const bookmark = this.#bookmark!;
+    const etcd = await readRunningEtcd(this.given.options, bookmark);
+    const isSame =
+      String(etcd) === String(this.#etcd) && (etcd.hasPurged(bookmark) || etcd.hasBookmark(bookmark));
+    if (!isSame) throw new UnusableCopyError("etcd's log was replaced meanwhile");
+    return (this.#etcd = etcd);
+  }
+
+  #moveBookmark(index: number): void {
+    const { log, snapshotIndex } = this.#etcd;
+    this.#bookmark = log.bookmark({ index, margin: MARGIN, outlineAfter: snapshotIndex }) ?? this.#bookmark;
+    if (this.#bookmark === undefined || this.#bookmark.witness.term <= RESTORED_TERM)
+      throw new StoredMemberError(
+        `etcd has not served from ${this.given.folder} yet. Start it first, or start Quorate there without a preparation.`,
+      );
+  }
+
+  get #copy(): HistoryCopy {
+    return this.#open!.copy;
+  }
+
+  async #openCopy(expected: CopyProgress | undefined): Promise<void> {
+    const { folder } = this.given;
+    const directory = preparedDirectory(folder);
+    // Opening changes files.
+    if (expected !== undefined)
+      writePrepared(folder, { bookmark: this.#bookmark!, progress: expected, isClosed: false });
+    const pace: Pace = (done) => this.#pace(done);
+    this.#open = await openCopy({ directory, databasePath: this.#etcd.databasePath, expected, pace });
+    if (expected === undefined) this.#record();
+  }
+
+  async #reopen(): Promise<void> {
+    await this.#openCopy(await this.#close());
+  }
+
+  async #close(): Promise<CopyProgress> {
+    const open = this.#open!;
+    open.copy.sync();
+    this.#open = undefined;
+    await open[Symbol.asyncDispose]();
+    const { progress } = open.copy;
+    writePrepared(this.given.folder, { bookmark: this.#bookmark!, progress, isClosed: true });
+    return progress;
+  }
+
+  #record(): void {
+    this.#copy.sync();
+    writePrepared(this.given.folder, {
+      bookmark: this.#bookmark!,
+      progress: this.#copy.progress,
+      isClosed: false,
+    });
+  }
+
+  #remove(): void {
+    rmSync(preparedDirectory(this.given.folder), { recursive: true, force: true });
+  }
+
+  async #pace({ what, bytes, share }: Parameters<Pace>[0]): Promise<void> {
+    if (!this.#isFollowing) this.dependencies.progress(what, share);
+    const now = performance.now();
+    if (now >= this.#roomDue) {
+      this.#roomDue = now + ROOM_MS;
+      if (fileSystemOf(this.given.folder).freeBytes < FREE_BYTES_MIN) throw new NoRoom();
+    }
+    // Time that a slow step has lost is not made up by a burst.
+    this.#due = Math.max(this.#due + (1000 * bytes) / this.given.settings.bytesPerSecond, now);
+    await this.#wait(this.#due - now);
+  }
+
+  /** @throws {Stopped} The operator or a starting member wants this to end. */
+  async #wait(milliseconds: number): Promise<void> {
+    const end = performance.now() + milliseconds;
+    do {
+      await pause(Math.min(Math.max(end - performance.now(), 0), LOOK_MS));
+      if (this.dependencies.signal.aborted || hasTakenOver(this.given.folder)) throw new Stopped();
+    } while (performance.now() < end);
+  }
+}
+
+function isOfCopy(error: unknown): boolean {
+  return [UnusableCopyError, StorageCorruptionError, StorageOpenError].some((kind) => error instanceof kind);
+}

@@ -1,0 +1,136 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { crc32, hexId, utf8 } from "@quorate/base";
+import type { LogBookmark } from "@quorate/etcd-data";
+import { FORMATS } from "@quorate/raft-node";
+import { replaceFile } from "@quorate/storage";
+import { INSIDE_ETCD } from "../folder/member-directory";
+import type { EtcdFolder } from "./etcd-folder";
+import { OTHER_HISTORY, relationOf, type CopyProgress } from "./history-copy";
+
+/** What `prepared.json` says about the copy in `state/` beside it. */
+export interface PreparedRecord {
+  /** Names the member and the cluster, and ties the copy to their log. */
+  readonly bookmark: LogBookmark;
+  /** The copy has come at least this far. */
+  readonly progress: CopyProgress;
+  /** Size and time of the files that must not change. Reading them would take as long as the store is large. */
+  readonly files: Readonly<Record<string, string>>;
+  /** No process had the copy open, so no file may be missing. */
+  readonly isClosed: boolean;
+}
+
+export type PreparedVerdict =
+  | { readonly kind: "none" }
+  | { readonly kind: "unusable"; readonly why: string }
+  /** `prepare` can go on with a half-made copy. */
+  | { readonly kind: "usable" | "half-made"; readonly record: PreparedRecord };
+
+export const RECORD_FILE = "prepared.json";
+export const HALF_MADE = "they are half made";
+const TABLE_FILE = /\.(?:sst|blob)$/;
+/** The engine's notes for people, and its lock. */
+const OTHER_FILE = /^(?:LOG|LOCK)/;
+
+/** The directory of the prepared data in a folder of etcd. */
+export function preparedDirectory(folder: string): string {
+  return join(folder, INSIDE_ETCD, "prepared");
+}
+
+/** The process that uses the prepared data locks this file. */
+export function preparedLock(folder: string): string {
+  return `${preparedDirectory(folder)}.lock`;
+}
+
+/** Writes the file and syncs it. The copy must be durable as far as `progress` says. */
+export function writePrepared(folder: string, given: Omit<PreparedRecord, "files">): void {
+  const directory = preparedDirectory(folder);
+  const isListed = (name: string): boolean =>
+    given.isClosed ? !OTHER_FILE.test(name) : TABLE_FILE.test(name);
+  // The engine may still write the tables of an open store. Those that a record of the closed store has listed are complete.
+  const complete = given.isClosed ? undefined : readPrepared(folder);
+  const names = typeof complete === "object" ? Object.keys(complete.files) : [];
+  const files = (given.isClosed ? readdirSync(join(directory, "state")) : names)
+    .filter(isListed)
+    .flatMap((name) => {
+      const mark = markOf(join(directory, "state", name));
+      return mark === undefined ? [] : [[name, mark] as const];
+    });
+  const record: PreparedRecord = { ...given, files: Object.fromEntries(files) };
+  const text = { format: FORMATS.prepared, checksum: checksumOf(record), record };
+  replaceFile(join(directory, RECORD_FILE), `${JSON.stringify(text)}\n`);
+}
+
+/** @returns Why there is no usable record, as a text. */
+export function readPrepared(folder: string): PreparedRecord | string {
+  const path = join(preparedDirectory(folder), RECORD_FILE);
+  if (!existsSync(path)) return HALF_MADE;
+  try {
+    const { format, checksum, record } = JSON.parse(readFileSync(path, "utf8")) as {
+      readonly format: number;
+      readonly checksum: number;
+      readonly record: PreparedRecord;
+    };
+    if (format !== FORMATS.prepared)
+      return `they have format ${format}, and this build reads ${FORMATS.prepared}`;
+    if (checksum === checksumOf(record)) return record;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EACCES") return `this user may not read ${path}`;
+  }
+  return `they are damaged: ${RECORD_FILE} has changed`;
+}
+
+/** From where etcd's log can be read, if the folder was prepared. */
+export function preparedBookmark(folder: string): LogBookmark | undefined {
+  const record = readPrepared(folder);
+  return typeof record === "string" ? undefined : record.bookmark;
+}
+
+/** Decides whether the prepared data belong to what etcd has now. Changes nothing, and reads no keys. */
+export function judgePrepared(folder: string, etcd: EtcdFolder): PreparedVerdict {
+  if (!existsSync(preparedDirectory(folder))) return { kind: "none" };
+  const record = readPrepared(folder);
+  if (typeof record === "string") return { kind: "unusable", why: record };
+  const why = ownerProblem(record, etcd) ?? fileProblem(folder, record) ?? historyProblem(record, etcd);
+  if (why !== undefined) return { kind: "unusable", why };
+  return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
+}
+
+function ownerProblem(
+  { bookmark: { memberId, clusterId } }: PreparedRecord,
+  etcd: EtcdFolder,
+): string | undefined {
+  if (clusterId !== hexId(etcd.clusterId)) return `they are of another cluster, ${clusterId}`;
+  return memberId === hexId(etcd.memberId) ? undefined : `they are of another member, ${memberId}`;
+}
+
+function fileProblem(folder: string, { files, isClosed }: PreparedRecord): string | undefined {
+  for (const [name, mark] of Object.entries(files)) {
+    const found = markOf(join(preparedDirectory(folder), "state", name));
+    if (found === undefined && isClosed) return `they are damaged: state/${name} is missing`;
+    if (found !== undefined && found !== mark)
+      return `they are damaged, or were copied: state/${name} has changed`;
+  }
+  return undefined;
+}
+
+/** A restored cluster has the ids of the former one, so only its log or its rows tell it apart. */
+function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdFolder): string | undefined {
+  const relation = etcd.withStore((store) => relationOf(progress, store));
+  if (relation === "other") return OTHER_HISTORY;
+  if (etcd.hasBookmark(bookmark)) return undefined;
+  if (!etcd.hasPurged(bookmark)) return "etcd's log does not go on from them: it was replaced since";
+  return relation === "same"
+    ? undefined
+    : "they are too old: neither etcd's log nor its history reaches back to them";
+}
+
+function markOf(path: string): string | undefined {
+  const found = statSync(path, { bigint: true, throwIfNoEntry: false });
+  return found && `${found.size} ${found.mtimeNs}`;
+}
+
+function checksumOf(record: PreparedRecord): number {
+  return crc32(utf8(JSON.stringify(record)));
+}

@@ -1,0 +1,182 @@
+import { constants, getPriority, setPriority } from "node:os";
+import { printable } from "@quorate/base";
+import {
+  becomeUserOfEtcd,
+  checkTakeover,
+  failure,
+  ok,
+  parseMemberOptions,
+  prepareTakeover,
+  StoredMemberError,
+  warning,
+  type Finding,
+} from "@quorate/member";
+import { ConfigurationError, InformationRequest } from "@quorate/service";
+import { Command } from "commander";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { interruptible } from "../../terminal/interruption";
+import { ProgressBar } from "../../terminal/progress-line";
+import { exitCodeOf, formatOf, renderFindings } from "../check/check-output";
+
+const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
+/** etcd gets the processor first. With a lower priority, a starting member would wait for this process on a busy machine. */
+const NICENESS = 5;
+const FOLDER_FLAGS = ["name", "data-dir", "wal-dir"];
+const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
+
+interface FolderFlags {
+  readonly dataDir?: string;
+  readonly configFile?: string;
+}
+
+interface PrepareFlags extends FolderFlags {
+  readonly rate: string;
+  readonly follow?: boolean;
+  readonly hashKv?: boolean;
+}
+
+/** `quorate takeover`. Its own options may stand anywhere among those of etcd. */
+export function takeoverProgram(): Command {
+  const program = new Command("takeover").description("get ready to take the place of a running etcd");
+  program
+    .command("check")
+    .summary("tell what a takeover would refuse, need and cost; changes nothing")
+    .description(`Tells what a takeover would refuse, need and cost. Changes nothing. ${SAME_OPTIONS}`)
+    .option("-o, --output <format>", "table or json", "table")
+    .action(check);
+  program
+    .command("prepare")
+    .summary("convert the data while etcd runs, so that the switch takes seconds")
+    .description(`Converts the data while etcd runs, or adds what is new since the last run. ${SAME_OPTIONS}`)
+    .option(
+      "--rate <bytes>",
+      "how much of etcd's data is read in a second, such as 500KiB or 100MiB; 0: no limit",
+      "32MiB",
+    )
+    .option("--follow", "keep the prepared data current until etcd stops")
+    .option(
+      "--hash-kv",
+      "compare with etcd's HashKV also above 256 MiB; etcd holds back writes while it hashes",
+    )
+    .action(prepare);
+  for (const command of program.commands)
+    command
+      .option("--data-dir <directory>", "as for etcd")
+      .option("--config-file <file>", "as for etcd")
+      .allowUnknownOption()
+      .argument("[other flags of etcd...]");
+  return program;
+}
+
+function flagsOfEtcd(words: readonly string[], { dataDir, configFile }: FolderFlags): string[] {
+  return [
+    ...(dataDir === undefined ? [] : [`--data-dir=${dataDir}`]),
+    ...(configFile === undefined ? [] : [`--config-file=${configFile}`]),
+    ...words,
+  ];
+}
+
+async function check(
+  words: readonly string[],
+  flags: FolderFlags & { readonly output: string },
+): Promise<void> {
+  const format = formatOf(flags.output);
+  const { parsed, findings } = optionsToCheck(flagsOfEtcd(words, flags));
+  const all = [...findings, ...(parsed === undefined ? [] : await checkTakeover(parsed.options))];
+  process.stdout.write(renderFindings(all, format));
+  process.exitCode = exitCodeOf(all);
+}
+
+/** Flags that a member refuses are findings, too. The other checks then go on without them, so that one run names everything. */
+function optionsToCheck(words: readonly string[]): {
+  readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
+  readonly findings: readonly Finding[];
+} {
+  const refused: string[] = [];
+  const sources = new Set<string>();
+  const attempt = (counts: Parameters<typeof parseMemberOptions>[2], isSilent = false) =>
+    withUsage(() => {
+      try {
+        return parseMemberOptions(words, process.env, counts);
+      } catch (error) {
+        if (!(error instanceof ConfigurationError)) throw error;
+        if (!isSilent) for (const line of error.message.split("\n").slice(1)) refused.push(line.trim());
+        for (const { source } of error.problems) sources.add(source);
+        return undefined;
+      }
+    });
+  const isAccepted = ({ source, name }: { source: string; name: string }): boolean =>
+    !sources.has(source) && !sources.has(`--${name}`);
+  // etcd's flags are judged first, then their values, and then whether they fit together.
+  const parsed =
+    attempt(undefined) ??
+    attempt(isAccepted) ??
+    attempt(isAccepted) ??
+    attempt(({ name }) => FOLDER_FLAGS.includes(name), true);
+  const findings = [
+    ...[...new Set(refused)].map((text) =>
+      failure("flags", { text: text.replace(/\.$/, ""), remedy: "A member doesn't start with this." }),
+    ),
+    ...(parsed?.warnings ?? []).map((text) =>
+      warning("flags", { text: text.replace(/\.$/, ""), remedy: "The member starts all the same." }),
+    ),
+  ];
+  return {
+    parsed,
+    findings: findings.length > 0 ? findings : [ok("flags", "all of them have their effect")],
+  };
+}
+
+async function prepare(words: readonly string[], flags: PrepareFlags): Promise<void> {
+  const settings = {
+    bytesPerSecond: rateOf(flags.rate),
+    follows: flags.follow === true,
+    asksForHash: flags.hashKv === true,
+  };
+  const { options } = withUsage(() => parseMemberOptions(flagsOfEtcd(words, flags), process.env));
+  setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));
+  const bar = new ProgressBar(process.stderr);
+  const say = (text: string): void => {
+    bar.end();
+    console.log(printable(text));
+  };
+  try {
+    await becomeUserOfEtcd(options);
+    process.exitCode = await interruptible(async (signal) => {
+      const isWhole = await prepareTakeover(options, settings, {
+        say,
+        signal,
+        progress: (what, share) => bar.show(what, share),
+      });
+      if (!isWhole)
+        throw new CommandError(
+          "The preparation was stopped before its end. The next run goes on from there.",
+        );
+      return 0;
+    });
+  } catch (error) {
+    throw error instanceof StoredMemberError ? new CommandError(error.message) : error;
+  } finally {
+    bar.end();
+  }
+}
+
+function withUsage<T>(parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    if (error instanceof ConfigurationError) throw usageError(error.message.split("\n"));
+    if (error instanceof InformationRequest) throw usageError(error.text.split("\n"));
+    throw error;
+  }
+}
+
+function rateOf(text: string): number {
+  const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
+  if (number === undefined)
+    throw usageError(`--rate "${text}" is no number of bytes, such as 500KiB or 100MiB.`);
+  const rate = Number(number) * UNITS[unit.toLowerCase()]!;
+  if (rate > 0 && rate < UNITS["k"]!)
+    throw usageError(`--rate "${text}" is less than 1KiB. Did you mean ${number}MiB?`);
+  return rate || Infinity;
+}
