@@ -11,6 +11,7 @@ import { importCommand } from "./admin/import/import-command";
 import { topCommand } from "./admin/inspect/top-command";
 import { usageCommand } from "./admin/inspect/usage-command";
 import { undeleteCommand } from "./admin/restore/undelete-command";
+import { takeoverProgram } from "./admin/takeover/takeover-command";
 import { kvCommands } from "./etcdctl-commands";
 import { restoreCommand } from "./admin/restore/restore-command";
 
@@ -28,6 +29,7 @@ describe("the examples in the help", () => {
     doctorCommand(),
     topCommand(),
     usageCommand(),
+    takeoverProgram(),
   ];
   for (const command of [...kvCommands(), ...loaded]) program.addCommand(command);
   addExamples(program);
