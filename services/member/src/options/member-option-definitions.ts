@@ -262,7 +262,7 @@ export const MEMBER_OPTIONS = {
     default: ["stdout"],
   },
   logger: {
-    schema: oneOf("zap", "capnslog").optional(),
+    schema: matching(/.*/s, "any text").optional(),
     description: "etcd's choice of a logger: with zap, the logs are JSON in a terminal too",
   },
   logFormat: {
