@@ -263,11 +263,14 @@ function codeOf(error: unknown): string | undefined {
 
 /** Node says "no such file" if the disk is full or read-only. Making only the missing folder gets the system's reason. */
 async function makeFolder(path: string): Promise<void> {
-  await mkdir(path, { recursive: true, mode: 0o700 }).catch(async (error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT")
-      await mkdir(error.path ?? path, { mode: 0o700 }).catch((reason: unknown) => {
-        if (codeOf(reason) !== "EEXIST") throw reason;
-      });
+  try {
+    await mkdir(path, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    const { code, path: missing = path } = error as NodeJS.ErrnoException;
+    if (code !== "ENOENT") throw error;
+    await mkdir(missing, { mode: 0o700 }).catch((reason: unknown) => {
+      if (codeOf(reason) !== "EEXIST") throw reason;
+    });
     throw error;
-  });
+  }
 }

@@ -262,6 +262,6 @@ async function explained(work: () => Promise<void>): Promise<void> {
   } catch (thrown) {
     const error = asError(thrown);
     if (isExpected(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });
-    throw error;
+    throw thrown;
   }
 }
