@@ -25,6 +25,10 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly compaction: "level" | "universal";
     /** With "level", L0 and L1 are never compressed and the other levels always are. `true` only adds a dictionary to each table. */
     readonly compression: boolean;
+    /** Adds a filter to the memtables, and a hash index to each block. */
+    readonly optimize?: "point-lookup";
+    /** The filter of the tables. */
+    readonly filterPolicy?: string;
   }
 
   export interface OpenOptions extends ColumnOptions {

@@ -12,6 +12,8 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   readonly columns: readonly Column[];
   /** Columns with little data. Each gets {@link SMALL_COLUMN_BYTES}; the others share the sizes below. */
   readonly smallColumns?: readonly Column[];
+  /** Columns in which single keys are looked up that are often missing. Their memtables get a filter, too. */
+  readonly lookupColumns?: readonly Column[];
   /** Size of the block caches, divided evenly among the columns. Default 32 MiB. */
   readonly cacheBytes?: number;
   /**
@@ -66,6 +68,11 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
         // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more processor
         // time than everything else in a put.
         compression: false,
+        // The filter of "point-lookup" is smaller, but takes several times as long to build.
+        ...(options.lookupColumns?.includes(name) && {
+          optimize: "point-lookup",
+          filterPolicy: "bloomfilter:10",
+        }),
       };
     };
     const database = await NativeDatabase.open({

@@ -14,6 +14,7 @@ import type { AlarmsResponse, LeaseGrantResponse, LeasesResponse } from "@quorat
 import { Writer } from "protobufjs/minimal";
 import { wireAlarm } from "./alarms";
 import { wireId } from "./int64";
+import { fieldSize, numberSize, PartWriter } from "./part-writer";
 import { etcdserverpb, BYTES, tag, VARINT } from "./protocol";
 
 /** The answering member. This part of the response header is always the same. */
@@ -82,6 +83,7 @@ export class ResponseEncoder {
   }
 
   put(response: PutResponse, raftTerm: number): Uint8Array {
+    if (response.prevKv === undefined) return this.compact(response, raftTerm);
     const writer = this.#begin(response.revision, raftTerm);
     writePut(writer, response);
     return writer.finish(true);
@@ -100,7 +102,13 @@ export class ResponseEncoder {
   }
   /** Also for all other responses that have only a header. */
   compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
-    return this.#begin(response.revision, raftTerm).finish(true);
+    const size = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
+    const writer = new PartWriter(fieldSize(size), Buffer.allocUnsafe);
+    writer.begin(1, size);
+    writer.raw(this.#encodedOrigin);
+    writer.number(3, response.revision);
+    writer.number(4, raftTerm);
+    return writer.takeWhole();
   }
 
   hash(response: { readonly revision: Revision; readonly hash: number }, raftTerm: number): Uint8Array {

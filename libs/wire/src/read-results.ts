@@ -39,41 +39,41 @@ export function encodeReadResults(
 ): Uint8Array {
   const elements = results.map(elementOf);
   let size = 0;
-  for (const element of elements) size += fieldSize(element.size);
+  for (const element of elements) size += fieldSize(sizeOf(element));
   const writer = new PartWriter(fieldSize(size), allocate);
   writer.begin(1, size);
   for (const element of elements) {
-    writer.begin(1, element.size);
-    element.write(writer);
+    writer.begin(1, sizeOf(element));
+    writeElement(writer, element);
   }
   return writer.takeWhole();
 }
 
-interface Element {
-  readonly size: number;
-  readonly write: (writer: PartWriter) => void;
-}
+/** A result that is encoded already, or a whole response, or a range. */
+type Element = Uint8Array | Extract<Result, { ok: true }> | RangeResult;
 
 function elementOf(result: Result | RangeResult): Element {
-  if (result instanceof RangeResult) return rangeElement(result);
-  const bytes = encodeResult(result);
-  return { size: bytes.length, write: (writer) => writer.raw(bytes) };
+  if (result instanceof RangeResult) return result;
+  return result.ok && result.next === undefined && result.large === undefined ? result : encodeResult(result);
 }
 
-function rangeElement({ header, range, next, bytes }: RangeResult): Element {
-  const write = (writer: PartWriter, field: number): void => {
-    writer.begin(field, bytes);
-    writer.raw(header);
-    writeRange(writer, range);
-  };
-  if (next === undefined) return { size: fieldSize(bytes), write: (writer) => write(writer, OK) };
-  const partial = fieldSize(bytes) + fieldSize(next.length);
-  return {
-    size: fieldSize(partial),
-    write: (writer) => {
-      writer.begin(PARTIAL, partial);
-      write(writer, PARTIAL_RESPONSE);
-      writer.bytes(PARTIAL_NEXT, next);
-    },
-  };
+function sizeOf(element: Element): number {
+  if (element instanceof RangeResult)
+    return fieldSize(element.next === undefined ? element.bytes : partialSize(element));
+  return "ok" in element ? fieldSize(element.bytes.length) : element.length;
+}
+
+function partialSize({ bytes, next }: RangeResult): number {
+  return fieldSize(bytes) + fieldSize(next!.length);
+}
+
+function writeElement(writer: PartWriter, element: Element): void {
+  if (!(element instanceof RangeResult))
+    return "ok" in element ? writer.bytes(OK, element.bytes) : writer.raw(element);
+  const { header, range, next, bytes } = element;
+  if (next !== undefined) writer.begin(PARTIAL, partialSize(element));
+  writer.begin(next === undefined ? OK : PARTIAL_RESPONSE, bytes);
+  writer.raw(header);
+  writeRange(writer, range);
+  if (next !== undefined) writer.bytes(PARTIAL_NEXT, next);
 }

@@ -28,6 +28,8 @@ interface Load {
   /** Calls in one message. */
   readonly together: number;
   readonly isWatched?: boolean;
+  /** The keys of a read are written twice. */
+  readonly isUpdated?: boolean;
   /** Calls after which the earlier history is compacted. */
   readonly compactEvery?: number;
 }
@@ -50,6 +52,30 @@ const LOADS: Readonly<Record<string, Load>> = {
   "watched-large": { kind: "txn", valueBytes: 10_240, keys: 1000, calls: 2000, together: 1, isWatched: true },
   "get-1": { kind: "get", valueBytes: 256, keys: 10_000, calls: 150_000, together: 1 },
   "get-30": { kind: "get", valueBytes: 256, keys: 10_000, calls: 300_000, together: 30 },
+  "get-30-updated": {
+    kind: "get",
+    valueBytes: 256,
+    keys: 10_000,
+    calls: 300_000,
+    together: 30,
+    isUpdated: true,
+  },
+  "get-30-cold": {
+    kind: "get",
+    valueBytes: 256,
+    keys: 200_000,
+    calls: 90_000,
+    together: 30,
+    isUpdated: true,
+  },
+  "list-small-updated": {
+    kind: "list",
+    valueBytes: 256,
+    keys: 500,
+    calls: 2000,
+    together: 1,
+    isUpdated: true,
+  },
   "list-small": { kind: "list", valueBytes: 256, keys: 500, calls: 2000, together: 1 },
   list: { kind: "list", valueBytes: 10_240, keys: 500, calls: 400, together: 1 },
 };
@@ -71,11 +97,13 @@ async function measure(name: string, load: Load): Promise<void> {
     };
     if (load.isWatched === true) turn({ kind: "feed", mode: "full" });
     const isRead = load.kind === "get" || load.kind === "list";
-    if (isRead)
+    let index = 0;
+    const puts = !isRead ? 0 : load.isUpdated === true ? 2 * load.keys : load.keys;
+    for (let from = 0; from < puts; from += 500)
       turn(
         applyOf(
-          1,
-          numbers(0, load.keys).map((n) => commandOf({ ...load, kind: "put" }, n)),
+          (index += 1),
+          numbers(from, 500).map((n) => commandOf({ ...load, kind: "put" }, n)),
         ),
       );
     const messages = numbers(0, load.calls / load.together).map((at) => {
@@ -176,7 +204,7 @@ function applyOf(at: number, commands: readonly RawCommand[]): ApplierMessage {
 function readOf(load: Load, calls: readonly number[]): ApplierMessage {
   const reads = calls.map((n) => {
     const range =
-      load.kind === "get" ? { key: keyOf(load, n) } : { key: Buffer.of(1), rangeEnd: Buffer.of(2) };
+      load.kind === "get" ? { key: keyOf(load, n * 7919) } : { key: Buffer.of(1), rangeEnd: Buffer.of(2) };
     return { kind: "slice", bytes: etcdserverpb.RangeRequest.encode(range).finish() } as const;
   });
   const request = encodeReadRequest({ reads, serializable: true, takesLarge: true });

@@ -2,7 +2,7 @@ import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@qu
 import type { Entry, LogIndex, MemberId } from "@quorate/raft";
 import type { CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
-import { encodeNodeAnswer, ResponseEncoder, type Result } from "@quorate/wire";
+import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
 import { EntryApplier, type Applied } from "./entry-applier";
@@ -278,7 +278,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return { ok: false, failure: { code: "internal", detail } };
       }
     });
-    return { index, term, bytes: encodeNodeAnswer({ kind: "results", results }) };
+    return { index, term, bytes: encodeReadResults(results, Buffer.allocUnsafe) };
   }
 
   #answerReads(): void {

@@ -49,6 +49,7 @@ export async function openAppliedState(
     ...store,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,
+    lookupColumns: ["latest"],
   });
   return new AppliedState({ storage }, rows);
 }

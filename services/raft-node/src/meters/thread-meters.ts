@@ -89,8 +89,8 @@ export class ThreadMeters {
     this.#add("puts", counts.puts);
     this.#add("deletes", counts.deletes);
     this.#add("transactions", transactions);
-    this.#add("leasesGranted", leases.filter(({ kind }) => kind === "granted").length);
-    this.#add("leasesEnded", leases.filter(({ kind }) => kind === "ended").length);
+    for (const { kind } of leases)
+      if (kind !== "checkpointed") this.#add(kind === "granted" ? "leasesGranted" : "leasesEnded", 1);
     if (milliseconds > SLOW_SECONDS * 1000) this.#add("slowBatches", 1);
     this.keysCounted(keys);
   }
