@@ -1,17 +1,24 @@
+import { existsSync, readFileSync } from "node:fs";
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import { createSecureContext } from "node:tls";
+import { credentials } from "@grpc/grpc-js";
 import type { etcdserverpb } from "@quorate/wire";
 
+import { ControlPlane, missingPrograms } from "../clients/kubernetes/control-plane";
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
 import { killAndWait, run, succeed } from "../harness/child-process";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdMembers } from "../harness/etcd-members";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
+import { writeCertificates } from "../harness/kubeadm-members";
 import { MemberCluster } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";
+import { temporaryFolder } from "../harness/temporary-folder";
 import { MixedLoad } from "./mixed-load";
+import { WriteLoad } from "./write-load";
 
 const WITHIN_MS = 60_000;
 /** Exit code for a data directory that a member can't use. */
@@ -418,6 +425,27 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     expect(log).not.toContain("are not used");
   }, 120_000);
 
+  it("has all data after kills at the steps of the switch, and so has etcd", async () => {
+    const killAt = async (dataDir: string, ...steps: readonly ((at: string) => boolean)[]): Promise<void> => {
+      const digest = await digestOf(join(dataDir, "member"));
+      for (const hasCome of steps) {
+        members.start("m1", "--data-dir", dataDir);
+        await eventually("the step", { withinMs: WITHIN_MS, everyMs: 1 }, () =>
+          hasCome(join(dataDir, "quorate")),
+        );
+        await members.kill("m1");
+      }
+      expect(await digestOf(join(dataDir, "member"))).toBe(digest);
+    };
+    const hasBegun = (at: string): boolean => existsSync(join(at, "takeover.json"));
+    const catchesUp = (): boolean => members.logOf("m1").includes("going on from the prepared data");
+    const appliesLog = (at: string): boolean => !existsSync(join(at, "prepared", "prepared.json"));
+    const createsLog = (at: string): boolean => existsSync(join(at, "member", "raft"));
+    await servesAllAfter((dataDir) => killAt(dataDir, hasBegun, catchesUp));
+    await servesAllAfter((dataDir) => killAt(dataDir, appliesLog));
+    await servesAllAfter((dataDir) => killAt(dataDir, createsLog));
+  }, 240_000);
+
   async function flipByteOfTable(dataDir: string): Promise<void> {
     const state = join(prepared(dataDir), "state");
     const path = join(
@@ -462,5 +490,189 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
       expect(await servesAllAfter(change)).toContain(`the prepared data are not used: ${why}`);
     },
     120_000,
+  );
+});
+
+/** Kubernetes' default is 10. Other tests run beside this one, so the benchmark has the time of the outage. */
+const RENEW_SECONDS = Number(process.env["TAKEOVER_RENEW_SECONDS"] ?? 40);
+const missing = missingPrograms();
+if (missing.length > 0) console.warn(`Skipped: ${missing.join(", ")} not installed.`);
+
+interface Election {
+  readonly spec: {
+    readonly holderIdentity: string;
+    readonly leaseTransitions: number;
+    readonly renewTime: string;
+  };
+}
+
+// Goal: a prepared switch is a short pause for everybody who uses the cluster, and for nobody a loss.
+whereEtcdIsInstalled("three prepared etcds with TLS and users, under Kubernetes", () => {
+  (missing.length === 0 ? it : it.skip)(
+    "lose no write, event, lease or election in the switch",
+    async () => {
+      await using stack = new AsyncDisposableStack();
+      const pki = stack.use(await temporaryFolder("pki")).path;
+      writeCertificates(pki);
+      const [ca, cert, key] = ["ca.crt", "client.crt", "client.key"].map((name) => join(pki, name)) as [
+        string,
+        string,
+        string,
+      ];
+      const flagsOf = (prefix: string, name: string): string[] => [
+        ...[`--${prefix}cert-file=${pki}/${name}.crt`, `--${prefix}key-file=${pki}/${name}.key`],
+        ...[`--${prefix}trusted-ca-file=${ca}`, `--${prefix}client-cert-auth`],
+      ];
+      const flags = [...flagsOf("", "server"), ...flagsOf("peer-", "peer"), "--bcrypt-cost=4"];
+      const members = stack.use(await MemberCluster.plan({ members: 3, isEncrypted: true, flags }));
+      const etcd = stack.use(new EtcdMembers(members));
+      const names = members.founders;
+      const files = { ca: readFileSync(ca), key: readFileSync(key), cert: readFileSync(cert) };
+      const tls = credentials.createFromSecureContext(
+        createSecureContext({ ...files, allowPartialTrustChain: true }),
+      );
+      const urls = members.plans.map(({ address }) => `https://${address}`);
+      const clients = members.plans.map(({ address }) =>
+        stack.adopt(new EtcdClient({ address, tls }), (each) => each.close()),
+      );
+      const [client] = clients as [EtcdClient];
+      const etcdctl = async (words: string, url = urls[0]!): Promise<string> => {
+        const access = [
+          "--endpoints",
+          url,
+          "--cacert",
+          ca,
+          "--cert",
+          cert,
+          "--key",
+          key,
+          "--dial-timeout=30s",
+          "--command-timeout=30s",
+        ];
+        const { exitCode, stdout, stderr } = await run("etcdctl", [...access, ...words.split(" ")], {
+          timeoutMs: WITHIN_MS,
+          environment: { ETCDCTL_API: "3" },
+        });
+        return `${exitCode} ${stdout}${stderr}`;
+      };
+      const administer = async (...commands: readonly string[]): Promise<void> => {
+        for (const words of commands) expect(await etcdctl(words)).toMatch(/^0 /);
+      };
+
+      for (const name of names) etcd.start(name);
+      await eventually("etcd to serve", { withinMs: WITHIN_MS }, () =>
+        client.put({ key: Buffer.from("app/a") }, 2000),
+      );
+      // The name in the clients' certificate is "client".
+      await administer(
+        "role add root",
+        "user add root:secret",
+        "user add client --no-password",
+        "user add early:secret",
+      );
+      await administer("user grant-role root root", "user grant-role client root", "auth enable");
+      const plane = stack.use(
+        await ControlPlane.start({
+          endpoints: [urls],
+          flags: [`--etcd-cafile=${ca}`, `--etcd-certfile=${cert}`, `--etcd-keyfile=${key}`],
+          controllerFlags: [
+            ...[
+              "--controllers=namespace",
+              "--leader-elect=true",
+              `--leader-elect-renew-deadline=${RENEW_SECONDS}s`,
+            ],
+            `--leader-elect-lease-duration=${1.5 * RENEW_SECONDS}s`,
+          ],
+        }),
+      );
+      const election = async (): Promise<Election["spec"]> => {
+        const path = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager";
+        return (JSON.parse(await plane.get(0, path)) as Election).spec;
+      };
+      const loads = clients.map((each, at) =>
+        stack.adopt(new WriteLoad({ prefix: `written/${at}/`, writers: 1, pace: "calm" }, each), (load) =>
+          load.stop(),
+        ),
+      );
+      const written = { key: Buffer.from("written/"), rangeEnd: Buffer.from("written0") };
+      const watchFrom = (name: string, startRevision: number): EtcdWatch => {
+        const watch = stack.adopt(new EtcdWatch(members.planOf(name).address, {}, undefined, tls), (each) =>
+          each.close(),
+        );
+        watch.create({ ...written, startRevision });
+        return watch;
+      };
+      const before = watchFrom("m2", 1);
+      const { ID } = await client.leaseGrant({ TTL: RENEW_SECONDS });
+      await client.put({ key: Buffer.from("leased"), lease: ID });
+      const renewed: number[] = [];
+      const renew = (): Promise<unknown> =>
+        client.leaseKeepAlive([{ ID }]).then(
+          (answers) => answers.map(({ TTL }) => renewed.push(Number(TTL))),
+          () => undefined,
+        );
+      stack.adopt(
+        setInterval(() => void renew(), 500),
+        clearInterval,
+      );
+
+      // Two follow to the end, and the prepared data of the third grow stale.
+      const following = ["m1", "m2"].map((name) => members.takeover(name, "prepare", "--follow"));
+      expect((await members.takeover("m3", "prepare").ended).stdout).toMatch(/as etcd's HashKV.\nPrepared/);
+      for (const { output } of following)
+        await eventually("it to follow", { withinMs: WITHIN_MS }, () => output.stdout.includes("Following"));
+      await administer(
+        "user delete early",
+        "user add late:secret",
+        "role add app",
+        "user grant-role late app",
+      );
+      await administer("role grant-permission app read app/ --prefix");
+      const elected = await eventually("a controller to be elected", { withinMs: WITHIN_MS }, election);
+      for (const load of loads) await load.untilAcknowledged(20, WITHIN_MS);
+
+      await Promise.all(names.map((name) => etcd.end(name, "SIGKILL")));
+      members.startFounders();
+      for (const load of loads) await load.untilAcknowledged(20, WITHIN_MS);
+      const [switchedAt, renewals] = [Date.now(), renewed.length];
+      for (const { ended } of following) expect((await ended).exitCode).toBe(0);
+      for (const name of names) {
+        expect(members.logOf(name)).toMatch(/going on from the prepared data.*took over the data of etcd/s);
+        expect(members.logOf(name)).not.toMatch(/are not used|gets a snapshot/);
+      }
+
+      const since = await eventually(
+        "the controller to renew its election",
+        { withinMs: WITHIN_MS },
+        async () => {
+          const now = await election();
+          return Date.parse(now.renewTime) > switchedAt && now;
+        },
+      );
+      expect(since).toEqual({ ...elected, renewTime: since.renewTime });
+      await plane.kubectl(0, ["create", "namespace", "after"]);
+      await eventually("the lease to be renewed", { withinMs: WITHIN_MS }, () => renewed.length > renewals);
+      expect(new Set(renewed)).toEqual(new Set([RENEW_SECONDS]));
+      for (const load of loads) await load.stop();
+      for (const [at, each] of clients.entries()) {
+        for (const load of loads) expect(await load.violations(each)).toEqual([]);
+        expect((await each.range({ key: Buffer.from("leased") })).kvs).toHaveLength(1);
+        expect(await etcdctl("--user late:secret get app/a", urls[at])).toMatch(/^0 app\/a/);
+      }
+      expect(await etcdctl("--user late:secret get leased")).toMatch(/^1 .*permission denied/s);
+      expect(await etcdctl("--user early:secret get app/a")).toMatch(/authentication failed/);
+
+      expect(before.ended).toBeDefined();
+      const after = watchFrom("m3", Number(before.events.at(-1)!.kv!.modRevision) + 1);
+      const stored = (await client.range(written)).kvs.map(({ modRevision }) => Number(modRevision));
+      const seen = (): number[] =>
+        [...before.events, ...after.events].map(({ kv }) => Number(kv?.modRevision));
+      await eventually("all events", { withinMs: WITHIN_MS }, () => seen().length >= stored.length);
+      expect(seen()).toEqual(stored.sort((one, other) => one - other));
+      const revision = stored.at(-1)!;
+      const hashes = await Promise.all(clients.map((each) => each.call(etcdMethods.hashKv, { revision })));
+      expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
+    },
+    360_000,
   );
 });

@@ -1,4 +1,4 @@
-import { rename, rm } from "node:fs/promises";
+import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { run } from "../harness/child-process";
@@ -36,6 +36,8 @@ whereEtcdIsInstalled("members that end during a takeover", () => {
 
     for (const name of names) etcd.start(name);
     for (let at = 0; at < KEYS; at += 1) await put(names[0]!, `key ${at}`);
+    const prepared = await Promise.all(names.map((name) => members.takeover(name, "prepare").ended));
+    expect(prepared.map(({ exitCode }) => exitCode)).toEqual([0, 0, 0]);
     for (const name of names) await etcd.end(name, "SIGKILL");
 
     for (const name of names) members.start(name);
@@ -71,6 +73,36 @@ whereEtcdIsInstalled("members that end during a takeover", () => {
     expect(await members.ended(other)).toBe(DATA_DIRECTORY);
     expect(members.logOf(other)).toContain("this member has taken part");
   }, 240_000);
+});
+
+whereEtcdIsInstalled("a member whose etcd has another value than the others", () => {
+  it("is the only one that gets a snapshot", async () => {
+    await using members = await MemberCluster.plan({ members: 3 });
+    await using etcd = new EtcdMembers(members);
+    const [key, value] = [Buffer.from("key"), Buffer.from("the right value")];
+    const ask = <T>(name: string, call: (client: EtcdClient) => Promise<T>): Promise<T> =>
+      eventually(`${name} to serve`, { withinMs: WITHIN_MS }, async () => {
+        const client = new EtcdClient({ address: members.planOf(name).address });
+        return call(client).finally(() => client.close());
+      });
+    for (const name of members.founders) etcd.start(name);
+    await ask("m3", (client) => client.put({ key, value }, 2000));
+    await etcd.end("m3", "SIGTERM");
+    await ask("m1", (client) => client.put({ key: Buffer.from("later") }, 2000));
+    for (const name of ["m1", "m2"]) await etcd.end(name, "SIGKILL");
+    const path = join(members.planOf("m3").dataDir, "member", "snap", "db");
+    const damaged = (await readFile(path, "latin1")).replaceAll("the right value", "the wrong value");
+    await writeFile(path, damaged, "latin1");
+
+    members.startFounders();
+    for (const name of members.founders) {
+      const { kvs } = await ask(name, (client) => client.range({ key }, 2000));
+      expect(Buffer.from(kvs[0]!.value!)).toEqual(value);
+    }
+    const fetching = members.founders.filter((name) => members.logOf(name).includes("gets a snapshot"));
+    expect(fetching).toEqual(["m3"]);
+    expect(members.logOf("m3")).toContain("their hash differs");
+  }, 120_000);
 });
 
 whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", () => {

@@ -30,6 +30,8 @@ export interface ControlPlaneOptions {
   readonly flags?: readonly string[];
   /** Default: true. */
   readonly hasControllers?: boolean;
+  /** More flags for the controllers. */
+  readonly controllerFlags?: readonly string[];
 }
 
 /** Kubernetes without nodes: unmodified API servers, which keep their objects in a store, and all controllers. */
@@ -56,7 +58,7 @@ export class ControlPlane implements AsyncDisposable {
         await eventually(`API server ${i} to be ready`, { withinMs: READY_WITHIN_MS, everyMs: 250 }, () =>
           plane.get(i, "/readyz").then((said) => said === "ok"),
         );
-      if (options.hasControllers !== false) plane.#startControllers();
+      if (options.hasControllers !== false) plane.#startControllers(options.controllerFlags ?? []);
       return plane;
     } catch (error) {
       await plane[Symbol.asyncDispose]();
@@ -146,11 +148,12 @@ export class ControlPlane implements AsyncDisposable {
     ]);
   }
 
-  #startControllers(): void {
+  #startControllers(flags: readonly string[]): void {
     this.#start("controllers", [
       "kube-controller-manager",
       ...["--kubeconfig", this.#path("kubeconfig"), "--secure-port", "0"],
       ...["--service-account-private-key-file", this.#path("accounts.key"), "--leader-elect=false"],
+      ...flags,
     ]);
   }
 

@@ -32,8 +32,10 @@ export async function askEtcdForHash(
     headers: { "X-Etcd-Cluster-ID": hexId(clusterId), "Content-Length": body.length },
     agent: false,
     signal: AbortSignal.timeout(ANSWER_MS),
+    // Go trusts an intermediate CA without its root.
+    ...{ cert, key, ca, allowPartialTrustChain: true },
     // With certificates that they make themselves, members of etcd don't verify each other.
-    ...{ cert, key, ca, rejectUnauthorized: !options.peerAutoTls || cert !== undefined },
+    rejectUnauthorized: !options.peerAutoTls || cert !== undefined,
   });
   const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
     request.on("response", resolve).on("error", reject).end(body);
