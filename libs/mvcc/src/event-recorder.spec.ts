@@ -48,7 +48,9 @@ function rowsOf(rowBytesMax: number, events: readonly Event[]): { key: Uint8Arra
   const recorder = new EventRecorder({ rowBytesMax });
   for (const event of events) recorder.append(event);
   const rows: { key: Uint8Array; row: Uint8Array }[] = [];
-  recorder.flush({ put: (_column, key, row) => rows.push({ key: key.slice(), row: row.slice() }) });
+  recorder.flush({
+    put: (_column, key, row) => rows.push({ key: Uint8Array.from(key), row: Uint8Array.from(row) }),
+  });
   return rows;
 }
 
