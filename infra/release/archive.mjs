@@ -23,7 +23,8 @@ export const ARCHIVE = `quorate-${VERSION}-linux-x64`;
 
 /** Runs the program with the Node and the broker of this folder. */
 const COMMAND = `#!/bin/sh
-here=$(dirname "$(readlink -f "$0")")
+file=$(readlink -f "$0")
+here=\${file%/*}
 PATH="$here:$PATH" exec "$here/../lib/node_modules/quorate/services/quorate/bin/quorate" "$@"
 `;
 /** Parts of the dependencies that only their builds, or other systems, need. */

@@ -35,8 +35,10 @@ const reportOf = (name: string): Loaded =>
 const slowIn = ({ modules }: Loaded, more: readonly string[] = []): string[] =>
   [...SLOW_MODULES, ...more].filter((name) => modules.includes(name));
 
-async function loadedBy(...args: readonly string[]): Promise<Loaded & Finished> {
-  const finished = await run(nodeExecutable, args, { timeoutMs: 30_000, environment: reporting("command") });
+/** @param program A script of JavaScript, or the command itself. */
+async function loadedBy(program: string, ...words: readonly string[]): Promise<Loaded & Finished> {
+  const [file, ...args] = [...(program.endsWith(".js") ? [nodeExecutable] : []), program, ...words];
+  const finished = await run(file!, args, { timeoutMs: 30_000, environment: reporting("command") });
   return { ...finished, ...reportOf("command") };
 }
 
@@ -63,7 +65,7 @@ describe("the code that is loaded", () => {
   ])("by `quorate %s` is small and compiled already", async (line, exitCode, parts) => {
     const { address, dataDir } = members.planOf("m1");
     const words = line.split(" ").map((word) => ({ ADDRESS: address, FOLDER: dataDir })[word] ?? word);
-    const loaded = await loadedBy(main, ...words);
+    const loaded = await loadedBy(join(repositoryRoot, "services/quorate/bin/quorate"), ...words);
     expect(loaded).toMatchObject({ exitCode, parts, compiled: parts });
     expect(loaded.kib).toBeLessThan(1200);
     expect(slowIn(loaded)).toEqual([]);
