@@ -208,8 +208,8 @@ export class GrpcServer implements AsyncDisposable {
 /** Returns the common name in a client's certificate, if a CA that the gateway trusts has signed it. */
 function certifiedNameOf(socket: Duplex): string | undefined {
   // `instanceof` would load TLS and all trusted certificates into a gateway without TLS.
-  if ((socket as Partial<TLSSocket>).authorized !== true) return undefined;
-  const certificate = (socket as TLSSocket).getPeerX509Certificate();
+  const secure = socket as Partial<TLSSocket>;
+  const certificate = secure.authorized === true ? secure.getPeerX509Certificate?.() : undefined;
   return (certificate && commonNameOf(certificate)) || undefined;
 }
 
