@@ -26,7 +26,11 @@ const FILLED_BYTES = MIB;
 /** For each member. */
 const WRITERS = 2;
 const WRITER_PAUSE_MS = 10;
+/** While all members prepare on this one machine. */
+const CALM_PAUSE_MS = 500;
 const SAMPLE_MS = 8000;
+/** The start of the command is not throttled. */
+const START_MS = 3000;
 
 /** Writers on all members that put and delete. A write that fails is not repeated. */
 class Writers implements AsyncDisposable {
@@ -120,13 +124,15 @@ async function fill(members: MemberCluster, mebibytes: number, valueBytes: numbe
 
 async function prepare(members: MemberCluster, writers: Writers): Promise<void> {
   writers.pauseMs = 0;
+  await writers.untilAcknowledged(2000);
   const before = await writers.perSecond();
   const first = members.takeover("m1", "prepare");
+  await pause(START_MS);
   const during = await writers.perSecond();
   first.child.kill();
   await first.ended;
   const after = await writers.perSecond();
-  writers.pauseMs = WRITER_PAUSE_MS;
+  writers.pauseMs = CALM_PAUSE_MS;
   say(
     `writes per second in etcd: ${before} before, ${during} during and ${after} after a preparation at the default rate`,
   );
@@ -138,6 +144,7 @@ async function prepare(members: MemberCluster, writers: Writers): Promise<void> 
       `${round}, all members at once and without a limit: ${((performance.now() - from) / 1000).toFixed(1)} s`,
     );
   }
+  writers.pauseMs = WRITER_PAUSE_MS;
 }
 
 function say(text: string): void {

@@ -1,5 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { mkdirSync, rmSync, statSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { messageOf, pause } from "@quorate/base";
 import { DamagedLogError, type LogBookmark } from "@quorate/etcd-data";
@@ -35,11 +36,12 @@ import {
   preparedLock,
   writePrepared,
 } from "./prepared-record";
+import { Throttle } from "./throttle";
 import { verifyCopy } from "./verify-copy";
 
 export interface PrepareSettings {
-  /** Of etcd's database; `Infinity`: no limit. */
-  readonly bytesPerSecond: number;
+  /** Of etcd's database; `Infinity`: no limit. `undefined`: as much as leaves etcd's writers alone. */
+  readonly bytesPerSecond: number | undefined;
   /** Goes on until etcd stops. */
   readonly follows: boolean;
   /** Asks etcd for its HashKV whatever its size, also if the copy was verified before. */
@@ -147,8 +149,7 @@ class Preparation {
   #etcd: EtcdFolder;
   #bookmark: LogBookmark | undefined;
   #open: OpenCopy | undefined;
-  /** When the next step may begin, by the rate. */
-  #due = 0;
+  readonly #throttle: Throttle;
   #roomDue = 0;
   #isFollowing = false;
 
@@ -162,6 +163,10 @@ class Preparation {
     private readonly dependencies: PrepareDependencies,
   ) {
     this.#etcd = etcd;
+    this.#throttle = new Throttle(
+      { bytesPerSecond: given.settings.bytesPerSecond, processors: availableParallelism() },
+      { now: () => performance.now(), processorMs },
+    );
   }
 
   async run(): Promise<boolean> {
@@ -240,7 +245,11 @@ class Preparation {
   }
 
   async #rounds(): Promise<void> {
-    for (let round = 0; round < ROUNDS_MAX; round += 1) if ((await this.#round()) < STEP_BYTES) return;
+    for (let round = 0, before = Infinity; round < ROUNDS_MAX; round += 1) {
+      const bytes = await this.#round();
+      if (bytes < STEP_BYTES || bytes > before / 2) return;
+      before = bytes;
+    }
   }
 
   async #follow(): Promise<void> {
@@ -368,9 +377,9 @@ class Preparation {
       this.#roomDue = now + ROOM_MS;
       if (fileSystemOf(this.given.folder).freeBytes < FREE_BYTES_MIN) throw new NoRoom();
     }
-    // Time that a slow step has lost is not made up by a burst.
-    this.#due = Math.max(this.#due + (1000 * bytes) / this.given.settings.bytesPerSecond, now);
-    await this.#wait(this.#due - now);
+    const index = this.#copy.database.read((store) => store.consistentIndex);
+    // Following must keep up with the writers, and costs only as much as they write.
+    await this.#wait(this.#throttle.pauseAfter({ bytes, index, isUrgent: this.#isFollowing }));
   }
 
   /** @throws {Stopped} The operator or a starting member wants this to end. */
@@ -381,6 +390,11 @@ class Preparation {
       if (this.dependencies.signal.aborted || hasTakenOver(this.given.folder)) throw new Stopped();
     } while (performance.now() < end);
   }
+}
+
+function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
 }
 
 function isOfCopy(error: unknown): boolean {

@@ -30,7 +30,7 @@ interface FolderFlags {
 }
 
 interface PrepareFlags extends FolderFlags {
-  readonly rate: string;
+  readonly rate?: string;
   readonly follow?: boolean;
   readonly hashKv?: boolean;
 }
@@ -50,8 +50,7 @@ export function takeoverProgram(): Command {
     .description(`Converts the data while etcd runs, or adds what is new since the last run. ${SAME_OPTIONS}`)
     .option(
       "--rate <bytes>",
-      "how much of etcd's data is read in a second, such as 500KiB or 100MiB; 0: no limit",
-      "32MiB",
+      "how much of etcd's data is read in a second, such as 500KiB or 100MiB; 0: no limit (default: 32MiB, and less while etcd writes on a small machine)",
     )
     .option("--follow", "keep the prepared data current until etcd stops")
     .option(
@@ -129,7 +128,7 @@ function optionsToCheck(words: readonly string[]): {
 
 async function prepare(words: readonly string[], flags: PrepareFlags): Promise<void> {
   const settings = {
-    bytesPerSecond: rateOf(flags.rate),
+    bytesPerSecond: flags.rate === undefined ? undefined : rateOf(flags.rate),
     follows: flags.follow === true,
     asksForHash: flags.hashKv === true,
   };
