@@ -47,6 +47,7 @@ describe("HeldApplies", () => {
     const { held, told } = holding();
     held.tell({ kind: "feed", mode: "full" });
     held.tell(apply(4));
+    expect(told.at(-1)).toBe("4");
     held.tell({ kind: "feed", mode: "bare" });
     held.tell(apply(5));
     expect(told).toEqual(["2 3", "feed", "4", "feed"]);
