@@ -2,7 +2,7 @@
 // Preloaded into a member by steps.spec.ts. Each thread appends a line for each step to a file of the process.
 const { openSync, writeSync } = require("node:fs");
 const { join } = require("node:path");
-const { MessagePort } = require("node:worker_threads");
+const { isMainThread, MessagePort } = require("node:worker_threads");
 
 const { STEPS_FOLDER, STEPS_VALUE_BYTES } = process.env;
 const file = openSync(join(STEPS_FOLDER, `${process.pid}`), "a");
@@ -28,7 +28,8 @@ function watch(owner, name, step, counts = () => true) {
 const typedArrays = Object.getPrototypeOf(Uint8Array.prototype);
 watch(Atomics, "notify", "messages");
 watch(MessagePort.prototype, "postMessage", "clones");
-watch(globalThis, "setImmediate", "turns");
+// Another thread takes a further turn whenever the system interrupts it until its next message has come.
+watch(globalThis, "setImmediate", "turns", () => isMainThread);
 watch(typedArrays, "set", "copies", (_, [source]) => hasValue(source));
 watch(typedArrays, "slice", "copies", (_, __, copy) => hasValue(copy));
 watch(Buffer, "from", "copies", (_, [source]) => hasValue(source));

@@ -13,7 +13,7 @@ const CALLS = 60;
 /**
  * - messages: a thread is woken with bytes in shared memory.
  * - clones: an object or a buffer goes through a port.
- * - turns: work waits for a further turn of the event loop.
+ * - turns: work of the main thread waits for a further turn of the event loop.
  * - copies: JavaScript copies the value. Sockets and RocksDB copy it as well.
  */
 const STEPS = ["messages", "clones", "turns", "copies"] as const;
@@ -75,7 +75,7 @@ describe("the steps in all threads of the leader of three members", () => {
     const watch = cleanUp.adopt(new EtcdWatch(address), (opened) => opened.close());
     watch.create({ key: Buffer.from("key/"), rangeEnd: Buffer.from("key0") });
     await watch.untilCreated();
-    await expectAtMost({ messages: 5, clones: 0, turns: 2, copies: 24 }, async () => {
+    await expectAtMost({ messages: 5, clones: 0, turns: 2, copies: 20 }, async () => {
       const before = watch.events.length;
       await put();
       await eventually("the event", { withinMs: 10_000, everyMs: 1 }, () => watch.events.length > before);
