@@ -64,6 +64,11 @@ export class MessageReader {
     return this.#bytes;
   }
 
+  /** The size of that message with its prefix; 0 until the prefix has arrived. */
+  get announcedBytes(): number {
+    return this.#bytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#joined(PREFIX_BYTES).readUInt32BE(1);
+  }
+
   push(chunk: Uint8Array): void {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;

@@ -48,9 +48,22 @@ export interface MemberState {
   readonly machine?: MachineFacts | undefined;
 }
 
+/** The memory of a member and its broker. */
+export interface MemoryFacts {
+  readonly limitBytes: number;
+  /** Set if the container or the machine has less than the least limit. */
+  readonly availableBytes?: number | undefined;
+  /** Resident bytes by their use. */
+  readonly uses: Readonly<Record<string, number>>;
+  /** True if it was near its limit in the last minute. */
+  readonly wasShort: boolean;
+}
+
 /** What a member knows about its process and its machine. */
 export interface MachineFacts {
   readonly memoryBytes: number;
+  /** Missing from earlier builds. */
+  readonly memory?: MemoryFacts | undefined;
   readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
   /** The median time of the last syncs of the log. Missing until there were enough of them. */
   readonly syncMs?: number | undefined;

@@ -9,7 +9,7 @@ import {
   type Problem,
 } from "./advice";
 import { durationText, numberText, sizeText } from "./amounts";
-import type { GatewayFacts, MemberOverview, Overview } from "./overview";
+import { type GatewayFacts, type MemberOverview, type Overview, type MemoryFacts } from "./overview";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;
@@ -73,6 +73,7 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
 export function machineProblems({ members, details, time }: Overview): Problem[] {
   return [
     ...members.flatMap(diskProblems),
+    ...members.flatMap(memoryProblems),
     ...(details?.gateways ?? []).flatMap((gateway) => gatewayProblems(gateway, time)),
     ...settingProblems(members),
   ];
@@ -105,6 +106,31 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
       remedy: "Make room on this disk. A member stops when its disk is full.",
     });
   return problems;
+}
+
+function memoryProblems({ name, state }: MemberOverview): Problem[] {
+  const memory = state?.machine?.memory;
+  if (memory === undefined) return [];
+  const { limitBytes, availableBytes, wasShort } = memory;
+  const warning = (text: string, remedy: string): Problem[] => [{ subject: name, state: "warning", text, remedy }];
+  if (availableBytes !== undefined)
+    return warning(
+      `it has only ${sizeText(availableBytes)} of memory, so a high load may get it killed`,
+      `Give its container or machine at least ${sizeText(limitBytes)}.`,
+    );
+  if (!wasShort) return [];
+  return warning(
+    `it was short of memory in the last minute, and takes ${memoryText(memory)}`,
+    "It delays or refuses large requests then. Raise --memory-limit, or the limit of its container.",
+  );
+}
+
+/** Says how much memory a member takes, and for what. */
+export function memoryText({ limitBytes, uses }: MemoryFacts): string {
+  const parts = Object.entries(uses).filter(([, bytes]) => bytes > 0);
+  const total = parts.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const list = parts.map(([use, bytes]) => `${use} ${sizeText(bytes)}`).join(", ");
+  return `${sizeText(total)} of ${sizeText(limitBytes)} (${list})`;
 }
 
 function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: number): Problem[] {

@@ -38,6 +38,7 @@ import { natsMethods } from "./front/nats/api-methods";
 import { NatsApi } from "./front/nats/nats-api";
 import type { GatewayProcessOptions } from "./options";
 import { SlowReaders } from "./middleware/limits/slow-readers";
+import { LargeRequests } from "./middleware/limits/large-requests";
 
 export interface GatewayEnvironment {
   readonly logger: Logger;
@@ -210,6 +211,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const meters = new CallMeters({ registry, clock: systemClock });
   const limitReached = parts.limits.reached;
   const budget = memoryBudget(options.memoryLimit);
+  const turnBytes = budget.largeRequestBytes;
   const memory = processMemory() ?? NO_PRESSURE;
   const bytesMax = Math.max(budget.incompleteBytes, 4 * options.maxRequestBytes);
   const incomplete = new IncompleteRequests(
@@ -250,6 +252,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       limitReached,
       incomplete,
       slowReaders,
+      largeRequests: turnBytes === undefined ? undefined : new LargeRequests(turnBytes, systemClock),
     },
   );
   const addresses = [

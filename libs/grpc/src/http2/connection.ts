@@ -226,10 +226,14 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#discard(bytes);
     stream.consumedBytes += bytes;
     const isEarly = stream.consumedBytes * 2 < this.options.streamWindowBytes;
-    if (isEarly || stream.closed || stream.clientHasEnded) return;
-    this.#output.frame(FrameType.WINDOW_UPDATE, 0, stream.id, uint32s(stream.consumedBytes));
-    stream.receiveWindow += stream.consumedBytes;
+    if (isEarly || stream.holdsWindow || stream.closed || stream.clientHasEnded) return;
+    this.widen(stream, stream.consumedBytes);
     stream.consumedBytes = 0;
+  }
+
+  widen(stream: Http2Stream, bytes: number): void {
+    this.#output.frame(FrameType.WINDOW_UPDATE, 0, stream.id, uint32s(bytes));
+    stream.receiveWindow += bytes;
   }
 
   sendEnd(stream: Http2Stream): void {

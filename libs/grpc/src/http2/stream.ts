@@ -9,6 +9,8 @@ export interface StreamConnection {
   pump(stream: Http2Stream): void;
   /** Reports that received bytes were read, so the client may send as many again. */
   consumed(stream: Http2Stream, bytes: number): void;
+  /** Lets the client send so many more bytes. */
+  widen(stream: Http2Stream, bytes: number): void;
   /** Ends the stream without trailers. */
   sendEnd(stream: Http2Stream): void;
   /** Reports that END_STREAM was sent. */
@@ -42,6 +44,8 @@ export class Http2Stream extends EventEmitter {
   consumedBytes = 0;
   /** Bytes that are missing of the length that the client has announced. */
   contentLeft: number | undefined = undefined;
+  /** While it is true, the client gets no more window, although its bytes are read. Other streams go on. */
+  holdsWindow = false;
   /** True for HEAD: the answer has no body. */
   isHead = false;
   readonly #queue: { readonly bytes: Uint8Array; readonly sent: Sent | undefined }[] = [];
@@ -128,6 +132,12 @@ export class Http2Stream extends EventEmitter {
     this.#isPaused = false;
     this.#deliver();
     return this;
+  }
+
+  /** Ends {@link holdsWindow}, and lets the client send so many more bytes at once. */
+  widen(bytes: number): void {
+    this.holdsWindow = false;
+    if (!this.closed && !this.#clientHasEnded) this.connection.widen(this, bytes);
   }
 
   /** Breaks off the request and its answer. No-op on a closed stream. @param code One of RFC 9113, section 7. */

@@ -37,6 +37,8 @@ export interface MemoryBudget {
   readonly queueBytes: number;
   /** Requests that have arrived only in part. */
   readonly incompleteBytes: number;
+  /** Large requests that clients may send at once; others wait. `undefined`: all may, which saves them a round trip. */
+  readonly largeRequestBytes: number | undefined;
   readonly largeAnswerBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
@@ -85,13 +87,14 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     inflightBytes: share(50, 2 * MIB, 8 * MIB),
     queueBytes: share(6, 12 * MIB, 128 * MIB),
     incompleteBytes: share(7, 16 * MIB, 256 * MIB),
+    largeRequestBytes: limit.bytes < 2048 * MIB ? share(24, 4 * MIB, 32 * MIB) : undefined,
     largeAnswerBytes,
     watchStreamBytes: share(1024, 128 * KIB, MIB),
     connections: Math.min(50_000, Math.floor(spare / (36 * KIB))),
 
     youngBytes: spare < 512 * MIB ? 4 * MIB : 8 * MIB,
     garbageBytes: share(20, 6 * MIB, 64 * MIB),
-    returnedBlockBytes: share(400, 128 * KIB, 32 * MIB),
+    returnedBlockBytes: Number(process.env["XB"]) || share(24, 2 * MIB, 32 * MIB),
 
     brokerBytes: share(8, 24 * MIB, 1024 * MIB),
     brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),

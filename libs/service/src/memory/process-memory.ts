@@ -40,6 +40,7 @@ export class ProcessMemory implements MemoryPressure {
   #brokerBytes = 0;
   #brokerMeasuredAt = -Infinity;
   #shortages = 0;
+  #shortAt = -Infinity;
 
   constructor(readonly budget: MemoryBudget) {
     const allocator = tuneAllocator(budget.returnedBlockBytes);
@@ -61,6 +62,11 @@ export class ProcessMemory implements MemoryPressure {
 
   get isFull(): boolean {
     return this.#gauge.isFull;
+  }
+
+  /** True if it was short in the last minute. */
+  get wasShort(): boolean {
+    return systemClock.now() - this.#shortAt < 60_000;
   }
 
   /** How often the process has come near its limit. */
@@ -88,6 +94,7 @@ export class ProcessMemory implements MemoryPressure {
     this.#takenBytes = 0;
     if (hasShrunk) setTimeout(() => this.#gauge.trim(), TRIM_DELAY_MS).unref();
     this.#gauge.measure();
+    if (this.isShort) this.#shortAt = systemClock.now();
     if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;
     this.#cells.roomBytes = this.#gauge.roomBytes;
   }

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { parseDurationMs } from "@quorate/service";
+import { parseDurationMs, MEMORY_SETTINGS } from "@quorate/service";
 import { usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 
@@ -21,6 +21,7 @@ export interface DevFlags {
   readonly autoCompactionMode?: string;
   readonly autoCompactionRetention?: string;
   readonly ballastBytes?: string;
+  readonly memoryLimit?: string;
   readonly corruptCheckTime?: string;
   readonly scrubInterval?: string;
   readonly backupTarget?: string;
@@ -124,6 +125,9 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
   const { ballastBytes = `${BALLAST_BYTES_DEFAULT}` } = flags;
   if (!/^\d{1,12}$/.test(ballastBytes))
     throw usageError(`--ballast-bytes needs a whole number, not "${ballastBytes}".`);
+  const limit = MEMORY_SETTINGS.memoryLimit.schema;
+  if (!limit.safeParse(flags.memoryLimit).success)
+    throw usageError(`--memory-limit needs ${limit.unwrap().description}, not "${flags.memoryLimit}".`);
   checkAutoCompaction(flags);
   checkInterval("--corrupt-check-time", flags.corruptCheckTime);
   checkInterval("--scrub-interval", flags.scrubInterval);
@@ -134,6 +138,7 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
     "auto-compaction-retention": autoCompactionRetention,
     "log-keep-entries": logKeepEntries,
     "ballast-bytes": ballastBytes,
+    "memory-limit": flags.memoryLimit,
     "corrupt-check-time": flags.corruptCheckTime,
     "scrub-interval": flags.scrubInterval,
   });

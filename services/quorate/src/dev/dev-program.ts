@@ -56,6 +56,7 @@ export function devProgram(): Command {
       "--ballast-bytes <bytes>",
       "size of each member's reserve file for a full disk; 0: none (8388608)",
     )
+    .option("--memory-limit <size>", "memory of each raft-node, gateway and watch-fanout, such as 384MiB")
     .option("--corrupt-check-time <time>", "how often the members' hashes are compared; 0: never (6h)")
     .option(
       "--scrub-interval <time>",

@@ -118,10 +118,12 @@ function planService(
   flags: Readonly<Record<string, string>>,
 ): ProcessPlan {
   const { url, credentials } = options.broker;
+  const memoryLimit = service === "backup-agent" ? undefined : options.nodeFlags["memory-limit"];
   const all = {
     name,
     cluster: options.topology.cluster,
     ...flags,
+    ...(memoryLimit !== undefined && { "memory-limit": memoryLimit }),
     "nats-url": url,
     ...(credentials !== undefined && { "broker-credentials": credentials }),
   };

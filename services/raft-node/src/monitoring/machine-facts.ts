@@ -1,4 +1,5 @@
-import { COMPACTION_SETTING, NO_COMPACTION, sizeText, type MachineFacts } from "@quorate/inspection";
+import { COMPACTION_SETTING, NO_COMPACTION, sizeText, type MachineFacts, type MemoryFacts } from "@quorate/inspection";
+import { processMemory } from "@quorate/service";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 
@@ -10,6 +11,7 @@ export function machineFacts(
   const { quotaBytes, electionTimeoutMs, autoCompaction, alarmClear } = options;
   return {
     memoryBytes: process.memoryUsage.rss(),
+    memory: memoryFacts(),
     disk,
     syncMs: meters.recentSyncMs,
     settings: {
@@ -19,6 +21,13 @@ export function machineFacts(
       "clearing of alarms": alarmClear,
     },
   };
+}
+
+function memoryFacts(): MemoryFacts | undefined {
+  const memory = processMemory();
+  if (memory === undefined) return undefined;
+  const { bytes, availableBytes } = memory.budget.limit;
+  return { limitBytes: bytes, availableBytes, uses: { ...memory.uses() }, wasShort: memory.wasShort };
 }
 
 function retentionText(compaction: NodeOptions["autoCompaction"]): string {

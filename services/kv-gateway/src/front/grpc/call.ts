@@ -22,6 +22,7 @@ import {
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallContext } from "../../call/api-method";
+import { FIRST_BYTES, type LargeRequest, type LargeRequests } from "../../middleware/limits/large-requests";
 
 export interface GrpcCallOptions {
   /** `etcdserverpb.KV/Range` */
@@ -39,6 +40,8 @@ export interface GrpcCallDependencies {
   readonly failed: FailureListener;
   /** Limits the messages that arrive in part. Default: nothing does. */
   readonly incomplete?: IncompleteRequests | undefined;
+  /** Set if a large message must wait for its turn. */
+  readonly largeRequests?: LargeRequests | undefined;
 }
 
 /** Receives the messages of a caller. */
@@ -49,14 +52,18 @@ export interface GrpcCallHandler {
   cancel(): void;
 }
 
+/** The calls whose large requests wait for their turn. Others may run for long, and would keep their place. */
+const WRITES = new Set(["etcdserverpb.KV/Put", "etcdserverpb.KV/Txn"]);
+
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
-export class GrpcCall implements IncompleteRequest {
+export class GrpcCall implements IncompleteRequest, LargeRequest {
   readonly #startedAt: Instant;
   readonly #deadline: Timer | undefined;
   #handler: GrpcCallHandler | undefined;
   #open = true;
   /** True while a message has arrived only in part. */
   #isIncomplete = false;
+  #isLarge = false;
   #status: GrpcStatus = { code: GrpcCode.OK, message: "" };
 
   constructor(
@@ -91,12 +98,21 @@ export class GrpcCall implements IncompleteRequest {
         else this.#abort(definite(next.code, next.detail));
       }
       if (this.#open && (reader.isPartial || this.#isIncomplete)) this.#noteIncomplete(reader.partialBytes);
+      if (this.#isIncomplete && !this.#isLarge) this.#awaitTurn(reader.announcedBytes);
     });
     stream.on("end", () => {
       if (!this.#open) return;
       if (reader.isPartial) this.#abort(definite("unreadable-message", "grpc: unexpected end of a message"));
       else handler.endOfRequests();
     });
+  }
+
+  get isIncomplete(): boolean {
+    return this.#isIncomplete;
+  }
+
+  admit(bytes: number): void {
+    this.dependencies.stream.widen(bytes);
   }
 
   giveUp(why: "too-late" | "too-many"): void {
@@ -131,6 +147,13 @@ export class GrpcCall implements IncompleteRequest {
       return this.#finish(status, undefined);
     }
     this.#finish(this.#status, last);
+  }
+
+  #awaitTurn(bytes: number): void {
+    const { largeRequests, stream } = this.dependencies;
+    if (largeRequests === undefined || bytes <= FIRST_BYTES || !WRITES.has(this.options.name)) return;
+    this.#isLarge = stream.holdsWindow = true;
+    largeRequests.enter(this, bytes);
   }
 
   #noteIncomplete(bytes: number): void {
@@ -171,6 +194,7 @@ export class GrpcCall implements IncompleteRequest {
   #close(code: number): void {
     this.#open = false;
     if (this.#isIncomplete) this.#noteIncomplete(0);
+    if (this.#isLarge) this.dependencies.largeRequests?.leave(this);
     this.#deadline?.cancel();
     this.dependencies.meter.end(this.#startedAt, code);
   }

@@ -28,6 +28,7 @@ import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { GrpcCall, contextOf } from "./call";
 import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 import type { SlowReaders } from "../../middleware/limits/slow-readers";
+import { FIRST_BYTES, type LargeRequests } from "../../middleware/limits/large-requests";
 
 export interface GrpcServerOptions {
   /** The largest message that a client may send. */
@@ -64,6 +65,7 @@ export interface GrpcServerDependencies {
   readonly limitReached?: LimitListener;
   readonly incomplete?: IncompleteRequests;
   readonly slowReaders?: SlowReaders;
+  readonly largeRequests?: LargeRequests | undefined;
 }
 
 interface Served {
@@ -113,7 +115,7 @@ export class GrpcServer implements AsyncDisposable {
   take(socket: Duplex, isEncrypted = false): void {
     const { clock } = this.dependencies;
     const options = {
-      streamWindowBytes: STREAM_WINDOW_BYTES,
+      streamWindowBytes: this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : FIRST_BYTES,
       connectionWindowBytes: CONNECTION_WINDOW_BYTES,
       resets: RESETS,
       streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
@@ -177,11 +179,11 @@ export class GrpcServer implements AsyncDisposable {
     if (served === undefined) return refuseCall(stream, this.#unimplemented(path));
     const context = contextOf(headers);
     if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
-    const { failed, incomplete } = this.dependencies;
+    const { failed, incomplete, largeRequests } = this.dependencies;
     const { name, meter, takesParts } = served;
     const call = new GrpcCall(
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
-      { stream, headers, meter, failed, incomplete },
+      { stream, headers, meter, failed, incomplete, largeRequests },
     );
 
     served.run(call, stream, {

@@ -1,17 +1,6 @@
 import { hexId, maxOf } from "@quorate/base";
 import type { Alarm, Member, MemberStatus } from "@quorate/client";
-import {
-  alarmProblem,
-  backupProblem,
-  lagProblem,
-  memberProblems,
-  quotaProblem,
-  silenceProblem,
-  sizeText,
-  versionProblem,
-  type BackupFacts,
-  type MemberOverview,
-} from "@quorate/inspection";
+import { alarmProblem, backupProblem, lagProblem, memberProblems, quotaProblem, silenceProblem, sizeText, versionProblem, type BackupFacts, type MemberOverview, memoryText } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
 
@@ -44,6 +33,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
     majorityFinding(facts.members),
     ...facts.alarms.map(({ type, memberId }) => alarmProblem(type, hexId(memberId))),
     ...facts.members.flatMap((one) => memberFindings(one, facts.members)),
+    ...facts.members.flatMap(memoryFindings),
     versionProblem(facts.members.flatMap(({ status }) => status?.version ?? [])),
     ...backupFindings(facts.backups),
     ...facts.shape.map((advice) => warning("members", advice)),
@@ -129,6 +119,11 @@ function wellFinding(
     name,
     `${leads ? "leads" : "follows"}, at revision ${revision}, with ${sizeText(usedBytes)} of data`,
   );
+}
+
+function memoryFindings({ member, seen }: ExaminedMember): Finding[] {
+  const memory = seen?.state?.machine?.memory;
+  return memory === undefined ? [] : [ok("memory", `${member.name} takes ${memoryText(memory)}`)];
 }
 
 function backupFindings(backups: ClusterFacts["backups"]): Finding[] {
