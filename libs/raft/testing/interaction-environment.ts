@@ -25,6 +25,7 @@ const OPTION_NAMES: Readonly<Record<string, keyof RaftOptions>> = {
   "inflight-bytes": "inflightBytesMax",
   "uncommitted-bytes": "uncommittedBytesMax",
   "cache-bytes": "cacheBytesMax",
+  "apply-bytes": "applyBytesMax",
   "pending-reads": "pendingReadsMax",
   "keep-entries": "logKeepEntries",
   "keep-bytes": "logKeepBytesMax",

@@ -62,6 +62,8 @@ export interface GatewayOptions extends RoutingOptions {
   readonly watchProgressNotifyMs: number;
   /** Bytes of events that may be in flight to one watch stream. */
   readonly watchStreamWindowBytes: number;
+  /** See `allWindowsBytes` of {@link WatchApi}. */
+  readonly watchWindowsBytes?: number | undefined;
   /** The largest number of watchers on one watch stream. */
   readonly watchStreamWatchersMax: number;
   /** `simple`, or etcd's settings for JSON Web Tokens. */
@@ -315,6 +317,7 @@ function newWatchApi(
       // As in etcd.
       fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
       streamWindowBytes: options.watchStreamWindowBytes,
+      allWindowsBytes: options.watchWindowsBytes,
       streamWatchersMax: options.watchStreamWatchersMax,
       largeAnswerBytesMax: options.largeAnswerBytesMax,
     },

@@ -137,6 +137,7 @@ async function startAudited(
       queueBytesMax: options.queueBytesMax ?? budget.queueBytes,
       largeAnswerBytesMax: options.largeAnswerBytesMax ?? budget.largeAnswerBytes,
       watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
+      watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
       learnersMax: options.maxLearners,
       gateway: randomBytes(8).readBigUInt64BE(),
       nearFanout: environment.nearFanout,
@@ -252,7 +253,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       limitReached,
       incomplete,
       slowReaders,
-      largeRequests: turnBytes === undefined ? undefined : new LargeRequests(turnBytes, systemClock),
+      largeRequests: turnBytes === undefined ? undefined : new LargeRequests(turnBytes, systemClock, memory),
     },
   );
   const addresses = [

@@ -26,7 +26,7 @@ export interface HeapKeeperDependencies {
 
 /** The time between two looks. It is short while the heap grows fast. */
 const LOOK_MS = { min: 4, max: 128 };
-/** The part of its time that a thread spends in these full collections at most. */
+/** The part of its time that a thread spends in these full collections at most, unless the process is about to reach its limit. */
 const FULL_SHARE_MAX = 0.25;
 /** A thread that allocates less than {@link IDLE_BYTES} in this time is idle. */
 const IDLE_MS = 2000;
@@ -88,7 +88,8 @@ export class HeapKeeper {
     this.#youngFloor = Math.min(this.#youngFloor, this.#bytes); // V8 collects too
     if (this.#bytes - this.#youngFloor > allowed) this.#collect("young");
     this.#floor = Math.min(this.#floor, this.#bytes);
-    if (this.#youngFloor - this.#floor > allowed && clock.now() >= this.#nextFullAt) this.#collect("all");
+    const isTime = clock.now() >= this.#nextFullAt || roomBytes() < -this.options.garbageBytes;
+    if (this.#youngFloor - this.#floor > allowed && isTime) this.#collect("all");
   }
 
   #collect(collection: Collection): void {

@@ -42,6 +42,10 @@ export interface MemoryBudget {
   readonly largeAnswerBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
+  /** The same for all streams: a new one gets this, divided by their number. */
+  readonly watchWindowsBytes: number;
+  /** Rows that one snapshot for a client sorts in memory. */
+  readonly sortBytes: number;
   readonly connections: number;
 
   /** New objects of one thread between two collections. */
@@ -70,7 +74,7 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
   const largeAnswerBytes = share(3.5, 24 * MIB, 512 * MIB);
   return {
     limit,
-    shortBytes: limit.bytes - share(3.5, 40 * MIB, 1024 * MIB),
+    shortBytes: limit.bytes - share(3, 44 * MIB, 1024 * MIB),
     fullBytes: limit.bytes - share(7, 24 * MIB, 512 * MIB),
 
     stateMemtableBytes: share(6, 12 * MIB, 384 * MIB),
@@ -86,15 +90,17 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     uncommittedBytes: share(16, 8 * MIB, 32 * MIB),
     inflightBytes: share(50, 2 * MIB, 8 * MIB),
     queueBytes: share(6, 12 * MIB, 128 * MIB),
-    incompleteBytes: share(7, 16 * MIB, 256 * MIB),
+    incompleteBytes: share(7, 20 * MIB, 256 * MIB),
     largeRequestBytes: limit.bytes < 2048 * MIB ? share(24, 4 * MIB, 32 * MIB) : undefined,
     largeAnswerBytes,
     watchStreamBytes: share(1024, 128 * KIB, MIB),
+    watchWindowsBytes: share(48, 2 * MIB, Infinity),
+    sortBytes: share(40, 2 * MIB, 16 * MIB),
     connections: Math.min(50_000, Math.floor(spare / (36 * KIB))),
 
     youngBytes: spare < 512 * MIB ? 4 * MIB : 8 * MIB,
     garbageBytes: share(20, 6 * MIB, 64 * MIB),
-    returnedBlockBytes: Number(process.env["XB"]) || share(24, 2 * MIB, 32 * MIB),
+    returnedBlockBytes: share(48, 2 * MIB, 32 * MIB),
 
     brokerBytes: share(8, 24 * MIB, 1024 * MIB),
     brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),

@@ -20,7 +20,7 @@ export interface PressureGaugeDependencies {
 }
 
 /** How often free pages are returned near the limit: while the process grows, and otherwise. */
-const TRIM_MS = { growing: 100, steady: 1000 };
+const TRIM_MS = { growing: 30, steady: 1000 };
 
 /** Compares the resident memory with the budget. Free pages never count as pressure: it returns them first. */
 export class PressureGauge {

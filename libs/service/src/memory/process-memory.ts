@@ -25,9 +25,10 @@ export interface MemoryUses {
 
 /** A measurement follows after so many bytes of requests and answers. */
 const TAKEN_BYTES_MAX = 1024 * 1024;
+const STARTED_MS = 5000;
 const BROKER_MS = 100;
-/** The other threads become idle at about the same time as this one. Their memory is returned together. */
-const TRIM_DELAY_MS = 2500;
+/** Free memory is returned when this thread becomes idle, and again when the other threads and the merges of RocksDB have. */
+const TRIM_DELAYS_MS = [0, 2500, 10_000, 60_000];
 
 /** Keeps a process and its broker within their budget. */
 export class ProcessMemory implements MemoryPressure {
@@ -52,6 +53,8 @@ export class ProcessMemory implements MemoryPressure {
     // Otherwise V8 frees buffers some time after a collection, and counts them until the next one.
     setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     this.#looked(false);
+    // Half of the code that the start has touched never runs again.
+    setTimeout(() => allocator.releaseCode(), STARTED_MS).unref();
     shareBudget(budget, this.#cells);
     this.#keeper = keepHeap("main", (hasShrunk) => this.#looked(hasShrunk));
   }
@@ -92,7 +95,7 @@ export class ProcessMemory implements MemoryPressure {
 
   #looked(hasShrunk: boolean): void {
     this.#takenBytes = 0;
-    if (hasShrunk) setTimeout(() => this.#gauge.trim(), TRIM_DELAY_MS).unref();
+    if (hasShrunk) for (const ms of TRIM_DELAYS_MS) setTimeout(() => this.#gauge.trim(), ms).unref();
     this.#gauge.measure();
     if (this.isShort) this.#shortAt = systemClock.now();
     if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;

@@ -4,6 +4,7 @@ import { StateChunks, StateLostError } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
 import { etcdserverpb, type Subjects } from "@quorate/wire";
 import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
+import { processMemory } from "@quorate/service";
 import type { MemberId } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -130,7 +131,8 @@ export class SnapshotStream {
   }
 
   async #fill(file: SpoolFile, source: StateChunks): Promise<number> {
-    const options = { directory: this.options.directory, sortBytesMax: SORT_BYTES_MAX };
+    const sortBytesMax = processMemory()?.budget.sortBytes ?? SORT_BYTES_MAX;
+    const options = { directory: this.options.directory, sortBytesMax };
     await using snapshot = new EtcdSnapshot(options, { file });
     for await (const { columns } of source.chunks()) await snapshot.add(columns);
     source[Symbol.dispose]();

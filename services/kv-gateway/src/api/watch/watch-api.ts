@@ -24,6 +24,8 @@ export interface WatchApiOptions {
   readonly fragmentBytes: number;
   /** Bytes of events in flight to one stream or waiting for its client. */
   readonly streamWindowBytes: number;
+  /** A new stream gets at most this, divided by the number of streams. Default: no limit. */
+  readonly allWindowsBytes?: number | undefined;
   /** The most watchers that one stream may have. */
   readonly streamWatchersMax: number;
   /** Memory for revisions that come in parts, for all streams together. */
@@ -49,6 +51,7 @@ const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 1000;
 /** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
+const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
@@ -149,6 +152,12 @@ export class WatchApi {
     for (const stream of [...this.#streams]) stream.fail(definite("stopped"));
   }
 
+  #newWindowBytes(): number {
+    const { streamWindowBytes, allWindowsBytes = Infinity } = this.options;
+    const share = Math.floor(allWindowsBytes / (this.#streams.size + 1));
+    return Math.min(streamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, share));
+  }
+
   #connect(consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"]): WatchConnection {
     const { subjects, prng } = this.dependencies;
     const { nearFanout } = this.options;
@@ -159,7 +168,7 @@ export class WatchApi {
         nearOpenSubject: nearFanout === undefined ? undefined : subjects.watchOpenAt(nearFanout),
         controlSubject: (source) => subjects.watchControl(source),
         deliverSubject: subjects.watchDelivery(this.options.gateway, this.#opened.toString(36)),
-        windowBytes: this.options.streamWindowBytes,
+        windowBytes: this.#newWindowBytes(),
         heartbeatMs: HEARTBEAT_MS,
         answerMs: ANSWER_MS,
       },

@@ -10,7 +10,7 @@ export interface IncompleteRequestsOptions {
   readonly bytesMax: number;
   /** How long a request may take for each {@link PROGRESS_BYTES}, in milliseconds. */
   readonly timeoutMs: number;
-  /** While it is short, only half of `bytesMax` is allowed. */
+  /** Is told of the bytes that arrive. */
   readonly memory?: MemoryPressure;
 }
 
@@ -67,8 +67,7 @@ export class IncompleteRequests {
     }
     const { bytesMax, memory } = this.options;
     memory?.took(bytes - (before?.bytes ?? 0));
-    const allowed = memory?.isShort === true ? Math.max(bytesMax / 2, Math.min(bytes, bytesMax)) : bytesMax;
-    while (this.#bytes > allowed) this.#giveUp(this.#leastPromising(), "too-many");
+    while (this.#bytes > bytesMax) this.#giveUp(this.#leastPromising(), "too-many");
     this.#timer ??= this.#startTimer();
   }
 

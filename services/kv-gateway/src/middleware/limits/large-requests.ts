@@ -1,4 +1,5 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
+import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 
 /** A request of which the client may send only this much before it is its turn. HTTP/2 begins with this window. */
 export const FIRST_BYTES = 65_535;
@@ -17,6 +18,8 @@ interface Place {
   readonly since: Instant;
 }
 
+/** The size of all admitted requests while memory is short. `MemoryGuard` lets as many run. */
+const SHORT_BYTES_MAX = 3 * 1024 * 1024;
 const CHECK_MS = 500;
 /** A request that hasn't arrived after this time loses its place, so that a slow client blocks no other. It may still arrive. */
 const ARRIVAL_MS = 2000;
@@ -37,6 +40,7 @@ export class LargeRequests {
   constructor(
     private readonly bytesMax: number,
     private readonly clock: Clock,
+    private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
   enter(request: LargeRequest, bytes: number): void {
@@ -53,8 +57,9 @@ export class LargeRequests {
   }
 
   #admit(): void {
+    const bytesMax = this.memory.isShort ? SHORT_BYTES_MAX : this.bytesMax;
     for (const [request, { bytes }] of this.#waiting) {
-      if (this.#bytes > 0 && this.#bytes + bytes > this.bytesMax) break;
+      if (this.#bytes > 0 && this.#bytes + bytes > bytesMax) break;
       this.#waiting.delete(request);
       this.#admitted.set(request, { bytes, since: this.clock.now() });
       this.#bytes += bytes;

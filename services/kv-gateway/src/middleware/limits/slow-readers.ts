@@ -25,12 +25,10 @@ interface Reader {
 const CHECK_MS = 100;
 /** A stream stops at about so many unsent bytes, and keeps the rest itself. */
 const STALLED_BYTES_MIN = 8 * 1024;
-/** How long a client may read nothing while memory is short, and while it is full. */
-const SHORT_STALL_MS = 4000;
-const FULL_STALL_MS = 1500;
-/** How long it may read nothing of a large answer while other answers wait for that memory. */
-const BLOCKING_STALL_MS = 10_000;
-const BLOCKING_BYTES = 1024 * 1024;
+/** Smaller backlogs are mostly those of watchers. No budget counts them, and thousands fill within a second. */
+const SMALL_BYTES = 512 * 1024;
+/** How long a client may read nothing: while memory is full, and while it is short or other answers wait for it. */
+const STALL_MS = { full: { small: 100, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
 /** Disconnects clients that have stopped to read their answers, but only when their memory is needed. Watchers resume where they were. */
 export class SlowReaders {
@@ -59,13 +57,13 @@ export class SlowReaders {
     const wasNeeded = this.#wasNeeded;
     this.#wasNeeded = memory.isShort || answers.hasWaiting;
     if (!this.#wasNeeded) return;
-    const stallMs = memory.isFull ? FULL_STALL_MS : memory.isShort ? SHORT_STALL_MS : BLOCKING_STALL_MS;
+    const { small, large } = memory.isFull ? STALL_MS.full : STALL_MS.needed;
     for (const reader of this.#readers) {
       const bytes = reader.unsentBytes();
       const isStalled = wasNeeded && reader.bytes >= STALLED_BYTES_MIN && bytes >= reader.bytes;
       reader.stalledMs = isStalled ? reader.stalledMs + CHECK_MS : 0;
       reader.bytes = bytes;
-      if (reader.stalledMs < stallMs || (!memory.isShort && bytes < BLOCKING_BYTES)) continue;
+      if (reader.stalledMs < (bytes < SMALL_BYTES ? small : large)) continue;
       limitReached("unread-answers");
       reader.connection.destroy();
     }

@@ -3,7 +3,7 @@ import { printable, asError } from "@quorate/base";
 import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
-import { systemReason } from "@quorate/service";
+import { systemReason, keepMemoryLimit, MEMORY_SETTINGS } from "@quorate/service";
 import { ProgressLine } from "../../terminal/progress-line";
 import { formerMembers } from "./former-members";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
@@ -67,6 +67,7 @@ async function restore(given: RestoreFlags): Promise<void> {
   const ownLayout = given.sameMembers === true ? undefined : layoutOf(given);
   checkTarget(given.dataDir);
   await using opened = await openRestorePoint(given, wanted);
+  keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
   const { repository, point } = opened;
   const { chain } = point;
   const last = chain.at(-1)!;

@@ -1,0 +1,56 @@
+import { VirtualTime } from "@quorate/base";
+import { HeapKeeper, type Collection } from "./heap-keeper";
+
+const MIB = 1024 * 1024;
+
+function build(roomMib: number) {
+  const time = new VirtualTime();
+  const heap = { young: 0, old: 0 };
+  const collected: Collection[] = [];
+  new HeapKeeper(
+    { garbageBytes: 10 * MIB },
+    {
+      clock: time,
+      measure: () => ({ objectBytes: 20 * MIB, bufferBytes: (heap.young + heap.old) * MIB }),
+      collect: (collection) => {
+        collected.push(collection);
+        heap.young = 0;
+        if (collection !== "young") heap.old = 0;
+      },
+      roomBytes: () => roomMib * MIB,
+    },
+  ).start();
+  const grow = (part: keyof typeof heap, mib: number): void => {
+    heap[part] += mib;
+    time.advance(200);
+  };
+  return { time, grow, collected };
+}
+
+describe("HeapKeeper", () => {
+  it("collects the young generation, and everything only if the garbage survives that", () => {
+    const { grow, collected } = build(0);
+    grow("young", 9);
+    expect(collected).toEqual([]);
+    grow("young", 2);
+    expect(collected).toEqual(["young"]);
+    grow("old", 11);
+    expect(collected).toEqual(["young", "young", "all"]);
+  });
+
+  it("leaves garbage to V8 while there is room", () => {
+    const { grow, collected } = build(3000);
+    grow("old", 500);
+    expect(collected).toEqual([]);
+  });
+
+  it("shrinks the heap once after each time of work", () => {
+    const { time, grow, collected } = build(3000);
+    time.advance(60_000);
+    expect(collected).toEqual(["shrink"]);
+    for (let step = 0; step < 50; step += 1) grow("young", 2);
+    expect(collected).toEqual(["shrink"]);
+    time.advance(60_000);
+    expect(collected).toEqual(["shrink", "shrink"]);
+  });
+});

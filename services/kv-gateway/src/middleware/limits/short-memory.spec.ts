@@ -1,0 +1,112 @@
+import { EventEmitter } from "node:events";
+import { VirtualTime } from "@quorate/base";
+import type { AnswerCallback, ApiMethod } from "../../call/api-method";
+import { LargeRequests } from "./large-requests";
+import { MemoryGuard } from "./memory-guard";
+import { SlowReaders } from "./slow-readers";
+
+const MIB = 1024 * 1024;
+const pressure = (isShort: boolean, isFull = false) => ({ isShort, isFull, took: () => undefined });
+
+describe("MemoryGuard", () => {
+  function build(isShort: boolean) {
+    const running: AnswerCallback[] = [];
+    const method: ApiMethod = (_request, _context, done) => void running.push(done);
+    const guard = new MemoryGuard(pressure(isShort), () => undefined);
+    const call = (name: string, bytes: number): string => {
+      let result = "runs";
+      const context = { timeoutMs: 1000, requireLeader: false };
+      guard.method(`etcdserverpb.${name}`, method)(new Uint8Array(bytes), context, (outcome) => {
+        if (outcome.kind === "failed") result = outcome.failure.code;
+      });
+      return result;
+    };
+    const puts = (count: number): string[] => Array.from({ length: count }, () => call("KV/Put", MIB));
+    return { running, call, puts };
+  }
+
+  it("refuses nothing while there is memory", () => {
+    expect(new Set(build(false).puts(10))).toEqual(new Set(["runs"]));
+  });
+
+  it("lets a few large calls run while memory is short, and more when they have ended", () => {
+    const { running, puts } = build(true);
+    expect(puts(5)).toEqual(["runs", "runs", "runs", "runs", "too-many-requests"]);
+    running[0]!({ kind: "ok", bytes: new Uint8Array(0) });
+    expect(puts(2)).toEqual(["runs", "too-many-requests"]);
+  });
+
+  it("keeps room for small calls, and never refuses renewals and deletions", () => {
+    const { call, puts } = build(true);
+    puts(10);
+    expect(call("KV/Range", 10)).toBe("runs");
+    while (call("KV/Range", 10) === "runs");
+    expect([call("Lease/LeaseKeepAlive", 10), call("KV/DeleteRange", 10)]).toEqual(["runs", "runs"]);
+  });
+});
+
+describe("LargeRequests", () => {
+  function build() {
+    const time = new VirtualTime();
+    const line = new LargeRequests(2 * MIB, time);
+    const enter = (bytes: number, isIncomplete = false) => {
+      const request = {
+        state: "waits",
+        isIncomplete,
+        admit: () => void (request.state = "admitted"),
+        giveUp: () => void (request.state = "refused"),
+      };
+      line.enter(request, bytes);
+      return request;
+    };
+    return { time, line, enter };
+  }
+
+  it("admits requests in order as others are answered, and one alone whatever its size", () => {
+    const { line, enter } = build();
+    const all = [enter(MIB), enter(5 * MIB), enter(MIB)];
+    expect(all.map(({ state }) => state)).toEqual(["admitted", "waits", "waits"]);
+    line.leave(all[0]!);
+    expect(all.map(({ state }) => state)).toEqual(["admitted", "admitted", "waits"]);
+  });
+
+  it("takes the place of a client that doesn't send, and refuses a request that has waited too long", () => {
+    const { time, enter } = build();
+    const all = [enter(2 * MIB, true), enter(2 * MIB), enter(2 * MIB)];
+    time.advance(3000);
+    expect(all.map(({ state }) => state)).toEqual(["admitted", "admitted", "waits"]);
+    time.advance(20_000);
+    expect(all[2]!.state).toBe("refused");
+  });
+});
+
+describe("SlowReaders", () => {
+  /** @returns Whether a client is still connected after 15 s. */
+  function stays(
+    memory: ReturnType<typeof pressure>,
+    hasWaiting: boolean,
+    unsentBytes: () => number,
+  ): boolean {
+    const clock = new VirtualTime();
+    let isOpen = true;
+    const connection = Object.assign(new EventEmitter(), { destroy: () => (isOpen = false) });
+    new SlowReaders({ memory, answers: { hasWaiting }, clock, limitReached: () => undefined }).add(
+      connection,
+      unsentBytes,
+    );
+    clock.advance(15_000);
+    return isOpen;
+  }
+
+  it("disconnects a client that doesn't read only if its memory is needed", () => {
+    expect(stays(pressure(false), false, () => 50 * MIB)).toBe(true);
+    expect(stays(pressure(true), false, () => 50_000)).toBe(false);
+    expect(stays(pressure(false), true, () => 50 * MIB)).toBe(false);
+  });
+
+  it("keeps a client that reads slowly, or has nothing to read", () => {
+    let unsent = 50 * MIB;
+    expect(stays(pressure(true, true), true, () => (unsent -= 1000))).toBe(true);
+    expect(stays(pressure(true, true), true, () => 0)).toBe(true);
+  });
+});

@@ -1,0 +1,122 @@
+import { join } from "node:path";
+import { etcdserverpb as pb } from "@quorate/wire";
+
+import { run } from "../harness/child-process";
+import { etcdMethods, type UnaryMethod } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
+import { MemoryLoad, takeTreeMemory } from "../harness/memory-load";
+import { MEMORY_AS_FOR_USERS } from "../harness/process-memory";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { TestAuthority, writePair } from "../harness/test-authority";
+
+const KIB = 1024;
+const LIMIT_MIB = 384;
+const WITHIN_MS = 120_000;
+
+// Goal: a member and its broker stay within --memory-limit, and serve every call. Method: one member with TLS and users gets loads with
+// which a member without a limit takes more than twice as much. The kernel notes the peak.
+describe("a member with a memory limit", () => {
+  const authority = new TestAuthority("memory");
+  let folder: TemporaryFolder;
+  let cluster: MemberCluster;
+  let load: MemoryLoad;
+  let ca: { readonly cert: string; readonly key: string };
+  const memory = () => takeTreeMemory(cluster.pidOf("m1")!);
+
+  beforeAll(async () => {
+    folder = await temporaryFolder("memory");
+    const files = (name: string) => ({
+      cert: join(folder.path, `${name}.crt`),
+      key: join(folder.path, `${name}.key`),
+    });
+    const own = files("member");
+    writePair(own, authority.issue());
+    writePair((ca = files("ca")), authority.pair);
+    const flags = ["--cert-file", own.cert, "--key-file", own.key, "--peer-auto-tls", "--bcrypt-cost=4"];
+    const environment = { ...MEMORY_AS_FOR_USERS, QUORATE_MEMORY_LIMIT: `${LIMIT_MIB}MiB` };
+    cluster = await MemberCluster.plan({ members: 1, isEncrypted: true, flags, environment });
+    cluster.startFounders();
+    await eventually("the member to serve", { withinMs: WITHIN_MS }, () =>
+      cluster.logOf("m1").includes("serving client requests"),
+    );
+    load = new MemoryLoad(`https://${cluster.planOf("m1").address}`, Buffer.from(authority.pair.cert));
+    const root = { name: "root", password: "secret" };
+    await load.call(auth("UserAdd"), pb.AuthUserAddRequest.encode(root).finish());
+    await load.call(
+      auth("UserGrantRole"),
+      pb.AuthUserGrantRoleRequest.encode({ user: "root", role: "root" }).finish(),
+    );
+    await load.call(auth("AuthEnable"), new Uint8Array(0));
+    const login = await load.call(auth("Authenticate"), pb.AuthenticateRequest.encode(root).finish());
+    load.token = pb.AuthenticateResponse.decode(login).token;
+  }, WITHIN_MS);
+
+  afterAll(async () => {
+    load?.[Symbol.dispose]();
+    await cluster?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+  }, WITHIN_MS);
+
+  it(
+    "serves many callers with large puts and lists within it, and gives the memory back",
+    async () => {
+      await load.write("data/", 150, 1024 * KIB, 150);
+      await load.list("data/", { keys: 150, limit: 5, pages: 60, callers: 60 });
+      const { peak, anonymous } = memory();
+      expect(peak).toBeLessThan(LIMIT_MIB);
+      expect(
+        (
+          await load.call(etcdMethods.range, {
+            key: Buffer.from("data/"),
+            rangeEnd: Buffer.from("data0"),
+            countOnly: true,
+          })
+        ).count.toString(),
+      ).toBe("150");
+      await eventually(
+        "memory to be returned",
+        { withinMs: 60_000 },
+        () => memory().anonymous < anonymous - 20,
+      );
+    },
+    2 * WITHIN_MS,
+  );
+
+  it(
+    "tells doctor what its memory is used for",
+    async () => {
+      const flags = [
+        "--endpoints",
+        `https://${cluster.planOf("m1").address}`,
+        "--cacert",
+        ca.cert,
+        "--user",
+        "root:secret",
+      ];
+      const { stdout } = await run(nodeExecutable, [serviceMain("quorate"), "doctor", ...flags], {
+        timeoutMs: WITHIN_MS,
+      });
+      expect(stdout).toMatch(/takes \S+ MiB of 384 MiB \(heaps \S+ MiB, buffers .*broker \S+ MiB\)/);
+    },
+    WITHIN_MS,
+  );
+
+  it(
+    "refuses a limit that is too small, and names the least one",
+    async () => {
+      const { stderr } = await cluster.runToEnd(["--memory-limit", "100MiB"]);
+      expect(stderr).toMatch(/--memory-limit.*at least 256MiB/);
+    },
+    WITHIN_MS,
+  );
+});
+
+function auth(name: string): UnaryMethod<Uint8Array, Uint8Array> {
+  return {
+    path: `/etcdserverpb.Auth/${name}`,
+    encode: (bytes) => Buffer.from(bytes),
+    decode: (bytes) => bytes,
+  };
+}
