@@ -95,10 +95,10 @@ describe("a member with a memory limit", () => {
         "--user",
         "root:secret",
       ];
-      const { stdout } = await run(nodeExecutable, [serviceMain("quorate"), "doctor", ...flags], {
+      const { stdout } = await run(nodeExecutable, [serviceMain("quorate"), "doctor", "-w", "json", ...flags], {
         timeoutMs: WITHIN_MS,
       });
-      expect(stdout).toMatch(/takes \S+ MiB of 384 MiB \(heaps \S+ MiB, buffers .*broker \S+ MiB\)/);
+      expect(stdout).toMatch(/takes \S+ MiB of 384.0 MiB \(heaps \S+ MiB, buffers .*broker \S+ MiB\)/);
     },
     WITHIN_MS,
   );
@@ -107,7 +107,7 @@ describe("a member with a memory limit", () => {
     "refuses a limit that is too small, and names the least one",
     async () => {
       const { stderr } = await cluster.runToEnd(["--memory-limit", "100MiB"]);
-      expect(stderr).toMatch(/--memory-limit.*at least 256MiB/);
+      expect(stderr).toMatch(/--memory-limit.*at least 320MiB/);
     },
     WITHIN_MS,
   );

@@ -27,12 +27,13 @@ members:
     className: ""
     # A member's claim when replicas is lowered: Retain or Delete.
     whenScaled: Retain
+  # A member stays within its memory limit, and its caches fill it, so it requests as much. 320Mi is the least.
   resources:
     requests:
       cpu: 250m
-      memory: 512Mi
+      memory: 1Gi
     limits:
-      memory: 2Gi
+      memory: 1Gi
   # Keeps two members off one node: required (always), preferred (if possible), none.
   antiAffinity: required
   # The label of nodes over which members are spread as well, if that is possible. Empty: none.

@@ -83,6 +83,10 @@ spec:
             # Fewer garbage collections: large answers make much garbage at once.
             - name: GOGC
               value: "400"
+            - name: GOMEMLIMIT
+              valueFrom:
+                resourceFieldRef:
+                  resource: limits.memory
             - name: POD_NAME
               valueFrom:
                 fieldRef:

@@ -6,6 +6,9 @@ const MIB = 1024 * KIB;
 /** What a member and its broker take for their code and their own objects once they have worked. Only the rest can be divided. */
 const FIXED_BYTES = 176 * MIB;
 
+/** A container below the least limit gets smaller sizes, down to those for this much. */
+const SIZED_BYTES_MIN = 256 * MIB;
+
 /** The sizes of everything that takes much memory, in bytes unless the name says otherwise. */
 export interface MemoryBudget {
   readonly limit: MemoryLimit;
@@ -68,14 +71,15 @@ export interface MemoryBudget {
  * @param given The value of `--memory-limit`.
  */
 export function memoryBudget(given: number | undefined, limit = memoryLimitOf(given)): MemoryBudget {
-  const spare = limit.bytes - FIXED_BYTES;
+  const bytes = Math.max(SIZED_BYTES_MIN, limit.availableBytes ?? limit.bytes);
+  const spare = bytes - FIXED_BYTES;
   const share = (parts: number, min: number, max: number): number =>
     Math.min(max, Math.max(min, Math.floor(spare / parts / KIB) * KIB));
   const largeAnswerBytes = share(3.5, 24 * MIB, 512 * MIB);
   return {
     limit,
-    shortBytes: limit.bytes - share(3, 44 * MIB, 1024 * MIB),
-    fullBytes: limit.bytes - share(7, 24 * MIB, 512 * MIB),
+    shortBytes: bytes - share(2.7, 44 * MIB, 1024 * MIB),
+    fullBytes: bytes - share(5, 24 * MIB, 512 * MIB),
 
     stateMemtableBytes: share(6, 12 * MIB, 384 * MIB),
     blockCacheBytes: share(12, 6 * MIB, 8192 * MIB),

@@ -16,13 +16,13 @@ describe("--memory-limit", () => {
     ["1.5GiB", 1536 * MIB],
     ["400MB", 400_000_000],
     ["1g", 1_000_000_000],
-    ["268435456", 256 * MIB],
+    ["335544320", 320 * MIB],
   ])("reads %s", (given, bytes) => expect(schema.parse(given)).toBe(bytes));
 
-  it.each(["255MiB", "384", "0", "-1GiB", "GiB", "1XB", "9999999999999999TiB"])(
+  it.each(["319MiB", "384", "0", "-1GiB", "GiB", "1XB", "9999999999999999TiB"])(
     "refuses %s, and names the least",
     (given) => {
-      expect(schema.safeParse(given).error?.issues[0]?.message).toContain("at least 256MiB");
+      expect(schema.safeParse(given).error?.issues[0]?.message).toContain("at least 320MiB");
     },
   );
 });
@@ -32,14 +32,14 @@ describe("memoryLimitOf", () => {
     ["the option", 384, 8192, 1024, { bytes: 384 * MIB, source: "option" }],
     ["the container", undefined, 8192, 1024, { bytes: 1024 * MIB, source: "container" }],
     ["half of the machine", undefined, 8192, Infinity, { bytes: 4096 * MIB, source: "machine" }],
-    ["the least on a small machine", undefined, 400, Infinity, { bytes: 256 * MIB, source: "machine" }],
+    ["the least on a small machine", undefined, 400, Infinity, { bytes: 320 * MIB, source: "machine" }],
     ["a container below the option", 2048, 8192, 512, { bytes: 512 * MIB, source: "container" }],
     [
       "the least in a smaller container",
       undefined,
       8192,
       200,
-      { bytes: 256 * MIB, source: "container", availableBytes: 200 * MIB },
+      { bytes: 320 * MIB, source: "container", availableBytes: 200 * MIB },
     ],
   ])("takes %s", (_what, given, machine, container, limit) => {
     const available = { machineBytes: machine * MIB, containerBytes: container * MIB };

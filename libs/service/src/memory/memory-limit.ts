@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 const MIB = 1024 * 1024;
 
 /** The least memory in which a member and its broker work under any load. */
-export const MEMORY_LIMIT_MIN = 256 * MIB;
+export const MEMORY_LIMIT_MIN = 320 * MIB;
 /** The part of a machine that a process takes at most, unless it is given a limit. */
 const MACHINE_SHARE = 0.5;
 

@@ -1,7 +1,7 @@
 import type { MemoryPressure } from "@quorate/service";
 import type { ApiMethod } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
-import { ENDED, type StreamMethod } from "../../call/stream-method";
+import { ENDED, type StreamMethod, type StreamSink } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
 /** The calls that take memory. Deletions, compactions and revocations free some; renewals and health checks must go on. */
@@ -57,21 +57,14 @@ export class MemoryGuard {
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (name !== RANGE_STREAM) return method;
     return (context, sink) => {
-      if (!this.memory.isShort) return method(context, sink);
+      if (name !== RANGE_STREAM || !this.memory.isShort) return method(context, this.#counted(sink));
       const leave = this.#enter(STREAM_BYTES);
       if (leave === undefined) {
         sink.end(this.#refusal());
         return ENDED;
       }
-      const handler = method(context, {
-        ...sink,
-        end: (failure) => {
-          leave();
-          sink.end(failure);
-        },
-      });
+      const handler = method(context, this.#counted(sink, leave));
       return {
         receive: (message) => handler.receive(message),
         endOfRequests: () => handler.endOfRequests(),
@@ -81,6 +74,26 @@ export class MemoryGuard {
           handler.cancel();
         },
       };
+    };
+  }
+
+  /** One turn may send an event to thousands of watchers, so the memory must be measured meanwhile. */
+  #counted(sink: StreamSink, ended?: () => void): StreamSink {
+    return {
+      send: (answer) => {
+        this.memory.took(answer.length);
+        return sink.send(answer);
+      },
+      sendShared: (shared) => {
+        this.memory.took(shared.left * shared.nextLength);
+        return sink.sendShared(shared);
+      },
+      pause: () => sink.pause(),
+      resume: () => sink.resume(),
+      end: (failure) => {
+        ended?.();
+        sink.end(failure);
+      },
     };
   }
 
