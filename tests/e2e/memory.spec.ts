@@ -95,9 +95,13 @@ describe("a member with a memory limit", () => {
         "--user",
         "root:secret",
       ];
-      const { stdout } = await run(nodeExecutable, [serviceMain("quorate"), "doctor", "-w", "json", ...flags], {
-        timeoutMs: WITHIN_MS,
-      });
+      const { stdout } = await run(
+        nodeExecutable,
+        [serviceMain("quorate"), "doctor", "-w", "json", ...flags],
+        {
+          timeoutMs: WITHIN_MS,
+        },
+      );
       expect(stdout).toMatch(/takes \S+ MiB of 384.0 MiB \(heaps \S+ MiB, buffers .*broker \S+ MiB\)/);
     },
     WITHIN_MS,

@@ -112,7 +112,9 @@ function memoryProblems({ name, state }: MemberOverview): Problem[] {
   const memory = state?.machine?.memory;
   if (memory === undefined) return [];
   const { limitBytes, availableBytes, wasShort } = memory;
-  const warning = (text: string, remedy: string): Problem[] => [{ subject: name, state: "warning", text, remedy }];
+  const warning = (text: string, remedy: string): Problem[] => [
+    { subject: name, state: "warning", text, remedy },
+  ];
   if (availableBytes !== undefined)
     return warning(
       `it has only ${sizeText(availableBytes)} of memory, so a high load may get it killed`,

@@ -1,4 +1,10 @@
-import { COMPACTION_SETTING, NO_COMPACTION, sizeText, type MachineFacts, type MemoryFacts } from "@quorate/inspection";
+import {
+  COMPACTION_SETTING,
+  NO_COMPACTION,
+  sizeText,
+  type MachineFacts,
+  type MemoryFacts,
+} from "@quorate/inspection";
 import { processMemory } from "@quorate/service";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";

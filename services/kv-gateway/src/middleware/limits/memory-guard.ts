@@ -85,7 +85,7 @@ export class MemoryGuard {
         return sink.send(answer);
       },
       sendShared: (shared) => {
-        this.memory.took(shared.left * shared.nextLength);
+        if (shared.left > 0) this.memory.took(shared.left * shared.nextLength);
         return sink.sendShared(shared);
       },
       pause: () => sink.pause(),

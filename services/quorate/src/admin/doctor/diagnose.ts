@@ -1,6 +1,18 @@
 import { hexId, maxOf } from "@quorate/base";
 import type { Alarm, Member, MemberStatus } from "@quorate/client";
-import { alarmProblem, backupProblem, lagProblem, memberProblems, quotaProblem, silenceProblem, sizeText, versionProblem, type BackupFacts, type MemberOverview, memoryText } from "@quorate/inspection";
+import {
+  alarmProblem,
+  backupProblem,
+  lagProblem,
+  memberProblems,
+  quotaProblem,
+  silenceProblem,
+  sizeText,
+  versionProblem,
+  type BackupFacts,
+  type MemberOverview,
+  memoryText,
+} from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
 
