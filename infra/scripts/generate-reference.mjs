@@ -12,6 +12,7 @@ import {
   instantCheck,
   MetricRegistry,
   probePages,
+  keepMemoryLimit,
   registerProcessMetrics,
 } from "../../libs/service/dist/index.js";
 import { declaredRpcs } from "../../libs/wire/dist/index.js";
@@ -196,6 +197,7 @@ function sizeOf(bytes) {
 
 async function metricsPage() {
   const shared = new Catalogue();
+  keepMemoryLimit(undefined);
   registerProcessMetrics(shared);
   healthPage(shared, () => undefined);
   for (const probe of ["livez", "readyz"]) {
