@@ -13,6 +13,6 @@ export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";
 export { runMember } from "./run-member";
 export { StoredMemberError } from "./folder/member-file";
-export { checkTakeover } from "./takeover/check-takeover";
+export { checkTakeover } from "./check/check-takeover";
 export { becomeUserOfEtcd } from "./takeover/etcd-user";
 export { prepareTakeover } from "./takeover/prepare";

@@ -15,7 +15,6 @@ import {
   NatsEntrance,
 } from "@quorate/broker";
 import { writeBrokerConfig } from "../folder/broker-files";
-import type { StartOptions } from "../identity/plan-cluster";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
@@ -37,7 +36,7 @@ export interface MemberBrokerDependencies {
 
 /** Starts this member's own broker. */
 export async function startMemberBroker(
-  options: StartOptions,
+  options: MemberOptions & { readonly brokerCluster: string },
   dependencies: MemberBrokerDependencies,
 ): Promise<MemberBroker> {
   const { settings, logger } = dependencies;

@@ -1,20 +1,20 @@
 import { messageOf } from "@quorate/base";
 import { storeOptionsOf } from "@quorate/raft-node";
 import { fileSystemOf, mebibytes } from "@quorate/service";
-import { checkAddresses } from "../check/addresses";
-import { checkCertificate } from "../check/certificates";
-import { planOfMember } from "../check/check-plan";
-import { failure, ok, warning, type Finding } from "../check/finding";
-import { checkPeerFiles } from "../check/peers";
-import { checkPrograms } from "../check/run-checks";
-import { checkWritable } from "../check/data-directory";
+import { checkAddresses } from "./addresses";
+import { checkCertificate } from "./certificates";
+import { planOfMember } from "./check-plan";
+import { failure, ok, warning, type Finding } from "./finding";
+import { checkPeerFiles } from "./peers";
+import { checkPrograms } from "./run-checks";
+import { checkWritable } from "./data-directory";
 import { givenDirectory } from "../folder/member-directory";
 import type { MemberOptions } from "../options/member-options";
-import type { EtcdFolder } from "./etcd-folder";
-import type { EtcdStore } from "./etcd-store";
-import { refusalsOf } from "./left-by-etcd";
-import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "./prepare";
-import { HALF_MADE, judgePrepared, type PreparedVerdict } from "./prepared-record";
+import type { EtcdFolder } from "../takeover/etcd-folder";
+import type { EtcdStore } from "../takeover/etcd-store";
+import { refusalsOf } from "../takeover/left-by-etcd";
+import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
+import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
 
 /** Stopping, starting, the ballot and the election. These three figures are rounded up from tests/performance/RESULTS.md. */
 const SWITCH_SECONDS = 4;
