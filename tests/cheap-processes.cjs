@@ -6,7 +6,7 @@ const Module = require("node:module");
 const { dirname, join, relative } = require("node:path");
 const { setFlagsFromString } = require("node:v8");
 const { Script } = require("node:vm");
-const { isMainThread, threadId } = require("node:worker_threads");
+const { getEnvironmentData, setEnvironmentData, isMainThread, threadId } = require("node:worker_threads");
 
 const root = dirname(__dirname);
 const FOLDER = join(root, "node_modules/.cache/code");
@@ -18,9 +18,15 @@ const RENEWING = 0.03;
 /** Where the header of a cache has the hash of V8's flags. */
 const FLAGS_HASH = [12, 16];
 
+const WASTES_MEMORY = "wastes memory";
+
 if (isMainThread) {
+  const isService = /services\/[\w-]+\/(?:dist\/main|bin\/quorate)\.js$/.test(process.argv[1] ?? "");
+  const hasLimit =
+    process.env.QUORATE_MEMORY_LIMIT || process.argv.some((word) => word.startsWith("--memory-limit"));
+  setEnvironmentData(WASTES_MEMORY, isService && !hasLimit);
   // A member would start itself again to get this flag.
-  if (process.argv[2] === "member") process.execArgv.push("--max-semi-space-size=0");
+  if (process.argv[2] === "member" && !hasLimit) process.execArgv.push("--max-semi-space-size=0");
   // The tests keep all cores busy, so the helper threads of a collection only wait for each other.
   // V8 would refuse the bytecode that comes with the commands after a change of flags, so the program loads first.
   process.nextTick(setFlagsFromString, "--no-parallel-scavenge");
@@ -28,6 +34,8 @@ if (isMainThread) {
   // late, because it would keep starting threads from using Node's precompiled modules.
   setTimeout(() => setFlagsFromString("--memory-reducer-gc-count=0"), 6000).unref();
 }
+// Each thread of a service shrinks its heap whenever it becomes idle, with this function if there is one. That takes several full collections.
+if (getEnvironmentData(WASTES_MEMORY) === true) globalThis.gc ??= () => undefined;
 
 const loadFile = require.extensions[".js"];
 require.extensions[".js"] = (module, file) =>

@@ -170,7 +170,7 @@ export class Gateway {
     const { limitReached = () => undefined } = dependencies;
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached);
-    this.memoryGuard = new MemoryGuard(memory, limitReached);
+    this.memoryGuard = new MemoryGuard(memory, clock, limitReached);
     const attempts = new LoginAttempts(clock);
     const members = new ClusterVersionWait(queries, tracker, clock);
     this.auth = new AuthApi({

@@ -1,9 +1,11 @@
 import type * as koffi from "koffi";
 import { textOf } from "./memory-limit";
+import type { MemoryBudget } from "./memory-budget";
 
 /** The settings of `mallopt`. */
 const M_TRIM_THRESHOLD = -1;
 const M_MMAP_THRESHOLD = -3;
+const M_ARENA_MAX = -8;
 const MADV_DONTNEED = 4;
 
 /** The allocator of buffers and of RocksDB. */
@@ -17,10 +19,11 @@ export interface Allocator {
 /**
  * Makes glibc's allocator return freed memory. By itself it keeps up to 64 MiB for each thread, and every gap between the blocks in use.
  * Calls do what the `MALLOC_*` variables would, however the process was started. With another allocator nothing happens.
- *
- * @param returnedBlockBytes See `MemoryBudget`.
  */
-export function tuneAllocator(returnedBlockBytes: number): Allocator {
+export function tuneAllocator({
+  returnedBlockBytes,
+  arenas,
+}: Pick<MemoryBudget, "returnedBlockBytes" | "arenas">): Allocator {
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- the threads must not start before, and `import()` is asynchronous
     const c = (require("koffi") as typeof koffi).load(null);
@@ -28,6 +31,7 @@ export function tuneAllocator(returnedBlockBytes: number): Allocator {
     const set = c.func("int mallopt(int, int)");
     set(M_MMAP_THRESHOLD, returnedBlockBytes);
     set(M_TRIM_THRESHOLD, 2 * returnedBlockBytes);
+    if (arenas !== undefined) set(M_ARENA_MAX, arenas);
     const advise = c.func("int madvise(uintptr_t, size_t, int)");
     return {
       trim: () => void trim(0),

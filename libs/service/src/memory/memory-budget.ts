@@ -9,6 +9,9 @@ const FIXED_BYTES = 176 * MIB;
 /** A container below the least limit gets smaller sizes, down to those for this much. */
 const SIZED_BYTES_MIN = 256 * MIB;
 
+/** From this limit on, nothing is made slower to save memory. */
+export const AMPLE_BYTES = 2048 * MIB;
+
 /** The sizes of everything that takes much memory, in bytes unless the name says otherwise. */
 export interface MemoryBudget {
   readonly limit: MemoryLimit;
@@ -57,6 +60,8 @@ export interface MemoryBudget {
   readonly garbageBytes: number;
   /** The allocator returns a freed block of this size to the system at once. Smaller ones are used again, which is faster. */
   readonly returnedBlockBytes: number;
+  /** The pools of the allocator. `undefined`: one for each thread, which is faster. */
+  readonly arenas: number | undefined;
 
   /** Above this size the broker collects garbage more often. */
   readonly brokerBytes: number;
@@ -78,12 +83,12 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
   const largeAnswerBytes = share(3.5, 24 * MIB, 512 * MIB);
   return {
     limit,
-    shortBytes: bytes - share(2.7, 44 * MIB, 1024 * MIB),
-    fullBytes: bytes - share(5, 24 * MIB, 512 * MIB),
+    shortBytes: bytes - share(2.4, 44 * MIB, 1024 * MIB),
+    fullBytes: bytes - share(4, 24 * MIB, 512 * MIB),
 
-    stateMemtableBytes: share(6, 12 * MIB, 384 * MIB),
+    stateMemtableBytes: share(7, 12 * MIB, 384 * MIB),
     blockCacheBytes: share(12, 6 * MIB, 8192 * MIB),
-    logMemtableBytes: share(16, 6 * MIB, 32 * MIB),
+    logMemtableBytes: share(24, 6 * MIB, 32 * MIB),
     logCacheBytes: share(100, MIB, 8 * MIB),
     entryCacheBytes: share(40, 2 * MIB, 32 * MIB),
     rowCacheBytes: share(40, 2 * MIB, 32 * MIB),
@@ -95,7 +100,7 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     inflightBytes: share(50, 2 * MIB, 8 * MIB),
     queueBytes: share(6, 12 * MIB, 128 * MIB),
     incompleteBytes: share(7, 20 * MIB, 256 * MIB),
-    largeRequestBytes: limit.bytes < 2048 * MIB ? share(24, 4 * MIB, 32 * MIB) : undefined,
+    largeRequestBytes: bytes < AMPLE_BYTES ? share(24, 4 * MIB, 32 * MIB) : undefined,
     largeAnswerBytes,
     watchStreamBytes: share(1024, 128 * KIB, MIB),
     watchWindowsBytes: share(48, 2 * MIB, Infinity),
@@ -104,7 +109,8 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
 
     youngBytes: spare < 512 * MIB ? 4 * MIB : 8 * MIB,
     garbageBytes: share(20, 6 * MIB, 64 * MIB),
-    returnedBlockBytes: share(48, 2 * MIB, 32 * MIB),
+    arenas: spare < 512 * MIB ? 2 : undefined,
+    returnedBlockBytes: share(100, 2 * MIB, 32 * MIB),
 
     brokerBytes: share(8, 24 * MIB, 1024 * MIB),
     brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),

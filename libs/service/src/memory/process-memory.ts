@@ -4,7 +4,7 @@ import { mebibytes } from "../options/file-system";
 import type { Logger } from "../telemetry/logger";
 import { tuneAllocator } from "./allocator";
 import type { HeapKeeper } from "./heap-keeper";
-import { memoryBudget, type MemoryBudget } from "./memory-budget";
+import { memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
 import { MemoryCells, THREADS } from "./memory-cells";
 import { textOf } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
@@ -44,14 +44,14 @@ export class ProcessMemory implements MemoryPressure {
   #shortAt = -Infinity;
 
   constructor(readonly budget: MemoryBudget) {
-    const allocator = tuneAllocator(budget.returnedBlockBytes);
+    const allocator = tuneAllocator(budget);
     this.#gauge = new PressureGauge(budget, {
       clock: systemClock,
       residentBytes: () => process.memoryUsage.rss() + this.#broker(),
       trim: () => allocator.trim(),
     });
-    // Otherwise V8 frees buffers some time after a collection, and counts them until the next one.
-    setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+    // Otherwise V8 frees buffers some time after a collection, and counts them until the next one. A large budget can wait.
+    if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     this.#looked(false);
     // Half of the code that the start has touched never runs again.
     setTimeout(() => allocator.releaseCode(), STARTED_MS).unref();

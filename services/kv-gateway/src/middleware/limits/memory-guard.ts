@@ -1,7 +1,8 @@
 import type { MemoryPressure } from "@quorate/service";
+import type { Clock, Timer } from "@quorate/base";
 import type { ApiMethod } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
-import { ENDED, type StreamMethod, type StreamSink } from "../../call/stream-method";
+import { ENDED, type StreamMethod, type StreamSink, type StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
 /** The calls that take memory. Deletions, compactions and revocations free some; renewals and health checks must go on. */
@@ -12,6 +13,11 @@ const GUARDED = new Set([
   "etcdserverpb.Lease/LeaseGrant",
 ]);
 const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
+
+const PACED = new Set([RANGE_STREAM, "etcdserverpb.Watch/Watch", "etcdserverpb.Maintenance/Snapshot"]);
+/** What these streams send together while memory is short. */
+const PACE = { bytes: 512 * 1024, ms: 10 };
+const NOTHING = (): void => undefined;
 
 /** What a running call takes besides its request, roughly. */
 const CALL_BYTES = 4 * 1024;
@@ -29,9 +35,14 @@ const RETRY_MS = 100;
  */
 export class MemoryGuard {
   #runningBytes = 0;
+  /** Streams that wait for their turn to send, and the bytes that were sent in this turn. */
+  readonly #paused = new Set<() => void>();
+  #sentBytes = 0;
+  #timer: Timer | undefined;
 
   constructor(
     private readonly memory: MemoryPressure,
+    private readonly clock: Clock,
     private readonly limitReached: LimitListener,
   ) {}
 
@@ -57,44 +68,67 @@ export class MemoryGuard {
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
+    if (!PACED.has(name)) return method;
     return (context, sink) => {
-      if (name !== RANGE_STREAM || !this.memory.isShort) return method(context, this.#counted(sink));
-      const leave = this.#enter(STREAM_BYTES);
+      const leave = name === RANGE_STREAM && this.memory.isShort ? this.#enter(STREAM_BYTES) : NOTHING;
       if (leave === undefined) {
         sink.end(this.#refusal());
         return ENDED;
       }
-      const handler = method(context, this.#counted(sink, leave));
+      const goOn = (): void => call.drained();
+      const ended = (): void => {
+        leave();
+        this.#paused.delete(goOn);
+      };
+      const call: StreamCall = method(context, this.#paced(sink, goOn, ended));
       return {
-        receive: (message) => handler.receive(message),
-        endOfRequests: () => handler.endOfRequests(),
-        drained: () => handler.drained(),
+        receive: (message) => call.receive(message),
+        endOfRequests: () => call.endOfRequests(),
+        drained: () => {
+          this.#paused.delete(goOn);
+          call.drained();
+        },
         cancel: () => {
-          leave();
-          handler.cancel();
+          ended();
+          call.cancel();
         },
       };
     };
   }
 
-  /** One turn may send an event to thousands of watchers, so the memory must be measured meanwhile. */
-  #counted(sink: StreamSink, ended?: () => void): StreamSink {
+  /** One turn may send an event to thousands of watchers. While memory is short they take turns, so that the sockets free some meanwhile. */
+  #paced(sink: StreamSink, goOn: () => void, ended: () => void): StreamSink {
+    const sent = (bytes: number, isReading: boolean): boolean => {
+      this.memory.took(bytes);
+      if (!isReading) this.#paused.delete(goOn); // it goes on when its client reads
+      if (!isReading || !this.memory.isShort) return isReading;
+      this.#timer ??= this.clock.setTimer(PACE.ms, () => this.#nextTurn());
+      this.#sentBytes += bytes;
+      if (this.#sentBytes <= PACE.bytes) return true;
+      this.#paused.add(goOn);
+      return false;
+    };
     return {
-      send: (answer) => {
-        this.memory.took(answer.length);
-        return sink.send(answer);
-      },
-      sendShared: (shared) => {
-        if (shared.left > 0) this.memory.took(shared.left * shared.nextLength);
-        return sink.sendShared(shared);
-      },
+      send: (answer) => sent(answer.length, sink.send(answer)),
+      sendShared: (shared) =>
+        sent(shared.left > 0 ? shared.left * shared.nextLength : 0, sink.sendShared(shared)),
       pause: () => sink.pause(),
       resume: () => sink.resume(),
       end: (failure) => {
-        ended?.();
+        ended();
         sink.end(failure);
       },
     };
+  }
+
+  #nextTurn(): void {
+    this.#timer = undefined;
+    this.#sentBytes = 0;
+    for (const goOn of this.#paused) {
+      if (this.#sentBytes > PACE.bytes) break;
+      this.#paused.delete(goOn);
+      goOn();
+    }
   }
 
   /** @returns An idempotent function for the end of the call; `undefined` if there is no room. */

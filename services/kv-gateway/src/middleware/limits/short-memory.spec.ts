@@ -4,6 +4,7 @@ import type { AnswerCallback, ApiMethod } from "../../call/api-method";
 import { LargeRequests } from "./large-requests";
 import { MemoryGuard } from "./memory-guard";
 import { SlowReaders } from "./slow-readers";
+import { ENDED, type StreamSink } from "../../call/stream-method";
 
 const MIB = 1024 * 1024;
 const pressure = (isShort: boolean, isFull = false) => ({ isShort, isFull, took: () => undefined });
@@ -12,7 +13,7 @@ describe("MemoryGuard", () => {
   function build(isShort: boolean) {
     const running: AnswerCallback[] = [];
     const method: ApiMethod = (_request, _context, done) => void running.push(done);
-    const guard = new MemoryGuard(pressure(isShort), () => undefined);
+    const guard = new MemoryGuard(pressure(isShort), new VirtualTime(), () => undefined);
     const call = (name: string, bytes: number): string => {
       let result = "runs";
       const context = { timeoutMs: 1000, requireLeader: false };
@@ -34,6 +35,25 @@ describe("MemoryGuard", () => {
     expect(puts(5)).toEqual(["runs", "runs", "runs", "runs", "too-many-requests"]);
     running[0]!({ kind: "ok", bytes: new Uint8Array(0) });
     expect(puts(2)).toEqual(["runs", "too-many-requests"]);
+  });
+
+  it("lets watch streams send in turns while memory is short, until all have sent", () => {
+    const time = new VirtualTime();
+    const guard = new MemoryGuard(pressure(true), time, () => undefined);
+    let sent = 0;
+    const sink = { send: () => ++sent > 0 } as unknown as StreamSink;
+    const open = guard.stream("etcdserverpb.Watch/Watch", (_context, paced) => {
+      let left = 10;
+      const drained = (): void => {
+        while (left-- > 0 && paced.send(new Uint8Array(100_000)));
+      };
+      drained();
+      return { ...ENDED, drained };
+    });
+    for (let stream = 0; stream < 20; stream += 1) open({ timeoutMs: 1000, requireLeader: false }, sink);
+    expect(sent).toBeLessThan(30);
+    time.advance(1000);
+    expect(sent).toBe(200);
   });
 
   it("keeps room for small calls, and never refuses renewals and deletions", () => {
