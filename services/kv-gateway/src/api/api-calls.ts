@@ -174,7 +174,7 @@ export function isReadable(
 
 /** Returns whether the caller requires a leader and none is known. If so, it answers with the failure. */
 export function lacksLeader(context: CallContext, tracker: LeaderTracker, done: AnswerCallback): boolean {
-  if (!context.requireLeader || tracker.leader !== undefined) return false;
+  if (!context.requireLeader || !tracker.isLeaderless) return false;
   fail(done, "no-leader");
   return true;
 }

@@ -17,6 +17,7 @@ export class LeaderTracker {
   readonly #listeners = new Set<() => void>();
   readonly #subscription: Subscription;
   readonly #statusSubscription: Subscription;
+  readonly #startedAt: Instant;
   #leader: KnownLeader | undefined;
   #newest: KnownLeader | undefined;
   #asking: Timer | undefined;
@@ -28,7 +29,10 @@ export class LeaderTracker {
     private readonly transport: Transport,
     private readonly subjects: Subjects,
     private readonly clock: Clock,
+    /** How long after its start a gateway expects the first leader, in milliseconds. */
+    private readonly firstElectionMs = 0,
   ) {
+    this.#startedAt = clock.now();
     this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#hear(payload));
     // Notices may have been missed while the connection was down.
     this.#statusSubscription = transport.onStatus((status) => {
@@ -40,6 +44,15 @@ export class LeaderTracker {
   /** The current leader, or `undefined` while none is known. */
   get leader(): KnownLeader | undefined {
     return this.#leader;
+  }
+
+  /**
+   * Whether callers that require a leader are refused. They wait for the first election after a start, because etcd opens its port only
+   * behind it, and its clients give up a watch that is refused.
+   */
+  get isLeaderless(): boolean {
+    if (this.#leader !== undefined) return false;
+    return this.#newest !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
   }
 
   /** The last known leader, even if it doesn't lead any more. */

@@ -39,6 +39,8 @@ export interface RoutingDependencies {
 }
 
 const ASK_LEADER_MS = 500;
+/** A member asks for votes after one to two election timeouts. */
+const FIRST_ELECTION_TIMEOUTS = 3;
 const BATCH_CALLS_MAX = 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A batch waits for its slowest lease, so several may be in flight. */
@@ -70,7 +72,14 @@ export class Routing {
   ) {
     const { transport, subjects, clock } = dependencies;
     const { electionTimeoutMs, homeMember } = options;
-    const tracker = (this.tracker = new LeaderTracker(ASK_LEADER_MS, transport, subjects, clock));
+    const firstElectionMs = FIRST_ELECTION_TIMEOUTS * electionTimeoutMs;
+    const tracker = (this.tracker = new LeaderTracker(
+      ASK_LEADER_MS,
+      transport,
+      subjects,
+      clock,
+      firstElectionMs,
+    ));
     this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
     this.queries = new NodeQueries(transport, subjects);
     this.directory = new MemberDirectory(homeMember, this.queries, tracker, clock);

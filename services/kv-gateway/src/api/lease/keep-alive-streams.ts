@@ -71,8 +71,9 @@ class KeepAliveStream implements StreamCall {
   start(): void {
     const { tracker } = this.dependencies;
     if (!this.context.requireLeader) return;
-    if (tracker.leader === undefined) return this.fail(definite("no-leader"));
+    if (tracker.isLeaderless) return this.fail(definite("no-leader"));
     this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
+    this.#leaderChanged();
   }
 
   receive(request: Uint8Array): void {

@@ -34,7 +34,7 @@ export class SnapshotApi {
     return {
       receive: () => {
         if (stream !== undefined) return;
-        if (context.requireLeader && this.dependencies.tracker.leader === undefined)
+        if (context.requireLeader && this.dependencies.tracker.isLeaderless)
           return sink.end(definite("no-leader"));
         if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definite("too-many-requests"));
         const { directory } = this.options;

@@ -107,7 +107,7 @@ export class WatchApi {
     watchable?: WatchableRanges,
   ): WatchStream | undefined {
     const { prng, tracker, clock, tracer, answerAs, newest } = this.dependencies;
-    if (requireLeader && tracker.leader === undefined) {
+    if (requireLeader && tracker.isLeaderless) {
       sink.fail(definite("no-leader"));
       return undefined;
     }

@@ -20,13 +20,13 @@ class Bench {
   failure: RequestFailure | undefined;
   reads = true;
 
-  constructor({ requireLeader = false } = {}) {
+  constructor({ requireLeader = false, isElected = true } = {}) {
     const { network, subjects, gateway, nodes } = this.parts;
     this.fanout = new ScriptedFanout(
       { source: 7, revision: 10 },
       { transport: network.connect("fanout"), subjects },
     );
-    nodes[0].leads(5);
+    if (isElected) nodes[0].leads(5);
     this.time.advance(10);
     const write = (response: Uint8Array): boolean => {
       this.responses.push(etcdserverpb.WatchResponse.decode(Uint8Array.from(response)));
@@ -241,6 +241,26 @@ describe("WatchStream", () => {
       bench.parts.gateway.watch.open({ write: () => true, writeShared: () => true, fail }, true),
     ).toBeUndefined();
     expect(fail).toHaveBeenCalledTimes(1);
+  });
+
+  it("keeps a stream that requires a leader through the first election after a start", () => {
+    const bench = new Bench({ requireLeader: true, isElected: false });
+    expect(bench.failure).toBeUndefined();
+    bench.create({ startRevision: 11 as Revision });
+    const early = bench.received(1500);
+    bench.parts.nodes[0].leads(5);
+    early.push(...bench.received(3000));
+    bench.fanout.put("a", 11);
+    expect([...early, ...bench.received()]).toEqual(["0@10 created", "0@11 11"]);
+    expect(bench.failure).toBeUndefined();
+  });
+
+  it("refuses streams that require a leader if the first election doesn't end", () => {
+    const bench = new Bench({ requireLeader: true, isElected: false });
+    bench.received(3100);
+    expect(bench.failure).toMatchObject({ code: "no-leader" });
+    const sink = { write: () => true, writeShared: () => true, fail: jest.fn() };
+    expect(bench.parts.gateway.watch.open(sink, true)).toBeUndefined();
   });
 
   it("notices by itself that the leader is gone", () => {

@@ -11,7 +11,7 @@ export class Login {
   constructor(
     private readonly view: AuthView,
     private readonly tokens: TokenProvider,
-    private readonly tracker: Pick<LeaderTracker, "leader">,
+    private readonly tracker: Pick<LeaderTracker, "isLeaderless">,
   ) {}
 
   /** False if the caller claims to be nobody, and members will refuse the request if authentication is on. */
@@ -26,8 +26,7 @@ export class Login {
   /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */
   of(context: CallContext, freshness: Freshness, done: (result: LoggedIn | RequestFailure) => void): void {
     const waits = freshness === "current" || this.view.access === undefined;
-    if (waits && context.requireLeader && this.tracker.leader === undefined)
-      return done(definite("no-leader"));
+    if (waits && context.requireLeader && this.tracker.isLeaderless) return done(definite("no-leader"));
     this.view[freshness]((result) => {
       if ("code" in result) return done(result);
       const { access } = result;
