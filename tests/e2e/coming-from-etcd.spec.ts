@@ -373,6 +373,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
   it("is not changed by a check, which names all that is refused at once", async () => {
     await client.call(etcdMethods.alarm, { action: 1, alarm: 2, memberID: 1 });
     const flags = ["--proxy", "on", "--election-timeout", "soon", "--backend-batch-limit", "5"];
+    flags.push("--unknown-switch", "--unknown-number", "1");
     const said = await eventually("the alarm", { withinMs: WITHIN_MS }, async () => {
       const text = await takeover("check", "-o", "json", ...flags);
       return text.includes("CORRUPT") && text;
@@ -384,6 +385,8 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     for (const line of [
       /^flags error: .*--proxy/m,
       /^flags error: .*--election-timeout/m,
+      /^flags error: .*--unknown-switch/m,
+      /^flags error: .*--unknown-number/m,
       /^flags warning: .*--backend-batch-limit/m,
       /^refused error: .*CORRUPT/m,
       /^room ok: up to /m,

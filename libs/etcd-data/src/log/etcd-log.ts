@@ -111,7 +111,8 @@ export class EtcdLog {
       .filter(({ name }) => from === undefined || name >= from.file)
       .sort((one, other) => (one.name < other.name ? -1 : 1));
     const found = readAll(this.files, from);
-    if (found.ids === undefined) throw new DamagedLogError("the folder", "there is no log in it");
+    if (found.ids === undefined)
+      throw new DamagedLogError("member/wal, or --wal-dir", "there is no log in it");
     this.memberId = found.ids.memberId;
     this.clusterId = found.ids.clusterId;
     this.commit = found.commit;

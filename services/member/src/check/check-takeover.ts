@@ -49,7 +49,7 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
   const machine = [...checkPrograms(plan), ...(await checkAddresses(free, undefined))];
   const all = [
     ...findings,
-    ...(certificates.length === 0 ? [ok("certificates", "no files are given")] : certificates),
+    ...(certificates.length === 0 ? [ok("certificates", "no files are in use")] : certificates),
     ...machine.filter(({ state }) => state !== "ok"),
   ];
   return [...new Map(all.map((finding) => [JSON.stringify(finding), finding])).values()];

@@ -95,6 +95,8 @@ export function flagsOfArguments(
 
 function isBare(name: string, next: string, switches: ReadonlySet<string>): boolean {
   if (switches.has(name)) return true;
+  // An unknown switch must not swallow the next flag, whose value would then get the blame.
+  if (etcdFlag(name) === undefined && next.startsWith("--")) return true;
   if (etcdFlag(name)?.value !== "switch") return false;
   // A switch of etcd that is an option with the values on and off here.
   return name !== "initial-corrupt-check" || !/^(?:on|off|true|false)$/.test(next);

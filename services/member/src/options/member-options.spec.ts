@@ -214,6 +214,7 @@ describe("parseMemberOptions", () => {
     [["--listen-peer-urls=https://a:1"], "--peer-auto-tls"],
     [["--listen-client-urls=http://a:1", "--listen-client-http-urls=http://a:1"], "http://a:1 can't be in"],
     [["--client-cert-auth", "false"], 'given "false", is no flag'],
+    [["--unknown-switch", "--name", "a"], "unknown option '--unknown-switch'"],
     [["--peer-cert-file=c"], "--peer-cert-file and --peer-key-file need each other"],
     [
       [...HTTPS, "--peer-client-key-file=c"],

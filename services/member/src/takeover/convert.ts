@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import { crc32, hexId, messageOf, pause, utf8 } from "@quorate/base";
+import { crc32, hexId, pause, utf8 } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import type {
   AppliedPosition,
@@ -26,6 +26,7 @@ import {
   preparedDirectory,
   preparedLock,
   RECORD_FILE,
+  whyUnusable,
   writePrepared,
 } from "./prepared-record";
 
@@ -142,7 +143,7 @@ export class Conversion implements AsyncDisposable {
       await this.#catchUp(preparedDirectory(this.#given), progress);
     } catch (error) {
       if (this.#isEnded) throw error;
-      await this.#copyAnew(messageOf(error));
+      await this.#copyAnew(whyUnusable(error));
     }
   }
 
@@ -204,7 +205,7 @@ export class Conversion implements AsyncDisposable {
       return { position, membership, hash, rows };
     } catch (error) {
       if (!this.#isPrepared) throw error;
-      await this.#copyAnew(messageOf(error));
+      await this.#copyAnew(whyUnusable(error));
       return this.#finish(entries, end);
     }
   }

@@ -34,6 +34,7 @@ import {
   preparedBookmark,
   preparedDirectory,
   preparedLock,
+  whyUnusable,
   writePrepared,
 } from "./prepared-record";
 import { Throttle } from "./throttle";
@@ -192,7 +193,7 @@ class Preparation {
         return await this.#work(verdict.record.progress);
       } catch (error) {
         if (!isOfCopy(error)) throw error;
-        why = messageOf(error);
+        why = whyUnusable(error);
       }
     }
     if (why !== undefined)

@@ -1,10 +1,10 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { crc32, hexId, utf8 } from "@quorate/base";
+import { crc32, hexId, messageOf, utf8 } from "@quorate/base";
 import type { LogBookmark } from "@quorate/etcd-data";
 import { FORMATS } from "@quorate/raft-node";
-import { replaceFile } from "@quorate/storage";
+import { replaceFile, StorageCorruptionError } from "@quorate/storage";
 import { INSIDE_ETCD } from "../folder/member-directory";
 import type { EtcdFolder } from "./etcd-folder";
 import { OTHER_HISTORY, relationOf, type CopyProgress } from "./history-copy";
@@ -95,6 +95,13 @@ export function judgePrepared(folder: string, etcd: EtcdFolder): PreparedVerdict
   const why = ownerProblem(record, etcd) ?? fileProblem(folder, record) ?? historyProblem(record, etcd);
   if (why !== undefined) return { kind: "unusable", why };
   return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
+}
+
+/** Why prepared data have failed. The store's own text about damage would tell the operator to replace the member. */
+export function whyUnusable(error: unknown): string {
+  return error instanceof StorageCorruptionError
+    ? `they are damaged (${messageOf(error.cause ?? error)})`
+    : messageOf(error);
 }
 
 function ownerProblem(

@@ -80,8 +80,16 @@ async function check(
   flags: FolderFlags & { readonly output: string },
 ): Promise<void> {
   const format = formatOf(flags.output);
-  const { parsed, findings } = optionsToCheck(flagsOfEtcd(words, flags));
-  const all = [...findings, ...(parsed === undefined ? [] : await checkTakeover(parsed.options))];
+  const { parsed, isPartial, findings } = optionsToCheck(flagsOfEtcd(words, flags));
+  const checked = parsed === undefined ? [] : await checkTakeover(parsed.options);
+  const unchecked = warning("certificates", {
+    text: "they were not checked",
+    remedy: "Correct the flags first.",
+  });
+  const all = [
+    ...findings,
+    ...checked.map((each) => (isPartial && each.subject === unchecked.subject ? unchecked : each)),
+  ];
   process.stdout.write(renderFindings(all, format));
   process.exitCode = exitCodeOf(all);
 }
@@ -89,6 +97,8 @@ async function check(
 /** Flags that a member refuses are findings, too. The other checks then go on without them, so that one run names everything. */
 function optionsToCheck(words: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
+  /** Only the flags that name the folder count. */
+  readonly isPartial: boolean;
   readonly findings: readonly Finding[];
 } {
   const refused: string[] = [];
@@ -101,17 +111,21 @@ function optionsToCheck(words: readonly string[]): {
         if (!(error instanceof ConfigurationError)) throw error;
         if (!isSilent) for (const line of error.message.split("\n").slice(1)) refused.push(line.trim());
         for (const { source } of error.problems) sources.add(source);
+        const unknown = /unknown option '([^=']+)/.exec(error.message)?.[1];
+        if (unknown !== undefined) sources.add(unknown);
         return undefined;
       }
     });
   const isAccepted = ({ source, name }: { source: string; name: string }): boolean =>
     !sources.has(source) && !sources.has(`--${name}`);
   // etcd's flags are judged first, then their values, and then whether they fit together.
-  const parsed =
-    attempt(undefined) ??
-    attempt(isAccepted) ??
-    attempt(isAccepted) ??
-    attempt(({ name }) => FOLDER_FLAGS.includes(name), true);
+  let parsed = attempt(undefined);
+  for (let known = 0; parsed === undefined && sources.size > known;) {
+    known = sources.size;
+    parsed = attempt(isAccepted);
+  }
+  const isPartial = parsed === undefined;
+  parsed ??= attempt(({ name }) => FOLDER_FLAGS.includes(name), true);
   const findings = [
     ...[...new Set(refused)].map((text) =>
       failure("flags", { text: text.replace(/\.$/, ""), remedy: "A member doesn't start with this." }),
@@ -122,6 +136,7 @@ function optionsToCheck(words: readonly string[]): {
   ];
   return {
     parsed,
+    isPartial,
     findings: findings.length > 0 ? findings : [ok("flags", "all of them have their effect")],
   };
 }
