@@ -25,7 +25,11 @@ ssh() { # MACHINE COMMAND...
 }
 
 # Only in commands for `ssh`, whose $MACHINE they read.
-systemctl() { # start|stop|restart UNIT...
+systemctl() { # start|stop|restart UNIT..., or kill --signal=NAME UNIT
+  if [ "$1" = kill ]; then
+    kill -s "${2#*=}" "$(command cat "$PRACTICE/$MACHINE/$3.pid")"
+    return
+  fi
   if [ "$1" = --no-block ]; then shift; fi
   local verb=$1 unit
   shift

@@ -105,7 +105,7 @@ function findingsOf(
     preparedFinding(verdict, revision),
     ok(
       "outage",
-      `${unprepared}, ${SWITCH_SECONDS} s with a fresh one${now}, if all members are switched at once`,
+      `${unprepared}, ${SWITCH_SECONDS} s with a fresh one${now}, if all etcds are killed and switched at once`,
     ),
   ];
 }
