@@ -85,6 +85,19 @@ describe("a member with a memory limit", () => {
   );
 
   it(
+    "refuses a read-only transaction whose answer doesn't fit, and serves a smaller one",
+    async () => {
+      const keys = { key: Buffer.from("data/"), rangeEnd: Buffer.from("data0") };
+      const read = (limit: number) =>
+        load.call(etcdMethods.txn, { success: [{ requestRange: { ...keys, limit } }] });
+      expect((await read(10)).responses[0]!.responseRange!.kvs).toHaveLength(10);
+      await expect(read(0).then(() => "answered")).rejects.toThrow("this member may hold");
+      expect(memory().peak).toBeLessThan(LIMIT_MIB);
+    },
+    WITHIN_MS,
+  );
+
+  it(
     "tells doctor what its memory is used for",
     async () => {
       const flags = [

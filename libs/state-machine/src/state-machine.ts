@@ -303,8 +303,9 @@ export class StateMachine {
    * Answers from the store at the current position. The caller may keep the result.
    *
    * @param budget For slices, which reduce it. Default: unlimited.
+   * @param txnBytesMax The largest answer to a transaction that this member has memory for.
    */
-  read(command: ReadCommand, budget: RangeBudget = unlimited()): ReadOutcome {
+  read(command: ReadCommand, budget: RangeBudget = unlimited(), txnBytesMax = Infinity): ReadOutcome {
     if (this.#auth.state.isEnabled) {
       const keysOfLease = (id: LeaseId): readonly Uint8Array[] => this.leaseKeys(id);
       const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
@@ -319,7 +320,7 @@ export class StateMachine {
       case "page":
         return this.#range(command.request, command.kind === "range");
       case "txn":
-        return this.#readTxn(command.request);
+        return this.#readTxn(command.request, txnBytesMax);
       case "leases": {
         // In the order of grants. etcd lists the lease that ends first, which only a leader knows here.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
@@ -468,14 +469,16 @@ export class StateMachine {
       : { ok: true, kind: "range", response, next };
   }
 
-  #readTxn(txn: TxnRequest): ReadOutcome {
+  #readTxn(txn: TxnRequest, bytesMax: number): ReadOutcome {
     invariant(isReadOnlyTxn(txn), "a transaction that may write goes through the log");
     const { revision } = this.#position;
     const path = choosePath(this.#scanned, txn, revision);
     const error = checkTxn(this.#scanned, txn, path, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
     const measure = { ...ANSWER_LIMITS, view: this.#scanned, revision, storedBytes: this.#storedBytes };
-    if (isTxnTooLarge(measure, txn, path)) return { ok: false, error: { code: "answer-too-large" } };
+    const answerBytesMax = Math.min(bytesMax, measure.answerBytesMax);
+    if (isTxnTooLarge({ ...measure, answerBytesMax }, txn, path))
+      return { ok: false, error: { code: "answer-too-large" } };
     return { ok: true, kind: "txn", response: runTxn(readOnly(this.#scanned, revision), txn, path) };
   }
 }

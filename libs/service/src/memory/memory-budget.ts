@@ -46,6 +46,8 @@ export interface MemoryBudget {
   /** Large requests that clients may send at once; others wait. `undefined`: all may, which saves them a round trip. */
   readonly largeRequestBytes: number | undefined;
   readonly largeAnswerBytes: number;
+  /** The answer to one read-only transaction. It isn't read in slices, so the applier and the gateway both hold all of it. */
+  readonly readTxnBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
   /** The same for all streams: a new one gets this, divided by their number. */
@@ -102,6 +104,7 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     incompleteBytes: share(7, 20 * MIB, 256 * MIB),
     largeRequestBytes: bytes < AMPLE_BYTES ? share(24, 4 * MIB, 32 * MIB) : undefined,
     largeAnswerBytes,
+    readTxnBytes: share(7, 16 * MIB, 2048 * MIB),
     watchStreamBytes: share(1024, 128 * KIB, MIB),
     watchWindowsBytes: share(48, 2 * MIB, Infinity),
     sortBytes: share(40, 2 * MIB, 16 * MIB),

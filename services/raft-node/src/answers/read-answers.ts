@@ -25,6 +25,8 @@ export interface ReadAnswersOptions {
   readonly sliceRowsMax: number;
   /** The limit of bytes for a gateway that would only join the slices. */
   readonly largeSliceBytesMax: number;
+  /** See `MemoryBudget`. */
+  readonly readTxnBytes?: number;
 }
 
 export interface ReadAnswersDependencies {
@@ -118,7 +120,11 @@ export class ReadAnswers {
     isAlone: boolean,
   ): Result | RangeResult | undefined {
     try {
-      const outcome = this.dependencies.state.stateMachine.read(decodeRead(read), budget);
+      const outcome = this.dependencies.state.stateMachine.read(
+        decodeRead(read),
+        budget,
+        this.options.readTxnBytes,
+      );
       if (!outcome.ok || outcome.kind !== "sorted-range") {
         return job.encoder.read(outcome);
       }
