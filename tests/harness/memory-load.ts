@@ -165,7 +165,7 @@ export class MemoryLoad implements Disposable {
 function ended(stream: ClientHttp2Stream, path: string, take: (chunk: Buffer) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     let status: NodeJS.Dict<unknown> = {};
-    stream.on("data", take).on("trailers", (trailers) => (status = trailers));
+    stream.on("data", take).on("trailers", (trailers: NodeJS.Dict<unknown>) => (status = trailers));
     stream.on("response", (headers) => (status = headers));
     stream.on("close", () => {
       const { "grpc-status": code = 14, "grpc-message": text = "closed" } = status;

@@ -8,7 +8,7 @@ import { memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
 import { MemoryCells, THREADS } from "./memory-cells";
 import { textOf } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
-import { keepHeap, shareBudget } from "./thread-heap";
+import { keepHeap, shareBudget, BACKGROUND_CLOCK } from "./thread-heap";
 
 /** Resident bytes by their use. */
 export interface MemoryUses {
@@ -54,7 +54,7 @@ export class ProcessMemory implements MemoryPressure {
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     this.#looked(false);
     // Half of the code that the start has touched never runs again.
-    setTimeout(() => allocator.releaseCode(), STARTED_MS).unref();
+    BACKGROUND_CLOCK.setTimer(STARTED_MS, () => allocator.releaseCode());
     shareBudget(budget, this.#cells);
     this.#keeper = keepHeap("main", (hasShrunk) => this.#looked(hasShrunk));
   }
@@ -95,7 +95,7 @@ export class ProcessMemory implements MemoryPressure {
 
   #looked(hasShrunk: boolean): void {
     this.#takenBytes = 0;
-    if (hasShrunk) for (const ms of TRIM_DELAYS_MS) setTimeout(() => this.#gauge.trim(), ms).unref();
+    if (hasShrunk) for (const ms of TRIM_DELAYS_MS) BACKGROUND_CLOCK.setTimer(ms, () => this.#gauge.trim());
     this.#gauge.measure();
     if (this.isShort) this.#shortAt = systemClock.now();
     if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;

@@ -19,9 +19,10 @@ const COLLECTIONS = {
 } as const;
 
 /** Its timers let a thread end. */
-const BACKGROUND_CLOCK: Clock = {
+export const BACKGROUND_CLOCK: Clock = {
   now: () => systemClock.now(),
   setTimer(milliseconds, fire) {
+    // eslint-disable-next-line no-restricted-syntax -- the times are at most a minute
     const timer = setTimeout(fire, milliseconds).unref();
     return { cancel: () => clearTimeout(timer) };
   },
