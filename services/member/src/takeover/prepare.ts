@@ -296,7 +296,7 @@ class Preparation {
     const etcds =
       unasked === undefined
         ? await askEtcdForHash(this.#etcd, revision, options).catch(
-            (error) => void (unasked = messageOf(error)),
+            (error: unknown) => void (unasked = messageOf(error)),
           )
         : undefined;
     const result = await verifyCopy(this.#copy, etcds);
