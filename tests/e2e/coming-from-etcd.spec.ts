@@ -309,6 +309,13 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     return `${exitCode} ${stdout}${stderr}`;
   }
 
+  async function noteAndKillEtcd(): Promise<void> {
+    revision = Number((await client.put({ key: Buffer.from("last") })).header?.revision);
+    expected = await contentsOf(client, members.planOf("m1").address, revision);
+    leases = await leasesOf(client);
+    await etcd.end("m1", "SIGKILL");
+  }
+
   /** Starts a member on a copy of the stopped etcd's folder. @returns Its log. */
   async function servesAllAfter(change: (dataDir: string) => Promise<unknown>): Promise<string> {
     const dataDir = `${folder()}.copy`;
@@ -357,10 +364,10 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     const load = new MixedLoad([client], 2);
     await load.untilAcknowledged(100, WITHIN_MS);
     const before = await record();
-    const killed = members.takeover("m1", "prepare", "--follow");
+    const killed = members.takeover("m1", "prepare", "--follow", "--rate=0");
     await eventually("a step", { withinMs: WITHIN_MS, everyMs: 1 }, async () => (await record()) !== before);
     await killAndWait(killed.child);
-    const underLoad = await takeover("prepare");
+    const underLoad = await takeover("prepare", "--rate=0");
     await load.stop();
     // This load may compact faster than the copy is verified.
     expect(underLoad).toMatch(/^0 (?:(?:Verified|Not verified).*\n)?Prepared member /);
@@ -408,6 +415,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     ];
     await put("leased/early", early);
     await put("leased/later");
+    await client.call(etcdMethods.hashKv, {}); // etcd commits to its database for this
     expect(await takeover("prepare")).toMatch(/^0 Prepared/);
     await put("leased/later", late);
     for (const ID of [early, late]) await client.leaseRevoke({ ID });
@@ -418,10 +426,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     await client.deleteRange({ key: Buffer.from("old/3/3") });
     await compactAll();
     await put("old/1/1", (await client.leaseGrant({ TTL: 902 })).ID);
-    revision = Number((await client.put({ key: Buffer.from("last") })).header?.revision);
-    expected = await contentsOf(client, members.planOf("m1").address, revision);
-    leases = await leasesOf(client);
-    await etcd.end("m1", "SIGKILL");
+    await noteAndKillEtcd();
 
     const log = await servesAllAfter(() => Promise.resolve());
     expect(log).toContain("going on from the prepared data");
@@ -494,6 +499,33 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     },
     120_000,
   );
+
+  it("is used after etcd has deleted its log, unless the last prepared row is compacted, too", async () => {
+    etcd.start("m1");
+    await serving();
+    // etcd commits to its database before it hashes.
+    const prepareUpTo = async (key: string): Promise<void> => {
+      await put(key);
+      await client.call(etcdMethods.hashKv, {});
+      expect(await takeover("prepare")).toMatch(/^0 Prepared/);
+    };
+    await prepareUpTo("old/2/gone");
+    await succeed("cp", ["-a", prepared(), `${folder()}.old`]);
+    await prepareUpTo("stays");
+    await client.deleteRange(range("old/2/"));
+    // These fill a file of the log, and change nothing. Then etcd writes a snapshot, and needs that file no more.
+    const large = { requestPut: { key: Buffer.from("never"), value: Buffer.alloc(1e6) } };
+    for (let at = 0; at < 66; at += 1) await client.txn({ failure: [large] });
+    await Promise.all(Array.from({ length: 250 }, () => client.put({ key: Buffer.from("small") })));
+    await compactAll();
+    await noteAndKillEtcd();
+    const wal = join(folder(), "member", "wal");
+    await rm(join(wal, (await readdir(wal)).filter((name) => name.endsWith(".wal")).sort()[0]!));
+
+    expect(await servesAllAfter(() => Promise.resolve())).not.toContain("are not used");
+    const log = await servesAllAfter((dataDir) => replaceBy(`${folder()}.old`, dataDir));
+    expect(log).toContain("the prepared data are not used: they are too old");
+  }, 120_000);
 });
 
 /** Kubernetes' default is 10. Other tests run beside this one, so the benchmark has the time of the outage. */

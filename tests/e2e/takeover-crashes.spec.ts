@@ -1,9 +1,9 @@
-import { readFile, rename, rm, writeFile } from "node:fs/promises";
+import { readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { run } from "../harness/child-process";
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
-import { EtcdClient } from "../harness/etcd-client";
+import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdMembers } from "../harness/etcd-members";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
@@ -68,6 +68,11 @@ whereEtcdIsInstalled("members that end during a takeover", () => {
 
     await members.kill(other);
     const { dataDir } = members.planOf(other);
+    for (const part of ["member.json", "member/raft"])
+      await rm(join(dataDir, "quorate", part), { recursive: true });
+    members.start(other);
+    expect(await members.ended(other)).toBe(DATA_DIRECTORY);
+    expect(await readdir(join(dataDir, "quorate", "member", "state"))).toContain("CURRENT");
     await rename(join(dataDir, "quorate"), join(dataDir, "lost"));
     members.start(other);
     expect(await members.ended(other)).toBe(DATA_DIRECTORY);
@@ -88,7 +93,14 @@ whereEtcdIsInstalled("a member whose etcd has another value than the others", ()
     for (const name of members.founders) etcd.start(name);
     await ask("m3", (client) => client.put({ key, value }, 2000));
     await etcd.end("m3", "SIGTERM");
-    await ask("m1", (client) => client.put({ key: Buffer.from("later") }, 2000));
+    // The source must read further back in its log than it does for itself.
+    for (let at = 0; at < 12; at += 1)
+      await ask("m1", (client) => client.put({ key: Buffer.from("later"), value: Buffer.alloc(1e6) }, 5000));
+    await ask("m1", (client) => client.call(etcdMethods.hashKv, {})); // etcd commits to its database for this
+    const prepared = await Promise.all(
+      ["m1", "m2"].map((name) => members.takeover(name, "prepare", "--rate=0").ended),
+    );
+    expect(prepared.map(({ exitCode }) => exitCode)).toEqual([0, 0]);
     for (const name of ["m1", "m2"]) await etcd.end(name, "SIGKILL");
     const path = join(members.planOf("m3").dataDir, "member", "snap", "db");
     const damaged = (await readFile(path, "latin1")).replaceAll("the right value", "the wrong value");

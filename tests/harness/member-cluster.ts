@@ -228,7 +228,9 @@ export class MemberCluster implements AsyncDisposable {
     const output = new CapturedOutput(child);
     this.#commands.push(child);
     const ended = new Promise<Finished>((resolve) => {
-      child.once("close", (exitCode, signal) => resolve({ exitCode, signal, ...output }));
+      child.once("close", (exitCode, signal) =>
+        resolve({ exitCode, signal, stdout: output.stdout, stderr: output.stderr }),
+      );
     });
     return { child, output, ended };
   }

@@ -66,7 +66,7 @@ const OFFER_MS = 3_600_000;
 /** Files of etcd's log that the source reads for a member that is behind. It answers nothing else meanwhile. */
 const OFFERED_FILES_MAX = 3;
 /** How often a member asks a running cluster for an offer before it gets a snapshot. */
-const OFFER_ATTEMPTS = 2;
+const OFFER_ATTEMPTS = 4;
 /** How long a member waits for the same thing before it says so. Members rarely start at the same moment. */
 const SILENT_MS = 5000;
 const REPEAT_TEXT_MS = 30_000;
@@ -92,7 +92,10 @@ export class Takeover {
     const { folder, dataDir, nodeDir } = options;
     this.#folder = folder;
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, folder.last);
-    this.#directoryId = prepareFounding(nodeDir).directoryId;
+    const { directoryId, hasBegun } = prepareFounding(nodeDir);
+    // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
+    if (hasBegun) throw this.#lostData();
+    this.#directoryId = directoryId;
   }
 
   /** @throws {StoredMemberError} This member must not start. */
