@@ -173,15 +173,15 @@ async function main(): Promise<void> {
     stack.adopt(new EtcdClient({ address }), (each) => each.close()),
   );
   const everything = { key: Buffer.from("filled/"), rangeEnd: Buffer.from("filled0"), countOnly: true };
+  // A count of millions of keys is not repeated, because a busy etcd would pile the calls up.
   const counts = (): Promise<string[]> =>
     Promise.all(
-      clients.map((client) =>
-        eventually(
-          "a count",
-          { withinMs: WITHIN_MS, everyMs: 500 },
-          async () => `${(await client.range(everything, 60_000)).count}`,
-        ),
-      ),
+      clients.map(async (client) => {
+        await eventually("a member to serve", { withinMs: WITHIN_MS, everyMs: 500 }, () =>
+          client.range({ key: Buffer.from("probe") }, 5000),
+        );
+        return `${(await client.range(everything, WITHIN_MS)).count}`;
+      }),
     );
   await fill(members, mebibytes, valueBytes);
 
