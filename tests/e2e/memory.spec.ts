@@ -98,6 +98,24 @@ describe("a member with a memory limit", () => {
   );
 
   it(
+    "carries out a write whose answer doesn't fit, and says so",
+    async () => {
+      const keys = { key: Buffer.from("data/"), rangeEnd: Buffer.from("data0") };
+      const put = { requestPut: { key: Buffer.from("written"), value: Buffer.from("yes") } };
+      const count = async (range: object) =>
+        Number((await load.call(etcdMethods.range, { ...range, countOnly: true })).count);
+      const txn = load.call(etcdMethods.txn, { success: [{ requestRange: keys }, put] });
+      await expect(txn.then(() => "answered")).rejects.toThrow("the request was carried out");
+      expect(await count({ key: put.requestPut.key })).toBe(1);
+      const deletion = load.call(etcdMethods.deleteRange, { ...keys, prevKv: true });
+      await expect(deletion.then(() => "answered")).rejects.toThrow("the request was carried out");
+      expect(await count(keys)).toBe(0);
+      expect(memory().peak).toBeLessThan(LIMIT_MIB);
+    },
+    WITHIN_MS,
+  );
+
+  it(
     "tells doctor what its memory is used for",
     async () => {
       const flags = [

@@ -4,7 +4,7 @@ import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
-import { reduceFullCollections } from "./memory/reduce-full-collections";
+import { tuneV8 } from "./memory/tune-v8";
 import { createLogger, type Logger, type LogLevel } from "./telemetry/logger";
 import { startTracing } from "./telemetry/start-tracing";
 import type { Tracer } from "./telemetry/tracer";
@@ -62,7 +62,7 @@ export function runStateless<Options extends StatelessOptions>(
   const { name, cluster, logLevel } = options;
   const logger = createLogger({ service, name, level: logLevel });
   keepMemoryLimit(options.memoryLimit, logger);
-  reduceFullCollections();
+  tuneV8();
   onUnexpectedError((error) => crash(logger, error));
   const stopRequested = new Promise<NodeJS.Signals>((resolve) => onStopSignals(logger, resolve));
   void run().catch((error: unknown) => end("cannot start", error));

@@ -80,6 +80,7 @@ import type {
   ApplyResult,
   Command,
   CommandOutcome,
+  CommandResponse,
   CommittedEntry,
   ReadCommand,
   ReadOutcome,
@@ -210,7 +211,7 @@ export class StateMachine {
    * written.
    */
   apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
-    const { costMax, answered } = options;
+    const { costMax, answered, answerBytesMax = Infinity } = options;
     const first = entries.findIndex((entry) => entry.index > this.#position.index);
     if (first === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
@@ -234,6 +235,7 @@ export class StateMachine {
       storedBytes: this.#readableBytes,
       entry: entries[first]!,
       isAnswered: true,
+      answerBytesMax,
     };
     let position = this.#position;
     let prefetchedTo = first;
@@ -493,6 +495,7 @@ interface CommandStore extends LeaseStore {
   entry: CommittedEntry;
   /** Somebody waits for the answer. Whether a command fails must not depend on this. */
   isAnswered: boolean;
+  readonly answerBytesMax: number;
 }
 
 function unlimited(): RangeBudget {
@@ -565,18 +568,36 @@ function runPut({ session, leases, isAnswered }: CommandStore, request: PutReque
 }
 
 function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
-  const measure = request.prevKv ? measureOf(store) : undefined;
-  if (measure !== undefined && isDeletionTooLarge(measure, request))
-    return failed({ code: "answer-too-large" });
-  const response = store.session.deleteRange(store.isAnswered ? request : withoutPrevKv(request));
-  return { ok: true, response: { kind: "delete-range", response } };
+  const size = request.prevKv ? answerSizeOf(store, (limits) => isDeletionTooLarge(limits, request)) : "fits";
+  if (size === "refused") return failed({ code: "answer-too-large" });
+  const isCut = size === "cut";
+  const response = store.session.deleteRange(store.isAnswered && !isCut ? request : withoutPrevKv(request));
+  return succeeded({ kind: "delete-range", response }, isCut);
 }
 
-/** `undefined`: the cluster version has no limit yet. */
-function measureOf({ session, membership, storedBytes }: CommandStore): AnswerLimits | undefined {
-  if (membership.membership.clusterVersion < SINCE.answerLimit) return undefined;
-  const { view, revision } = session;
-  return { ...ANSWER_LIMITS, view, revision, storedBytes: storedBytes() };
+/** All members refuse a command above the limit of the cluster. Above its own, the member that answers leaves out the key-values. */
+function answerSizeOf(
+  store: CommandStore,
+  isTooLarge: (limits: AnswerLimits) => boolean,
+): "fits" | "cut" | "refused" {
+  const { session, isAnswered, answerBytesMax } = store;
+  const exceeds = (bytesMax: number): boolean =>
+    isTooLarge({
+      view: session.view,
+      revision: session.revision,
+      storedBytes: store.storedBytes(),
+      keyValueBytesMax: ANSWER_LIMITS.keyValueBytesMax,
+      answerBytesMax: bytesMax,
+    });
+  const hasOwnLimit = isAnswered && answerBytesMax < ANSWER_LIMITS.answerBytesMax;
+  if (hasOwnLimit && !exceeds(answerBytesMax)) return "fits";
+  const hasSharedLimit = store.membership.membership.clusterVersion >= SINCE.answerLimit;
+  if (hasSharedLimit && exceeds(ANSWER_LIMITS.answerBytesMax)) return "refused";
+  return hasOwnLimit ? "cut" : "fits";
+}
+
+function succeeded(response: CommandResponse, isCut: boolean): CommandOutcome {
+  return isCut ? { ok: true, response, isCut } : { ok: true, response };
 }
 
 function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
@@ -584,9 +605,10 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   const path = choosePath(session.view, txn, session.revision);
   const error = checkTxn(session.view, txn, path, session, leases);
   if (error !== undefined) return failed(error);
-  const measure = measureOf(store);
-  if (measure !== undefined && isTxnTooLarge(measure, txn, path)) return failed({ code: "answer-too-large" });
-  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.isAnswered) } };
+  const size = answerSizeOf(store, (limits) => isTxnTooLarge(limits, txn, path));
+  if (size === "refused") return failed({ code: "answer-too-large" });
+  const isCut = size === "cut";
+  return succeeded({ kind: "txn", response: runTxn(session, txn, path, store.isAnswered && !isCut) }, isCut);
 }
 
 function runCompact(session: WriteSession, revision: Revision): CommandOutcome {

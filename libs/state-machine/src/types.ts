@@ -178,7 +178,8 @@ export interface AnswerTooLargeError {
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
 export type CommandOutcome =
-  | { readonly ok: true; readonly response: CommandResponse }
+  /** `isCut`: the command has run, but the key-values of its response exceed `ApplyOptions.answerBytesMax` and are left out. */
+  | { readonly ok: true; readonly response: CommandResponse; readonly isCut?: true }
   | { readonly ok: false; readonly error: StateError };
 
 export interface ApplyOptions {
@@ -186,6 +187,8 @@ export interface ApplyOptions {
   readonly costMax?: Readonly<BatchCost>;
   /** The indexes of the entries whose answers somebody waits for. The outcomes of others hold no key-values. Default: all. */
   readonly answered?: ReadonlySet<number>;
+  /** The largest answer that this member has memory for. Members may differ, because it changes no effect. */
+  readonly answerBytesMax?: number | undefined;
 }
 
 export interface ApplyResult {

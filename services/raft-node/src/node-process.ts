@@ -1,7 +1,7 @@
 import { hexId, isDiskFull, asError } from "@quorate/base";
 import { explainFence, type FenceMark, putFence } from "@quorate/storage";
 import {
-  reduceFullCollections,
+  tuneV8,
   type HealthCheck,
   instantCheck,
   type Logger,
@@ -102,7 +102,7 @@ export class NodeProcess {
         denied: (error) => this.denied(error),
       });
       if (this.#isFencing) return; // the process ends once the other members have been told
-      reduceFullCollections();
+      tuneV8();
       logger.info("member is up", {
         member: hexId(options.memberId),
         cluster: options.cluster,

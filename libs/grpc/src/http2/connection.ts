@@ -95,6 +95,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #isClosed = false;
   #receivedAt: Instant;
   #answerFrames = 0;
+  #sentBytes = 0;
 
   constructor(
     private readonly options: Http2ConnectionOptions,
@@ -144,6 +145,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     let bytes = this.#socket.writableLength;
     for (const stream of this.#blocked) bytes += stream.writableLength;
     return bytes;
+  }
+
+  /** The bytes of answers that flow control has let pass. */
+  get sentBytes(): number {
+    return this.#sentBytes;
   }
 
   /** The number of frames that were sent for answers. */
@@ -214,6 +220,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     const isEmpty = stream.send(allowed, (part, sent) => {
       stream.sendWindow -= part.length;
       this.#sendWindow -= part.length;
+      this.#sentBytes += part.length;
       this.#answerFrames += 1;
       this.#output.frame(FrameType.DATA, 0, stream.id, part, sent);
     });

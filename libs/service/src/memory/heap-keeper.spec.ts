@@ -3,12 +3,12 @@ import { HeapKeeper, type Collection } from "./heap-keeper";
 
 const MIB = 1024 * 1024;
 
-function build(roomMib: number) {
+function build(roomMib: number, shrinkAfterMs?: number) {
   const time = new VirtualTime();
   const heap = { young: 0, old: 0 };
   const collected: Collection[] = [];
   new HeapKeeper(
-    { garbageBytes: 10 * MIB },
+    { garbageBytes: 10 * MIB, shrinkAfterMs },
     {
       clock: time,
       measure: () => ({ objectBytes: 20 * MIB, bufferBytes: (heap.young + heap.old) * MIB }),
@@ -51,6 +51,16 @@ describe("HeapKeeper", () => {
     for (let step = 0; step < 50; step += 1) grow("young", 2);
     expect(collected).toEqual(["shrink"]);
     time.advance(60_000);
+    expect(collected).toEqual(["shrink", "shrink"]);
+  });
+
+  it("keeps the compiled code through a short pause between two loads", () => {
+    const { time, grow, collected } = build(3000, 30_000);
+    time.advance(5000);
+    for (let step = 0; step < 50; step += 1) grow("young", 2);
+    time.advance(25_000);
+    expect(collected).toEqual(["shrink"]);
+    time.advance(10_000);
     expect(collected).toEqual(["shrink", "shrink"]);
   });
 });

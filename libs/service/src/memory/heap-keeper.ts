@@ -3,6 +3,8 @@ import type { Clock } from "@quorate/base";
 export interface HeapKeeperOptions {
   /** See `MemoryBudget`. */
   readonly garbageBytes: number;
+  /** See `MemoryBudget`. Default: {@link IDLE_MS}. */
+  readonly shrinkAfterMs?: number | undefined;
 }
 
 /** What a thread holds, garbage included. */
@@ -48,6 +50,8 @@ export class HeapKeeper {
   #floor: number;
   #nextFullAt = -Infinity;
   #idleSince: number;
+  #workedAt: number;
+  #hasShrunk = false;
   #recentBytes = 0;
   /** The start counts as work. */
   #workBytes = WORK_BYTES;
@@ -57,7 +61,7 @@ export class HeapKeeper {
     private readonly dependencies: HeapKeeperDependencies,
   ) {
     this.#bytes = this.#youngFloor = this.#floor = sum(dependencies.measure());
-    this.#idleSince = dependencies.clock.now();
+    this.#idleSince = this.#workedAt = dependencies.clock.now();
   }
 
   /** Runs until the thread ends. */
@@ -107,10 +111,16 @@ export class HeapKeeper {
     this.#recentBytes += change;
     if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;
     const isIdle = this.#recentBytes <= IDLE_BYTES;
-    if (!isIdle) this.#workBytes += this.#recentBytes;
+    if (!isIdle) {
+      this.#workBytes += this.#recentBytes;
+      this.#workedAt = now;
+    }
     this.#recentBytes = 0;
     this.#idleSince = now;
     if (!isIdle || this.#workBytes < WORK_BYTES) return false;
+    // The first time, there is no compiled code to lose.
+    if (this.#hasShrunk && now - this.#workedAt < (this.options.shrinkAfterMs ?? IDLE_MS)) return false;
+    this.#hasShrunk = true;
     this.#workBytes = 0;
     return true;
   }

@@ -46,8 +46,8 @@ export interface MemoryBudget {
   /** Large requests that clients may send at once; others wait. `undefined`: all may, which saves them a round trip. */
   readonly largeRequestBytes: number | undefined;
   readonly largeAnswerBytes: number;
-  /** The answer to one read-only transaction. It isn't read in slices, so the applier and the gateway both hold all of it. */
-  readonly readTxnBytes: number;
+  /** The answer to one transaction or deletion. It isn't read in slices, so the applier and the gateway both hold all of it. */
+  readonly wholeAnswerBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
   /** The same for all streams: a new one gets this, divided by their number. */
@@ -60,6 +60,8 @@ export interface MemoryBudget {
   readonly youngBytes: number;
   /** Garbage of one thread, buffers included, when memory is short. */
   readonly garbageBytes: number;
+  /** An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the next burst by a tenth. */
+  readonly shrinkAfterMs: number;
   /** The allocator returns a freed block of this size to the system at once. Smaller ones are used again, which is faster. */
   readonly returnedBlockBytes: number;
   /** The pools of the allocator. `undefined`: one for each thread, which is faster. */
@@ -104,13 +106,14 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     incompleteBytes: share(7, 20 * MIB, 256 * MIB),
     largeRequestBytes: bytes < AMPLE_BYTES ? share(24, 4 * MIB, 32 * MIB) : undefined,
     largeAnswerBytes,
-    readTxnBytes: share(7, 16 * MIB, 2048 * MIB),
+    wholeAnswerBytes: share(7, 16 * MIB, 2048 * MIB),
     watchStreamBytes: share(1024, 128 * KIB, MIB),
     watchWindowsBytes: share(48, 2 * MIB, Infinity),
     sortBytes: share(40, 2 * MIB, 16 * MIB),
     connections: Math.min(50_000, Math.floor(spare / (36 * KIB))),
 
     youngBytes: spare < 512 * MIB ? 4 * MIB : 8 * MIB,
+    shrinkAfterMs: bytes < AMPLE_BYTES ? 2000 : 30_000,
     garbageBytes: share(20, 6 * MIB, 64 * MIB),
     arenas: spare < 512 * MIB ? 2 : undefined,
     returnedBlockBytes: share(100, 2 * MIB, 32 * MIB),

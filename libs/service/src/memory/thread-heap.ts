@@ -28,8 +28,12 @@ export const BACKGROUND_CLOCK: Clock = {
   },
 };
 
-export function shareBudget({ garbageBytes }: HeapKeeperOptions, cells: MemoryCells): void {
-  setEnvironmentData(SHARED_BUDGET, { garbageBytes, cells: cells.memory } satisfies SharedBudget);
+export function shareBudget({ garbageBytes, shrinkAfterMs }: HeapKeeperOptions, cells: MemoryCells): void {
+  setEnvironmentData(SHARED_BUDGET, {
+    garbageBytes,
+    shrinkAfterMs,
+    cells: cells.memory,
+  } satisfies SharedBudget);
 }
 
 /** Keeps the heap of this thread within the budget of its process, if that has one. */

@@ -26,7 +26,7 @@ export interface ReadAnswersOptions {
   /** The limit of bytes for a gateway that would only join the slices. */
   readonly largeSliceBytesMax: number;
   /** See `MemoryBudget`. */
-  readonly readTxnBytes?: number;
+  readonly wholeAnswerBytes?: number;
 }
 
 export interface ReadAnswersDependencies {
@@ -123,7 +123,7 @@ export class ReadAnswers {
       const outcome = this.dependencies.state.stateMachine.read(
         decodeRead(read),
         budget,
-        this.options.readTxnBytes,
+        this.options.wholeAnswerBytes,
       );
       if (!outcome.ok || outcome.kind !== "sorted-range") {
         return job.encoder.read(outcome);

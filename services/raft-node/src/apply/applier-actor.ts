@@ -49,6 +49,16 @@ export interface ApplierDependencies {
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
 
+const CUT_ANSWER: Result = {
+  ok: false,
+  failure: {
+    code: "internal",
+    detail:
+      "the request was carried out, but the leader has no memory for the values that it returns: read them at the revision before, " +
+      "and raise --memory-limit for such requests",
+  },
+};
+
 /** How often the engine is asked for its size on disk. It is a property call, and nothing needs a newer value. */
 const DATABASE_SIZE_EVERY_MS = 1000;
 
@@ -271,6 +281,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
 
   #answer(encoder: ResultEncoder, { index, term }: Entry, outcomes: readonly CommandOutcome[]): Answer {
     const results = outcomes.map((outcome): Result => {
+      if (outcome.ok && outcome.isCut === true) return CUT_ANSWER;
       try {
         return encoder.outcome(outcome);
       } catch (error) {

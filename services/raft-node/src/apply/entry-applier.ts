@@ -32,6 +32,8 @@ export interface EntryApplierOptions {
   readonly voidEntry?: number | undefined;
   /** Entries up to this index may have been applied before a power loss that took the end of the state. */
   readonly mayHaveAppliedUpTo: number;
+  /** See `MemoryBudget`. */
+  readonly wholeAnswerBytes?: number;
 }
 
 export interface EntryApplierDependencies {
@@ -160,7 +162,11 @@ export class EntryApplier {
       let result: ApplyResult;
       try {
         decoded ??= this.#decode(all);
-        result = state.stateMachine.apply(decoded, this.#batch, { costMax: BATCH_COST_MAX, answered });
+        result = state.stateMachine.apply(decoded, this.#batch, {
+          costMax: BATCH_COST_MAX,
+          answered,
+          answerBytesMax: this.options.wholeAnswerBytes,
+        });
       } catch (error) {
         if (!isRequestFault(error)) throw error;
         this.#batch.clear();

@@ -144,7 +144,7 @@ export function startApplier(
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
       keptAnswerBytes: budget.keptAnswerBytes,
-      readTxnBytes: budget.readTxnBytes,
+      wholeAnswerBytes: budget.wholeAnswerBytes,
       ...SLICE,
       // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),

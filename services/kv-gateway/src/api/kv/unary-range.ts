@@ -1,4 +1,4 @@
-import { equalBytes } from "@quorate/base";
+import { equalBytes, lendMemory } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
@@ -137,6 +137,7 @@ class LargeRange implements Abandonable {
   }
 
   abandon(): void {
+    if (!this.#over) this.#buffer.resize(0);
     this.#over = true;
     this.#slices.abandon();
     this.#claim.release();
@@ -187,7 +188,10 @@ class LargeRange implements Abandonable {
 
   #succeed(): void {
     this.#over = true;
-    answerHolding(new Uint8Array(this.#buffer, 0, this.#length), this.#claim, this.dependencies.done);
+    const bytes = new Uint8Array(this.#buffer, 0, this.#length);
+    // The next answer takes its place at once, and the garbage collector may come much later.
+    lendMemory(bytes, (memory) => memory.resize(0));
+    answerHolding(bytes, this.#claim, this.dependencies.done);
   }
 
   #end(failure: RequestFailure): void {

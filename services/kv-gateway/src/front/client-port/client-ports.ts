@@ -212,7 +212,14 @@ export class ClientPortServer implements ProtocolServers, AsyncDisposable {
   }
 
   readonly http1 = (socket: Socket): void => {
-    this.#slowReaders?.add(socket, () => socket.writableLength);
+    this.#slowReaders?.add(socket, {
+      get unsentBytes() {
+        return socket.writableLength;
+      },
+      get sentBytes() {
+        return socket.bytesWritten - socket.writableLength;
+      },
+    });
     this.#http1.take(socket);
   };
 

@@ -157,7 +157,7 @@ export class GrpcServer implements AsyncDisposable {
     const client: ClientOrigin = { protocol: "grpc", address };
     const { clock, others = refuseRequest } = this.dependencies;
     this.#sessions.add(session);
-    this.dependencies.slowReaders?.add(session, () => session.unsentBytes);
+    this.dependencies.slowReaders?.add(session, session);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
     session.on("close", () => this.#sessions.delete(session));
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));

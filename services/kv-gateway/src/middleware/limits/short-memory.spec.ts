@@ -106,13 +106,21 @@ describe("SlowReaders", () => {
     memory: ReturnType<typeof pressure>,
     hasWaiting: boolean,
     unsentBytes: () => number,
+    sentBytes = () => 0,
   ): boolean {
     const clock = new VirtualTime();
     let isOpen = true;
     const connection = Object.assign(new EventEmitter(), { destroy: () => (isOpen = false) });
     new SlowReaders({ memory, answers: { hasWaiting }, clock, limitReached: () => undefined }).add(
       connection,
-      unsentBytes,
+      {
+        get unsentBytes() {
+          return unsentBytes();
+        },
+        get sentBytes() {
+          return sentBytes();
+        },
+      },
     );
     clock.advance(15_000);
     return isOpen;
@@ -128,5 +136,17 @@ describe("SlowReaders", () => {
     let unsent = 50 * MIB;
     expect(stays(pressure(true, true), true, () => (unsent -= 1000))).toBe(true);
     expect(stays(pressure(true, true), true, () => 0)).toBe(true);
+  });
+
+  it("keeps a client whose backlog is filled up as fast as it reads", () => {
+    let sent = 0;
+    expect(
+      stays(
+        pressure(true, true),
+        true,
+        () => 50_000,
+        () => (sent += 50_000),
+      ),
+    ).toBe(true);
   });
 });

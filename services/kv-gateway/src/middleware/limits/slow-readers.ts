@@ -14,11 +14,19 @@ export interface SlowReadersDependencies {
   readonly limitReached: LimitListener;
 }
 
+/** The bytes of answers on a connection. */
+export interface Backlog {
+  readonly unsentBytes: number;
+  /** Since the connection began. */
+  readonly sentBytes: number;
+}
+
 interface Reader {
   readonly connection: ReaderConnection;
-  readonly unsentBytes: () => number;
-  /** What was unsent at the last check, and for how long it hasn't become less. A stall of this process doesn't count. */
+  readonly backlog: Backlog;
+  /** What was unsent and sent at the last check, and for how long the client has read nothing. A stall of this process doesn't count. */
   bytes: number;
+  sentBytes: number;
   stalledMs: number;
 }
 
@@ -28,7 +36,7 @@ const STALLED_BYTES_MIN = 8 * 1024;
 /** Smaller backlogs are mostly those of watchers. No budget counts them, and thousands fill within a second. */
 const SMALL_BYTES = 512 * 1024;
 /** How long a client may read nothing: while memory is full, and while it is short or other answers wait for it. */
-const STALL_MS = { full: { small: 100, large: 1500 }, needed: { small: 5000, large: 3000 } };
+const STALL_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
 /** Disconnects clients that have stopped to read their answers, but only when their memory is needed. Watchers resume where they were. */
 export class SlowReaders {
@@ -39,8 +47,8 @@ export class SlowReaders {
   constructor(private readonly dependencies: SlowReadersDependencies) {}
 
   /** Watches a connection until it is closed. */
-  add(connection: ReaderConnection, unsentBytes: () => number): void {
-    const reader: Reader = { connection, unsentBytes, bytes: 0, stalledMs: 0 };
+  add(connection: ReaderConnection, backlog: Backlog): void {
+    const reader: Reader = { connection, backlog, bytes: 0, sentBytes: 0, stalledMs: 0 };
     this.#readers.add(reader);
     connection.once("close", () => {
       this.#readers.delete(reader);
@@ -59,8 +67,11 @@ export class SlowReaders {
     if (!this.#wasNeeded) return;
     const { small, large } = memory.isFull ? STALL_MS.full : STALL_MS.needed;
     for (const reader of this.#readers) {
-      const bytes = reader.unsentBytes();
-      const isStalled = wasNeeded && reader.bytes >= STALLED_BYTES_MIN && bytes >= reader.bytes;
+      const { unsentBytes: bytes, sentBytes } = reader.backlog;
+      // The backlog of a long stream, such as a snapshot, is filled up as fast as the client reads.
+      const hasRead = bytes < reader.bytes || sentBytes - reader.sentBytes >= STALLED_BYTES_MIN;
+      const isStalled = wasNeeded && reader.bytes >= STALLED_BYTES_MIN && !hasRead;
+      reader.sentBytes = sentBytes;
       reader.stalledMs = isStalled ? reader.stalledMs + CHECK_MS : 0;
       reader.bytes = bytes;
       if (reader.stalledMs < (bytes < SMALL_BYTES ? small : large)) continue;

@@ -2,6 +2,11 @@ import { setFlagsFromString } from "node:v8";
 
 /** Growth of the heap before a full garbage collection, in percent. V8 uses up to this value for large heaps. */
 const GROWTH_PERCENT = 300;
+/**
+ * Calls of a function before V8's best compiler takes it; by default 3000. That compiler took a tenth of the processor time of a
+ * member's first load, and its code is hardly faster for functions that run this seldom.
+ */
+const OPTIMIZED_AFTER_CALLS = 20_000;
 
 /**
  * Makes full garbage collections rare in all threads. V8 also counts memory outside its heap, such
@@ -11,7 +16,8 @@ const GROWTH_PERCENT = 300;
  *
  * Call it after the threads have started. With a changed flag, V8 refuses Node's precompiled modules and compiles them again.
  */
-export function reduceFullCollections(): void {
+export function tuneV8(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
   setFlagsFromString("--external-memory-accounted-in-global-limit");
+  setFlagsFromString(`--invocation-count-for-turbofan=${OPTIMIZED_AFTER_CALLS}`);
 }
