@@ -77,6 +77,7 @@ describe("ThreadRef", () => {
     const heard: unknown[] = [];
     const failed = Promise.withResolvers<Error>();
     const thread = start((n) => heard.push(n), failed.resolve);
+    await thread.started(); // an earlier error would reject this promise, too
     thread.tell(4);
     thread.tell(-1);
     heard.push((await failed.promise).message);
