@@ -63,8 +63,7 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     breaks: "the outcome of a proposal stays open until its index is committed",
     file: "services/raft-node/src/consensus/proposals.ts",
     find: "else rivals.push(pending);",
-    replace:
-      "else {\n      rivals.forEach(supersede);\n      this.#pending.set(index, [pending]);\n    }",
+    replace: "else {\n      rivals.forEach(supersede);\n      this.#pending.set(index, [pending]);\n    }",
     suites: ["simulation", "unit:raft-node/proposals"],
   },
   {
