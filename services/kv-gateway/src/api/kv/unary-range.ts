@@ -151,20 +151,23 @@ class LargeRange implements Abandonable {
   }
 
   #add(part: Uint8Array, end: RangeEnd | undefined): void {
-    // The part is borrowed, and memory for it may only become free later.
-    const kvs = new Uint8Array(part);
+    let kvs: Uint8Array | undefined = part;
     const head = end === undefined ? undefined : encodeRangeHead(end.header);
     const tail = end === undefined ? undefined : encodeRangeTail(end);
-    const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
+    const bytes = part.length + (head?.length ?? 0) + (tail?.length ?? 0);
     if (this.#length + bytes > this.#bytesMax) return this.#end(definite("answer-too-large"));
     this.#claim.grow(bytes, (refusal) => {
+      const pieces = [kvs, head, tail];
+      kvs = undefined;
       if (this.#over) return;
       if (refusal !== undefined) return this.#end(definite(refusal));
       // Concatenated protobuf messages merge, so the header may come last.
-      for (const piece of [kvs, head, tail]) if (piece !== undefined) this.#append(piece);
+      for (const piece of pieces) if (piece !== undefined) this.#append(piece);
       if (end === undefined) this.#slices.next();
       else this.#succeed();
     });
+    // The part is borrowed, so it is copied if it must wait for memory.
+    kvs &&= new Uint8Array(kvs);
   }
 
   #append(piece: Uint8Array): void {
