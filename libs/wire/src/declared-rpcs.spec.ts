@@ -38,6 +38,7 @@ describe("declaredRpcs", () => {
       "etcdserverpb.Watch",
       "grpc.health.v1.Health",
       "quorate.api.v1.Inspection",
+      "quorate.api.v1.Quotas",
       "quorate.api.v1.Tokens",
       "v3electionpb.Election",
       "v3lockpb.Lock",
