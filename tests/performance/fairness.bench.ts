@@ -1,71 +1,106 @@
-import { spawn } from "node:child_process";
-import { join } from "node:path";
+import { cpus } from "node:os";
+import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
-import { killAndWait } from "../harness/child-process";
-import { FLOOD_WAYS, type FloodOptions } from "../harness/flood";
-import { MemberCluster } from "../harness/member-cluster";
-import { nodeExecutable } from "../harness/repository";
-import { generateLoad } from "./generate-load";
-import type { LoadResult } from "./load";
-import { median } from "./figures";
+import { succeed } from "../harness/child-process";
+import { ROWS, startShared, type Row } from "./fairness/rows";
+import type { Store, Target } from "./fairness/store";
+import { VICTIM_CALLS } from "./fairness/victim";
 import { textTable } from "./text-table";
 
-const usage = `Measures how much slower the puts of one client get while another one floods the member.
+const usage = `Measures the small calls of one client, the victim, while another one floods Quorate or etcd.
 
-  --callers N   requests of the flood that always wait for an answer (1000)
-  --rounds N    measurements of everything (3)
-  --seconds N   length of each measurement (3)`;
+  --only TEXTS         rows whose name contains one of these texts, separated by semicolons
+  --list               shows the names of the rows
+  --targets NAMES      of etcd, quorate, program; separated by commas (all)
+  --program DIR        also measures another build of Quorate: the folder of its checkout
+  --seconds N          length of one measurement (3)
+  --victim-over-nats   the victim calls Quorate over NATS in place of gRPC
+  --memory-limit SIZE  of the member that answers the lists of 190 MB (none)
 
-const KEYS = 1000;
-const VALUE_BYTES = 256;
-const ALONE = "no flood";
+The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
+
+const DELETE_ROW = "one delete of 30,000 keys";
+const HEAD = [
+  ...["flood", "target"],
+  ...VICTIM_CALLS.flatMap((call) => [`${call} p50`, "p99"]),
+  ...["failed", "flood calls/s", "refused", "flood cores", "remark"],
+];
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
-      callers: { type: "string", default: "1000" },
-      rounds: { type: "string", default: "3" },
+      only: { type: "string", default: "" },
+      list: { type: "boolean", default: false },
+      targets: { type: "string", default: "etcd,quorate,program" },
+      program: { type: "string" },
       seconds: { type: "string", default: "3" },
+      "victim-over-nats": { type: "boolean", default: false },
+      "memory-limit": { type: "string" },
     },
   });
-  const [callers, rounds, seconds] = [Number(values.callers), Number(values.rounds), Number(values.seconds)];
-  if (![callers, rounds, seconds].every((n) => n > 0)) throw new TypeError("All numbers must be above 0.");
-  await using members = await MemberCluster.plan({ members: 1 });
-  members.startFounders();
-  await members.leader();
-  const { address, natsUrl } = members.planOf("m1");
-  const measure = (): Promise<LoadResult> =>
-    generateLoad({
-      target: { door: "grpc", address },
-      operation: "put",
-      callers: 1,
-      seconds,
-      warmUpSeconds: 1,
-      keyCount: KEYS,
-      valueBytes: VALUE_BYTES,
-      seed: 1,
-    });
-  const found = new Map<string, LoadResult[]>([ALONE, ...FLOOD_WAYS].map((way) => [way, []]));
-  for (let round = 0; round < rounds; round += 1) {
-    found.get(ALONE)!.push(await measure());
-    for (const way of FLOOD_WAYS) {
-      const options: FloodOptions = { way, address, natsUrl, cluster: members.name, callers };
-      const flood = spawn(nodeExecutable, [join(__dirname, "flood-process.js"), JSON.stringify(options)], {
-        stdio: ["ignore", "ignore", "inherit"],
-      });
-      found.get(way)!.push(await measure());
-      await killAndWait(flood);
+  if (values.list) return console.log([...ROWS.map(({ name }) => name), DELETE_ROW].join("\n"));
+  const isChosen = (name: string): boolean => values.only.split(";").some((text) => name.includes(text));
+  const rows = ROWS.filter(({ name }) => isChosen(name));
+  const targets = targetsOf(values.targets, values.program);
+  const seconds = Number(values.seconds);
+  if (!(seconds > 0) || targets.length === 0 || (rows.length === 0 && !isChosen(DELETE_ROW)))
+    throw new TypeError("an option has a wrong value");
+  const victimWay = values["victim-over-nats"] ? "NATS" : "gRPC";
+  const lines = new Map<Row, string[][]>(rows.map((row) => [row, []]));
+  for (const target of targets) {
+    await using cleanUp = new AsyncDisposableStack();
+    let store: Promise<Store> | undefined;
+    const shared = (): Promise<Store> => (store ??= startShared(cleanUp, target));
+    const context = { target, seconds, victimWay, memoryLimit: values["memory-limit"], shared } as const;
+    for (const row of rows.filter(({ appliesTo }) => appliesTo(target))) {
+      const line = [row.name, target.name, ...(await row.measure(context).then(cellsOf, cellsOfFailure))];
+      lines.get(row)!.push(line);
+      process.stderr.write(`${line.join("  ")}\n`);
     }
   }
-  const p50 = (way: string): number => median(found.get(way)!.map(({ latency }) => latency.p50));
-  const rows = [...found].map(([way, results]) => [
-    way,
-    p50(way).toFixed(2),
-    median(results.map(({ latency }) => latency.p99)).toFixed(2),
-    (p50(way) / p50(ALONE)).toFixed(1),
+  if (rows.length > 0) {
+    console.log(`${cpus().length} cores. The victim's calls in milliseconds, and how many of them failed.\n`);
+    console.log(textTable(HEAD, [...lines.values()].flat(), ["flood", "target", "remark"]));
+  }
+  if (isChosen(DELETE_ROW))
+    console.log(`\n${DELETE_ROW}, three members\n${await largeDelete(values.program)}`);
+}
+
+function targetsOf(names: string, program: string | undefined): Target[] {
+  const build = program === undefined ? undefined : resolve(program);
+  return names.split(",").flatMap((name): Target[] => {
+    if (name === "etcd" || name === "quorate") return [{ name, isEtcd: name === "etcd" }];
+    if (name !== "program") throw new TypeError(`there is no target ${name}`);
+    return build === undefined ? [] : [{ name: `quorate (${basename(build)})`, isEtcd: false, build }];
+  });
+}
+
+function cellsOf({ victim, flood, remark = "" }: Awaited<ReturnType<Row["measure"]>>): string[] {
+  const rounded = (value: number): string => value.toFixed(value < 10 ? 1 : 0);
+  return [
+    ...VICTIM_CALLS.flatMap((call) => [victim.latencies[call].p50, victim.latencies[call].p99]).map(rounded),
+    `${victim.failed}`,
+    ...(flood
+      ? [rounded(flood.answered / flood.seconds), `${flood.refused}`, flood.cores.toFixed(2)]
+      : ["", "", ""]),
+    remark,
+  ];
+}
+
+/** One row that fails must not cost the figures of the others. */
+function cellsOfFailure(error: unknown): string[] {
+  console.error(error);
+  process.exitCode = 1;
+  return [...HEAD.slice(3).fill(""), `not measured: ${String(error).split("\n")[0]!.slice(0, 60)}`];
+}
+
+function largeDelete(program: string | undefined): Promise<string> {
+  return succeed(process.execPath, [
+    ...[...process.execArgv, join(__dirname, "large-delete.bench.js")],
+    ...["--keys", "30000", "--members", "3", "--only", "delete"],
+    ...(program === undefined ? [] : ["--program", program]),
   ]);
-  console.log(textTable(["flood", "p50 ms", "p99 ms", "times slower"], rows, ["flood"]));
 }
 
 main().catch((error: unknown) => {

@@ -15,6 +15,8 @@ const FRAME_BYTES_MAX = 16_384;
 /** The largest window, so that the server never waits for this client. */
 const WINDOW_BYTES = 2 ** 31 - 1;
 const RENEWAL_BYTES = 2 ** 30;
+/** Calls leave this much of the server's window to the messages of streams, which never wait. */
+const STREAMS_RESERVE_BYTES = 8192;
 
 interface Call {
   readonly headers: Buffer;
@@ -44,6 +46,8 @@ export class GrpcConnection {
   readonly #streams = new Map<number, Frames>();
   /** Calls that aren't sent completely. */
   readonly #unsent = new Deque<Call>();
+  /** Those of them that are sent first. */
+  readonly #urgent = new Deque<Call>();
   readonly #spare: SpareMemory = [];
   #output: Buffer[] = [];
   #nextStream = 1;
@@ -86,8 +90,9 @@ export class GrpcConnection {
    *
    * @param path Such as `/etcdserverpb.KV/Range`.
    * @param read Decodes the response, whose bytes are borrowed.
+   * @param isUrgent Whether it passes the unsent calls, as in a client whose streams take turns.
    */
-  call<T>(path: string, message: Uint8Array, read: (answer: Buffer) => T): Promise<T> {
+  call<T>(path: string, message: Uint8Array, read: (answer: Buffer) => T, isUrgent = false): Promise<T> {
     let headers = this.#headers.get(path);
     if (headers === undefined)
       this.#headers.set(path, (headers = grpcRequestHeaders(path, this.#authority, this.token)));
@@ -95,7 +100,7 @@ export class GrpcConnection {
       if (this.#failure !== undefined) return reject(this.#failure);
       const request = grpcFrame(message);
       const answer = new GrpcAnswer(read, this.#spare);
-      this.#unsent.push({
+      (isUrgent ? this.#urgent : this.#unsent).push({
         headers,
         request,
         stream: 0,
@@ -121,7 +126,11 @@ export class GrpcConnection {
     this.#streams.set(stream, new Frames(onMessage));
     const headers = grpcRequestHeaders(path, this.#authority, this.token);
     this.#write(frameOf(FrameType.HEADERS, FrameFlag.END_HEADERS, stream, headers));
-    return (message) => this.#write(frameOf(FrameType.DATA, 0, stream, grpcFrame(message)));
+    return (message) => {
+      const framed = grpcFrame(message);
+      this.#window -= framed.length;
+      this.#write(frameOf(FrameType.DATA, 0, stream, framed));
+    };
   }
 
   /** Closes the connection. Pending calls fail. */
@@ -129,9 +138,14 @@ export class GrpcConnection {
     this.#socket.destroy();
   }
 
-  /** Sends calls in order. A blocked call delays later ones, because they share the connection's window. */
   #send(): void {
-    for (let call = this.#unsent.peek(); call !== undefined; call = this.#unsent.peek()) {
+    this.#sendFrom(this.#urgent);
+    this.#sendFrom(this.#unsent);
+  }
+
+  /** Sends calls in order. A blocked call delays later ones, because they share the connection's window. */
+  #sendFrom(unsent: Deque<Call>): void {
+    for (let call = unsent.peek(); call !== undefined; call = unsent.peek()) {
       if (call.stream === 0) {
         if (this.#calls.size >= this.#callsMax) return;
         call.stream = this.#nextStream;
@@ -140,7 +154,7 @@ export class GrpcConnection {
         this.#write(frameOf(FrameType.HEADERS, FrameFlag.END_HEADERS, call.stream, call.headers));
       }
       if (!this.#sendRequest(call)) return;
-      this.#unsent.shift();
+      unsent.shift();
     }
   }
 
@@ -151,7 +165,7 @@ export class GrpcConnection {
       const streamWindow = this.#streamWindow + call.grantedBytes - call.sentBytes;
       const bytes = Math.min(
         this.#frameBytesMax,
-        this.#window,
+        this.#window - STREAMS_RESERVE_BYTES,
         streamWindow,
         request.length - call.sentBytes,
       );
@@ -208,7 +222,7 @@ export class GrpcConnection {
     const { result } = call.answer;
     if (isWhole && result !== undefined) call.resolve(result.value as never);
     else call.reject(new Error(`${this.#authority} gave no answer`));
-    if (this.#unsent.size > 0) this.#send();
+    this.#send();
   }
 
   #adopt(settings: Buffer): void {
@@ -233,7 +247,7 @@ export class GrpcConnection {
     const call = this.#calls.get(stream);
     if (stream === 0) this.#window += bytes;
     else if (call !== undefined) call.grantedBytes += bytes;
-    if (this.#unsent.size > 0) this.#send();
+    this.#send();
   }
 
   #renewWindow(bytes: number): void {
@@ -245,7 +259,8 @@ export class GrpcConnection {
 
   #fail(error: Error): void {
     this.#failure ??= error;
-    for (const { reject } of [...this.#calls.values(), ...this.#unsent.drain()]) reject(this.#failure);
+    for (const { reject } of [...this.#calls.values(), ...this.#urgent.drain(), ...this.#unsent.drain()])
+      reject(this.#failure);
     this.#calls.clear();
   }
 }

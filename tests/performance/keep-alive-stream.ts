@@ -1,18 +1,18 @@
 import { etcdserverpb, wireId } from "@quorate/wire";
 
-import { GrpcConnection } from "./grpc-connection";
+import type { GrpcConnection } from "./grpc-connection";
 
 /** Renews many leases over one stream. A complete gRPC client would be slower than the server that it measures. */
 export class KeepAliveStream {
-  readonly #address: string;
+  readonly #connect: () => GrpcConnection;
   /** The pending renewals of each lease. Servers answer them in order. */
   readonly #waiting = new Map<bigint, ((remainingSeconds: number) => void)[]>();
   #connection: GrpcConnection | undefined;
   #send: ((message: Uint8Array) => void) | undefined;
 
-  /** @param address `host:port`. The first renewal opens the connection. */
-  constructor(address: string) {
-    this.#address = address;
+  /** @param connect Called by the first renewal. */
+  constructor(connect: () => GrpcConnection) {
+    this.#connect = connect;
   }
 
   /** Renews a lease. Rejects if it doesn't exist. */
@@ -33,7 +33,7 @@ export class KeepAliveStream {
   }
 
   #open(): (message: Uint8Array) => void {
-    this.#connection = new GrpcConnection(this.#address);
+    this.#connection = this.#connect();
     return this.#connection.stream("/etcdserverpb.Lease/LeaseKeepAlive", (message) => this.#answer(message));
   }
 

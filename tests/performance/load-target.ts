@@ -64,7 +64,7 @@ class GrpcTarget implements LoadTarget {
   constructor(address: string, token?: string) {
     this.#calls = new GrpcConnection(address, token);
     this.#client = new EtcdClient({ address });
-    this.#leases = new KeepAliveStream(address);
+    this.#leases = new KeepAliveStream(() => new GrpcConnection(address));
   }
 
   put(key: Buffer, value: Buffer): Promise<unknown> {

@@ -1,0 +1,73 @@
+import { setTimeout as pause } from "node:timers/promises";
+
+import { EtcdClient } from "../../harness/etcd-client";
+import { EtcdServer } from "../../harness/etcd-server";
+import { processUsage } from "../../harness/process-usage";
+import { startStackedMembers } from "../stacked-members";
+import type { Door } from "./connection";
+
+const QUIET = { cores: 0.3, stepMs: 200, withinMs: 4000 };
+
+/** A product to measure. */
+export interface Target {
+  readonly name: string;
+  readonly isEtcd: boolean;
+  /** The folder of another checkout of Quorate. */
+  readonly build?: string;
+}
+
+/** A running cluster. */
+export interface Store {
+  /** Returns the door of the current leader, or of a follower. */
+  readonly door: (way: Door["way"], member?: "leader" | "follower") => Promise<Door>;
+  readonly leader: () => Promise<string>;
+  readonly pids: () => readonly number[];
+  /** Returns the log of the first member of Quorate. */
+  readonly log?: () => string;
+}
+
+export async function startStore(
+  cleanUp: AsyncDisposableStack,
+  { isEtcd, build }: Target,
+  members: number,
+  flags: readonly string[],
+): Promise<Store> {
+  if (isEtcd) {
+    const etcd = cleanUp.use(await EtcdServer.start(members, flags));
+    const door: Store["door"] = async (_, member = "leader") => ({
+      way: "gRPC",
+      address: choose(member, await etcd.leaderAddress(), etcd.addresses),
+    });
+    return { door, leader: () => etcd.leaderAddress(), pids: () => etcd.pids };
+  }
+  const { cluster, pids } = await startStackedMembers(cleanUp, { members, flags, build });
+  const door: Store["door"] = async (way, member = "leader") => {
+    const { address, natsUrl } = cluster.planOf(choose(member, await cluster.leader(), cluster.founders));
+    return way === "gRPC" ? { way, address } : { way, url: natsUrl, cluster: cluster.name };
+  };
+  const leader = async (): Promise<string> => cluster.planOf(await cluster.leader()).address;
+  return { door, leader, pids, log: () => cluster.logOf("m1") };
+}
+
+function choose(member: "leader" | "follower", leader: string, all: readonly string[]): string {
+  return member === "leader" ? leader : all.find((one) => one !== leader)!;
+}
+
+export async function dropHistory(store: Store): Promise<void> {
+  const client = new EtcdClient({ address: await store.leader(), deadlineMs: 60_000 });
+  try {
+    const { header } = await client.range({ key: Buffer.from("any") });
+    await client.compact({ revision: header!.revision!, physical: true });
+  } finally {
+    client.close();
+  }
+}
+
+/** Waits some seconds at most for the work that a flood has left behind. */
+export async function untilQuiet({ pids }: Store): Promise<void> {
+  for (let waitedMs = 0; waitedMs < QUIET.withinMs; waitedMs += QUIET.stepMs) {
+    const before = processUsage(pids()).cpuSeconds;
+    await pause(QUIET.stepMs);
+    if (processUsage(pids()).cpuSeconds - before < (QUIET.cores * QUIET.stepMs) / 1000) return;
+  }
+}
