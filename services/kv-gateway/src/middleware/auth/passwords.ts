@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import type { User } from "@quorate/auth";
-import { FairQueue } from "./fair-queue";
+import { FairQueue } from "@quorate/fair";
 
 export interface PasswordTask {
   readonly password: string;
@@ -47,10 +47,7 @@ interface WaitingTask {
 /** Hashes passwords in a few threads, which leave half of the processors to other work. Clients take turns. */
 export class Passwords {
   readonly #threadsMax = Math.min(THREADS_MAX, Math.max(1, Math.floor(availableParallelism() / 2)));
-  readonly #waiting = new FairQueue<WaitingTask>({
-    entriesMax: WAITING_MAX,
-    clientEntriesMax: CLIENT_WAITING_MAX,
-  });
+  readonly #waiting = new FairQueue<WaitingTask>();
   readonly #idle: Worker[] = [];
   /** The running tasks, by their threads. */
   readonly #running = new Map<Worker, WaitingTask>();
@@ -96,7 +93,10 @@ export class Passwords {
   }
 
   #ask(client: string, waiting: WaitingTask, places = 1): boolean {
-    if (!this.#waiting.push(client, waiting, places)) return false;
+    const queue = this.#waiting;
+    if (queue.waitingCost() + places > WAITING_MAX) return false;
+    if (queue.waitingCost([client]) + places > CLIENT_WAITING_MAX) return false;
+    queue.push([client], waiting, places);
     this.#runNext();
     return true;
   }

@@ -1,18 +1,18 @@
 import type { Clock } from "@quorate/base";
-import { KeyedRateLimit, type KeyedRateLimitOptions } from "./keyed-rate-limit";
+import { RateLimit, type RateLimitOptions } from "@quorate/fair";
 
 /**
  * Wrong passwords for one user from one address. The user can still log in from elsewhere, and from there a second after the last wrong
  * password.
  */
-const USER_FAILURES: KeyedRateLimitOptions = { burst: 10, perSecond: 1 };
+const USER_FAILURES: RateLimitOptions = { burst: 10, perSecond: 1 };
 /** Wrong passwords from one address, for all users. */
-const ADDRESS_FAILURES: KeyedRateLimitOptions = { burst: 100, perSecond: 5 };
+const ADDRESS_FAILURES: RateLimitOptions = { burst: 100, perSecond: 5 };
 
 /** Slows down whoever guesses passwords. Logins with the right one are never limited, as `etcdctl --user` logs in for each command. */
 export class LoginAttempts {
-  readonly #byUser = new KeyedRateLimit(USER_FAILURES);
-  readonly #byAddress = new KeyedRateLimit(ADDRESS_FAILURES);
+  readonly #byUser = new RateLimit(USER_FAILURES);
+  readonly #byAddress = new RateLimit(ADDRESS_FAILURES);
 
   constructor(private readonly clock: Clock) {}
 

@@ -1,8 +1,8 @@
 import type { Clock } from "@quorate/base";
+import { RateLimit } from "@quorate/fair";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
 import { type StreamMethod, ENDED } from "../../call/stream-method";
-import { KeyedRateLimit } from "./keyed-rate-limit";
 import type { LimitListener } from "./limit-counters";
 
 export interface RequestRatesOptions {
@@ -19,8 +19,8 @@ const LIMITED_STREAM = "etcdserverpb.KV/RangeStream";
 
 /** Refuses the requests of users and connections that send too many. As many as in one second may come at once. */
 export class RequestRates {
-  readonly #ofUsers: KeyedRateLimit | undefined;
-  readonly #ofConnections: KeyedRateLimit | undefined;
+  readonly #ofUsers: RateLimit | undefined;
+  readonly #ofConnections: RateLimit | undefined;
 
   constructor(
     { userRequestRate, connectionRequestRate }: RequestRatesOptions,
@@ -69,6 +69,6 @@ export class RequestRates {
   }
 }
 
-function limitOf(perSecond: number): KeyedRateLimit | undefined {
-  return perSecond === 0 ? undefined : new KeyedRateLimit({ burst: perSecond, perSecond });
+function limitOf(perSecond: number): RateLimit | undefined {
+  return perSecond === 0 ? undefined : new RateLimit({ burst: perSecond, perSecond });
 }

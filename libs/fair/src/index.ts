@@ -1,0 +1,2 @@
+export { FairQueue, type SharePath, type Ticket } from "./fair-queue";
+export { RateLimit, type RateLimitOptions } from "./rate-limit";
