@@ -12,7 +12,7 @@ const usage = `Measures the small calls of one client, the victim, while another
 
   --only TEXTS         rows whose name contains one of these texts, separated by semicolons
   --list               shows the names of the rows
-  --targets NAMES      of etcd, quorate, program; separated by commas (all)
+  --targets NAMES      of etcd, quorate, program; separated by commas (all). The delete has all.
   --program DIR        also measures another build of Quorate: the folder of its checkout
   --seconds N          length of one measurement (3)
   --victim-over-nats   the victim calls Quorate over NATS in place of gRPC

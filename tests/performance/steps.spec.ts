@@ -5,8 +5,10 @@ import { EtcdClient } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
+import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 
+const COUNT_STEPS = join(repositoryRoot, "tests/dist/performance/count-steps.js");
 const VALUE = Buffer.alloc(3000, "v");
 const CALLS = 60;
 
@@ -14,7 +16,7 @@ const CALLS = 60;
  * - messages: a thread is woken with bytes in shared memory.
  * - clones: an object or a buffer goes through a port.
  * - turns: work of the main thread waits for a further turn of the event loop.
- * - copies: JavaScript copies the value. Sockets and RocksDB copy it as well.
+ * - copies: JavaScript copies the value, or moves it within a buffer. Sockets and RocksDB copy it as well.
  */
 const STEPS = ["messages", "clones", "turns", "copies"] as const;
 type Steps = Record<(typeof STEPS)[number], number>;
@@ -28,7 +30,7 @@ describe("the steps in all threads of the leader of three members", () => {
   beforeAll(async () => {
     const folder = cleanUp.use(await temporaryFolder("steps"));
     const environment = {
-      NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(join(__dirname, "count-steps.cjs"))}`,
+      NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(COUNT_STEPS)}`,
       STEPS_FOLDER: folder.path,
       STEPS_VALUE_BYTES: `${VALUE.length}`,
     };
@@ -63,7 +65,7 @@ describe("the steps in all threads of the leader of three members", () => {
   let keys = 0;
   const put = () => client.put({ key: Buffer.from(`key/${(keys += 1)}`), value: VALUE });
 
-  it("don't grow for a put", () => expectAtMost({ messages: 4, clones: 0, turns: 1, copies: 12 }, put));
+  it("don't grow for a put", () => expectAtMost({ messages: 4, clones: 0, turns: 1, copies: 18 }, put));
 
   it("don't grow for a linearizable read", async () => {
     const key = Buffer.from("read");
@@ -75,7 +77,7 @@ describe("the steps in all threads of the leader of three members", () => {
     const watch = cleanUp.adopt(new EtcdWatch(address), (opened) => opened.close());
     watch.create({ key: Buffer.from("key/"), rangeEnd: Buffer.from("key0") });
     await watch.untilCreated();
-    await expectAtMost({ messages: 5, clones: 0, turns: 2, copies: 20 }, async () => {
+    await expectAtMost({ messages: 5, clones: 0, turns: 2, copies: 26 }, async () => {
       const before = watch.events.length;
       await put();
       await eventually("the event", { withinMs: 10_000, everyMs: 1 }, () => watch.events.length > before);
