@@ -57,7 +57,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     name: "scanned-rows-not-told",
     breaks: "a repeated read of a range includes later writes",
     file: "libs/state-machine/src/state-machine.ts",
-    find: "this.#scanned.changed(session.changedRows);",
+    find: "this.#scanned.changed(changedRows, removedSpans);",
     replace: "",
     suites: STORE,
   },

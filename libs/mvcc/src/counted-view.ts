@@ -1,9 +1,18 @@
 import { KeyCounts, type KeyCount, type KeyCountsOptions, type KeyReader, type KeySize } from "./key-counts";
 import { liveBytesOf } from "./latest-row";
+import type { RemovedSpan } from "./removed-keys";
 import { differenceOf, type ChangedLatestRow } from "./sorted-rows";
 import type { Revision } from "./types";
 import { PastVersions } from "./versions";
-import type { CountOptions, MvccColumn, ReadView, RowIterator, ScanOptions } from "./view";
+import type {
+  CountOptions,
+  MvccColumn,
+  NamedRows,
+  NamedScan,
+  ReadView,
+  RowIterator,
+  ScanOptions,
+} from "./view";
 
 export interface CountedViewOptions {
   /** Memory for the counts of `latest`. Default 4 MiB, which is enough to count ranges of ten million keys within milliseconds. */
@@ -45,6 +54,10 @@ export class CountedView implements ReadView {
     return this.view.scan(column, from, to, options);
   }
 
+  readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
+    return this.view.readNamed?.(column, scan);
+  }
+
   countKeys(from: Uint8Array, to: Uint8Array | undefined, { at, readMax }: CountOptions): KeyCount {
     const counts = at === undefined ? this.#present : this.#countsAt(at);
     return counts.count(from, to, readMax);
@@ -66,7 +79,8 @@ export class CountedView implements ReadView {
   }
 
   /** Must be called for every change of `latest` before the next count. */
-  changed(rows: Iterable<ChangedLatestRow>): void {
+  changed(rows: Iterable<ChangedLatestRow>, removed: readonly RemovedSpan[] = []): void {
+    for (const span of removed) this.#present.remove(span);
     for (const row of rows) {
       const difference = differenceOf(row);
       const grownBytes = liveBytesOf(row.key, row.row) - row.liveBytesBefore;

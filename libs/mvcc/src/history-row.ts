@@ -94,7 +94,7 @@ export function historyRowOf(latest: Uint8Array, superseding: Revision, memory: 
   const row = memory.take(latest.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
   row.set(latest);
-  row.copyWithin(VERSION, VERSION_OF_LATEST, LATEST_HEADER_BYTES);
+  for (let at = 0; at < SUPERSEDING - VERSION; at += 1) row[VERSION + at] = latest[VERSION_OF_LATEST + at]!;
   writeUint64(row, SUPERSEDING, superseding);
   return row;
 }

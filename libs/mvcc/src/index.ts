@@ -23,6 +23,7 @@ export { KeyValueHash, workOf, type HashRun } from "./hash-kv";
 export { leaseOfLatest } from "./latest-row";
 export { forgetKey, LoadingSession, type LoadedChange } from "./loading-session";
 export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./key-range";
+export { keyOfName, readNamed } from "./named-rows";
 export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./range";
 export type { RangeBudget } from "./range-budget";

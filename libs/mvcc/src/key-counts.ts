@@ -1,6 +1,7 @@
-import { compareBytes, EMPTY_BYTES } from "@quorate/base";
+import { binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
 import { CountedSegments, type Amount, type Place, type Segment } from "./counted-segments";
 import { isBefore } from "./key-range";
+import type { RemovedSpan } from "./removed-keys";
 
 /** Reads keys in order. `bytes` is the size of a key with its value, if sizes are wanted. */
 export interface KeyReader extends Disposable {
@@ -105,6 +106,21 @@ export class KeyCounts {
     if (this.#total !== undefined) this.#total += difference;
     const segment = this.#segments.change(key, difference, grownBytes);
     if (segment !== undefined && this.#hasGrown(segment)) this.#isRefined = false;
+  }
+
+  /** Like `change` for each of the keys, with one search for each segment. */
+  remove({ names, liveBytes }: RemovedSpan): void {
+    if (this.#total !== undefined) this.#total -= names.length;
+    for (let at = 0; at < names.length;) {
+      const key = bytesOfBinaryString(names[at]!);
+      const segment = this.#segments.at(key);
+      const to = segment === undefined ? this.#segments.nextFrom(key) : segment.to;
+      const end = to && binaryString(to);
+      const first = at;
+      let bytes = 0;
+      for (; at < names.length && (end === undefined || names[at]! < end); at += 1) bytes += liveBytes[at]!;
+      this.#segments.change(key, first - at, -bytes);
+    }
   }
 
   /** Counts ahead: reads about `readMax` keys in parts that are not counted yet or have grown. */

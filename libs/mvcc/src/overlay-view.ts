@@ -2,10 +2,10 @@ import {
   assertNever,
   binaryString,
   ByteArena,
-  compareBytes,
   EMPTY_BYTES,
   invariant,
   ScratchMemory,
+  successorOf,
   type Allocator,
 } from "@quorate/base";
 import {
@@ -33,7 +33,8 @@ import { mainOfEventRowKey, subOfEventRowKey, valueRowBytes } from "./event-row"
 import { ExpectedEntries } from "./expected-entries";
 import { isBefore } from "./key-range";
 import { MergedRows, type BatchCost } from "./merged-rows";
-import { RemovedKeys } from "./removed-keys";
+import { keyOfName, readNamed } from "./named-rows";
+import { RemovedKeys, type RemovedSpan } from "./removed-keys";
 import type { RowCache } from "./row-cache";
 import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "./sorted-rows";
 import type { KeyCount } from "./key-counts";
@@ -44,14 +45,18 @@ import type { CountOptions, MvccColumn, ReadView, Row, RowIterator, ScanOptions,
 /** Rows that one call looks up. More would save little time and need more memory at once. */
 const LOOKUPS_MAX = 1000;
 
-/** After this many keys, a range delete empties the cache, which is faster than to look for each key in it. */
-const NAMED_DELETIONS_MAX = 30;
+/** A range delete scans this many rows first. Most ranges have fewer. */
+const FIRST_ROWS = 32;
+
+/** If the cache lacks more than this part of some rows, a range delete scans the next rows and doesn't look them up. */
+const MISSING_PART_MAX = 1 / 4;
 
 /** Memory for the rows of all batches. Clearing a new chunk for each batch would cost more than a put. */
 const ROWS = new ByteArena();
 /** Memory for a row of `history` on its way into the batch, which copies it at once. */
 const SCRATCH_KEY = new ScratchMemory();
 const SCRATCH_ROW = new ScratchMemory();
+const SCRATCH_USER_KEY = new ScratchMemory();
 
 const INLINE: ValuePlace = { sub: 0, rowBytes: 0 };
 
@@ -200,15 +205,14 @@ export class OverlayView implements ReadView {
     this.#early = early;
   }
 
-  /** The rows of `latest` that have changed. */
-  changedRows(): Iterable<ChangedLatestRow> {
-    // Mostly an array, which is read several times as fast as a generator.
-    return this.#removed.isEmpty ? this.#latest.all : this.#withRemoved();
+  /** The rows of `latest` that have changed, without `removedSpans`. */
+  get changedRows(): readonly ChangedLatestRow[] {
+    return this.#latest.all;
   }
 
-  *#withRemoved(): Generator<ChangedLatestRow, void, undefined> {
-    yield* this.#latest.all;
-    yield* this.#removed.changes();
+  /** The keys that large deletions have removed from `latest`. */
+  get removedSpans(): readonly RemovedSpan[] {
+    return this.#removed.spans;
   }
 
   /** Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied. */
@@ -283,26 +287,32 @@ export class OverlayView implements ReadView {
   /** Makes entries for all keys of large deletions, if a range of user keys can have some of them. */
   #recall(from: Uint8Array, to: Uint8Array | undefined): void {
     if (!this.#removed.overlaps(from, to)) return;
-    const rest = this.#removed.rest();
+    const { spans } = this.#removed;
     this.#removed = new RemovedKeys();
-    for (let at = 0; at < rest.length; at += LOOKUPS_MAX) {
-      const some = rest.slice(at, at + LOOKUPS_MAX);
-      const rows = this.#base.getMany(
-        "latest",
-        some.map(({ key }) => key),
-      );
-      for (const [n, { key, main }] of some.entries()) this.#recalled(key, rows[n]!, main);
+    for (const { names, main } of spans) {
+      for (let at = 0; at < names.length; at += LOOKUPS_MAX) {
+        const keys = names.slice(at, at + LOOKUPS_MAX).map((name) => keyOfName(name, ROWS));
+        const rows = this.#base.getMany("latest", keys);
+        for (const [n, key] of keys.entries()) this.#recalled(key, rows[n]!, main);
+      }
     }
   }
 
-  /** Deletes `keys`, in key order. The keys are kept, not copied. Ignores missing ones. */
-  deleteKeys(keys: readonly Uint8Array[], deletion: Deletion): void {
-    const ordinary = this.#ordinaryDeletions;
-    this.forEachOf(keys.slice(0, ordinary), deletion.entry);
-    this.#deletedKeys += keys.length;
-    for (let from = ordinary; from < keys.length; from += LOOKUPS_MAX)
-      this.#deleteSome(keys.slice(from, from + LOOKUPS_MAX), deletion);
-    this.#removed.finish();
+  /** Deletes the keys with these binary strings, which are in order. Ignores missing ones. */
+  deleteKeys(names: readonly string[], deletion: Deletion): void {
+    if (!this.#deleteFew(names, deletion))
+      for (let from = 0; from < names.length; from += LOOKUPS_MAX)
+        this.#deleteMany(names.slice(from, from + LOOKUPS_MAX), [], deletion);
+    this.#removed.finish(deletion.main);
+  }
+
+  /** Deletes the keys by entries of their own. @returns False if they are too many; then nothing is deleted. */
+  #deleteFew(names: readonly string[], deletion: Deletion): boolean {
+    if (names.length > this.#ordinaryDeletions) return false;
+    this.#deletedKeys += names.length;
+    const keys = names.map((name) => keyOfName(name, ROWS));
+    this.forEachOf(keys, deletion.entry);
+    return true;
   }
 
   /** How many more keys are deleted by entries of their own. */
@@ -311,64 +321,75 @@ export class OverlayView implements ReadView {
     return Math.max(this.#early.afterKeys - this.#deletedKeys, 0);
   }
 
-  #deleteSome(keys: readonly Uint8Array[], deletion: Deletion): void {
-    const missing: Uint8Array[] = [];
-    const found = keys.map((key) => {
-      const name = binaryString(key);
-      const row = this.#known(name, key) ?? this.#cache?.get(name);
-      if (row === undefined) missing.push(key);
-      else if (!(row instanceof LatestEntry)) this.#cache!.delete(name);
-      return row;
-    });
-    const rows = missing.length === 0 ? [] : this.#base.getMany("latest", missing);
-    let next = 0;
-    for (const [at, key] of keys.entries()) {
-      const row = found[at] ?? rows[next++];
-      if (row instanceof LatestEntry) deletion.entry(row);
-      else if (row !== undefined) this.#deleteStored(key, row, deletion);
-    }
-  }
-
   /** Deletes all keys from `from` (included) to `to` (excluded), in order. */
   deleteRange(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): void {
-    const ordinary = this.#ordinaryDeletions;
-    // The search among all entries pays only after as many keys.
-    const named = ordinary + Math.max(NAMED_DELETIONS_MAX, this.#entries.size);
-    let visited = 0;
-    let hasEntries = true;
-    using rows = this.scan("latest", from, to);
-    for (let row = rows.next(); row !== undefined; row = rows.next()) {
-      const { key, value } = row;
-      visited += 1;
-      if (visited === named) {
-        hasEntries = this.#hasEntriesIn(key, to);
-        this.#cache?.clear();
-      }
-      const name = visited > ordinary && hasEntries ? binaryString(key) : undefined;
-      if (visited <= ordinary || (name !== undefined && this.#entries.has(name))) {
-        deletion.entry(this.#scannedEntry(row));
-        continue;
-      }
-      if (name !== undefined) this.#cache?.delete(name);
-      this.#deleteStored(key, value, deletion);
+    let next = this.#deleteFirst(from, to, deletion);
+    for (let keysOnly = this.#cache !== undefined; next !== undefined;) {
+      const isChanged = this.#removed.overlaps(next, to) || this.#hasChangeIn(next, to);
+      const scan = { from: next, to, sharedBytes: 0, keysOnly, rowsMax: LOOKUPS_MAX };
+      const { names, values, isLast } = readNamed<MvccColumn>(isChanged ? this : this.#base, "latest", scan);
+      if (!isChanged) this.cost.rows += names.length;
+      const lookups = this.#deleteFew(names, deletion) ? 0 : this.#deleteMany(names, values, deletion);
+      if (lookups > MISSING_PART_MAX * names.length) keysOnly = false;
+      next = isLast ? undefined : successorOf(keyOfName(names.at(-1)!, SCRATCH_USER_KEY));
     }
-    this.#deletedKeys += visited;
-    this.#removed.finish();
+    this.#removed.finish(deletion.main);
   }
 
-  #hasEntriesIn(from: Uint8Array, to: Uint8Array | undefined): boolean {
-    for (const { key } of this.#entries.values())
-      if (compareBytes(key, from) >= 0 && (to === undefined || compareBytes(key, to) < 0)) return true;
-    return false;
+  /** Deletes the first keys of a range by entries of their own. @returns Where the rest begins, if there is one. */
+  #deleteFirst(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): Uint8Array | undefined {
+    let left = Math.min(this.#ordinaryDeletions, FIRST_ROWS);
+    if (left === 0) return from;
+    using rows = this.scan("latest", from, to);
+    for (let row = rows.next(); row !== undefined; row = rows.next(), left -= 1) {
+      if (left === 0) return row.key;
+      this.#deletedKeys += 1;
+      deletion.entry(this.#scannedEntry(row));
+    }
+    return undefined;
   }
 
-  #deleteStored(key: Uint8Array, row: Uint8Array, { main, stored }: Deletion): void {
+  #hasChangeIn(from: Uint8Array, to: Uint8Array | undefined): boolean {
+    const link = this.#latest.from(from);
+    return link !== undefined && isBefore(link.key, to);
+  }
+
+  /**
+   * Deletes one or more keys, and writes the rows of those that have no entry at once.
+   *
+   * @param scanned The rows of the keys, or none.
+   * @returns How many rows were looked up in the store.
+   */
+  #deleteMany(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): number {
+    const [first, last] = [keyOfName(names[0]!, ROWS), keyOfName(names.at(-1)!, ROWS)];
+    const mayBeRemoved = this.#removed.overlaps(first, successorOf(last));
+    const missing: Uint8Array[] = [];
+    const found: (LatestEntry | Uint8Array | undefined)[] = [];
+    for (let at = 0; at < names.length; at += 1) {
+      const name = names[at]!;
+      const known = mayBeRemoved ? this.#known(name, keyOfName(name, ROWS)) : this.#entries.get(name);
+      const row = known ?? this.#cache?.take(name) ?? scanned[at];
+      if (row === undefined) missing.push(keyOfName(name, ROWS));
+      found.push(row);
+    }
+    const rows = missing.length === 0 ? [] : this.#base.getMany("latest", missing);
+    for (let at = 0, next = 0; at < names.length; at += 1) {
+      const row = found[at] ?? rows[next++];
+      if (row instanceof LatestEntry) deletion.entry(row);
+      else if (row !== undefined) this.#deleteStored(names[at]!, row, deletion);
+    }
+    this.#deletedKeys += names.length;
+    return missing.length;
+  }
+
+  #deleteStored(name: string, row: Uint8Array, { main, stored }: Deletion): void {
     const { batch } = this.#early!;
+    const key = keyOfName(name, SCRATCH_USER_KEY);
     batch.del("latest", key);
     const superseded = new SupersededRow(key, row, main, true);
     this.#earlyGrowth += this.#writeSuperseded(superseded, batch) - key.length - row.length;
-    this.#removed.add(key, liveBytesOf(key, row), main);
-    this.cost.rows += 1;
+    this.#removed.add(name, liveBytesOf(key, row));
+    this.#count(row);
     this.#firstMain ??= main;
     stored(key, row);
   }

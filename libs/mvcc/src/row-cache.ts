@@ -5,6 +5,8 @@ const CHUNK_BYTES = 256 * 1024;
 /** The largest row that is kept, key included. Copying a larger one takes as long as a lookup. */
 export const CACHED_ROW_BYTES_MAX = 16 * 1024;
 const LENGTH_BYTES = 4;
+/** In place of the length of a row that was taken. */
+const TAKEN = CHUNK_BYTES;
 /** Heap bytes of a name besides its characters. */
 const NAME_BYTES = 64;
 
@@ -30,10 +32,16 @@ export class RowCache {
   /** @returns A view that is valid until the next `set`. */
   get(name: string): Uint8Array | undefined {
     const place = this.#places.get(name);
-    if (place === undefined || !this.#isKept(place)) return undefined;
-    const chunk = this.#chunkOf(place);
-    const start = (place % CHUNK_BYTES) + LENGTH_BYTES;
-    return chunk.subarray(start, start + readUint32(chunk, start - LENGTH_BYTES));
+    return place === undefined ? undefined : this.#rowAt(place);
+  }
+
+  /** Like `get` and `delete`, with one search. The name stays until the ring overwrites its row. */
+  take(name: string): Uint8Array | undefined {
+    const place = this.#places.get(name);
+    if (place === undefined) return undefined;
+    const row = this.#rowAt(place);
+    if (row !== undefined) writeUint32(this.#chunkOf(place), place % CHUNK_BYTES, TAKEN);
+    return row;
   }
 
   /** Copies the row. */
@@ -41,7 +49,7 @@ export class RowCache {
     if (name.length + row.length > CACHED_ROW_BYTES_MAX || this.#chunksMax === 0) return this.delete(name);
     let place = this.#places.get(name);
     if (place === undefined || !this.#isKept(place) || this.#lengthAt(place) !== row.length) {
-      place = this.#take(LENGTH_BYTES + row.length + NAME_BYTES + name.length);
+      place = this.#reserve(LENGTH_BYTES + row.length + NAME_BYTES + name.length);
       this.#places.set(name, place);
     }
     const chunk = this.#chunkOf(place);
@@ -54,8 +62,12 @@ export class RowCache {
     this.#places.delete(name);
   }
 
-  clear(): void {
-    this.#places.clear();
+  #rowAt(place: number): Uint8Array | undefined {
+    if (!this.#isKept(place)) return undefined;
+    const chunk = this.#chunkOf(place);
+    const start = (place % CHUNK_BYTES) + LENGTH_BYTES;
+    const length = readUint32(chunk, start - LENGTH_BYTES);
+    return length === TAKEN ? undefined : chunk.subarray(start, start + length);
   }
 
   #lengthAt(place: number): number {
@@ -70,7 +82,7 @@ export class RowCache {
     return this.#chunks[chunkNumber(place) % this.#chunksMax]!;
   }
 
-  #take(bytes: number): number {
+  #reserve(bytes: number): number {
     // A chunk is never filled completely: then `#end` would be in a chunk that doesn't exist yet.
     if ((this.#end % CHUNK_BYTES) + bytes >= CHUNK_BYTES || this.#chunks.length === 0) this.#nextChunk();
     const place = this.#end;

@@ -61,6 +61,15 @@ export class Runs {
     this.#makeRoom();
   }
 
+  /** Drops the runs that can have a key from `first` to `last`, both included. */
+  forgetBetween(first: Uint8Array, last: Uint8Array): void {
+    const start = this.#indexAfter(first) - (this.#at(first) === undefined ? 0 : 1);
+    for (const run of this.#runs.splice(start, this.#indexAfter(last) - start)) {
+      this.#ages.delete(run);
+      this.#bytes -= run.bytes;
+    }
+  }
+
   #at(key: Uint8Array): KeptRun | undefined {
     const run = this.#runs[this.#indexAfter(key) - 1];
     return run !== undefined && isBefore(key, run.to) ? run : undefined;

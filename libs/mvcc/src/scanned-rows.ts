@@ -1,6 +1,7 @@
-import { compareBytes, EMPTY_BYTES, successorOf } from "@quorate/base";
+import { bytesOfBinaryString, compareBytes, EMPTY_BYTES, successorOf } from "@quorate/base";
 import type { KeyCount } from "./key-counts";
 import { isBefore } from "./key-range";
+import type { RemovedSpan } from "./removed-keys";
 import { Runs, type Run } from "./runs";
 import { indexOfKey, type ChangedRow } from "./sorted-rows";
 import type { CountOptions, MvccColumn, ReadView, Row, RowIterator, ScanOptions } from "./view";
@@ -55,7 +56,9 @@ export class ScannedRows implements ReadView {
   }
 
   /** Must be called for every change of `latest` before the next read. Copies what it keeps. */
-  changed(rows: Iterable<ChangedRow>): void {
+  changed(rows: Iterable<ChangedRow>, removed: readonly RemovedSpan[] = []): void {
+    for (const { names } of removed)
+      this.#runs.forgetBetween(bytesOfBinaryString(names[0]!), bytesOfBinaryString(names.at(-1)!));
     this.#runs.change(rows);
   }
 

@@ -16,8 +16,29 @@ export interface ReadView<Column extends string = MvccColumn> {
   getLastingEvents?(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | undefined;
   /** Rows from `from` (included) to `to` (excluded; `undefined`: no upper end), ascending, or descending with `reverse`. */
   scan(column: Column, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator;
+  /** Reads many rows faster than a scan. @returns `undefined` if it can't read these; then the caller must scan. */
+  readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
   /** Counts the keys of a range faster than a scan. @returns `undefined` if the view can't; then the caller must scan. */
   countKeys?(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined;
+}
+
+/** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+export interface NamedScan {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** All keys of the range begin with this many bytes of `from`. The names lack them. */
+  readonly sharedBytes: number;
+  readonly keysOnly: boolean;
+  readonly rowsMax: number;
+}
+
+export interface NamedRows {
+  /** The keys as binary strings, ascending. At least one, unless `isLast`. */
+  readonly names: readonly string[];
+  /** One for each name; none with `keysOnly`. They stay valid. */
+  readonly values: readonly Uint8Array[];
+  /** The range has no more rows. */
+  readonly isLast: boolean;
 }
 
 export interface CountOptions {

@@ -1,4 +1,4 @@
-import { copyOf } from "@quorate/base";
+import { binaryString, ByteArena, copyOf, pushAll } from "@quorate/base";
 import type { StoreRevisions } from "./checks";
 import type { EventRecorder } from "./event-recorder";
 import { decodeEventRow, tombstone } from "./event-row";
@@ -14,6 +14,7 @@ import {
 } from "./latest-row";
 import type { BatchCost } from "./merged-rows";
 import { OverlayView, type Deletion, type EarlyWrites, type LatestEntry } from "./overlay-view";
+import type { RemovedSpan } from "./removed-keys";
 import type { RowCache } from "./row-cache";
 import type { ChangedLatestRow } from "./sorted-rows";
 import type { TxnStore } from "./txn";
@@ -34,11 +35,14 @@ import type { ReadView, Row, WriteBatch } from "./view";
 
 /** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
 export interface LeaseAttachments {
-  /** The lease of `key` changed. Either one may be `NO_LEASE`. The key is kept, not copied. */
+  /** The lease of `key` changed. Either one may be `NO_LEASE`. The key is valid only during the call. */
   moved(key: Uint8Array, from: LeaseId, to: LeaseId): void;
 }
 
 const NO_ATTACHMENTS: LeaseAttachments = { moved: () => undefined };
+
+/** Memory for the previous key-values of large deletions. */
+const PREVIOUS = new ByteArena();
 
 export interface WriteSessionDependencies {
   readonly view: ReadView;
@@ -129,8 +133,20 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   /** The rows of `latest` that `flush` writes. */
-  get changedRows(): Iterable<ChangedLatestRow> {
-    return this.#overlay.changedRows();
+  get changedRows(): readonly ChangedLatestRow[] {
+    return this.#overlay.changedRows;
+  }
+
+  /** The other changes of `latest`: the keys that large deletions have removed. */
+  get removedSpans(): readonly RemovedSpan[] {
+    return this.#overlay.removedSpans;
+  }
+
+  /** All keys that have changed, as binary strings. */
+  get changedNames(): readonly string[] {
+    const names = this.changedRows.map(({ key }) => binaryString(key));
+    for (const span of this.removedSpans) pushAll(names, span.names);
+    return names;
   }
 
   /** Where values are stored that are put from now on. */
@@ -188,7 +204,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     if (isSingleKey(request)) remove(this.#overlay.entry(request.key));
     else if (!isEmptyRange(request)) {
       const stored = (key: Uint8Array, row: Uint8Array): void => {
-        if (request.prevKv) previous.push(versionInLatest(key, row));
+        if (request.prevKv) previous.push(versionInLatest(PREVIOUS.copy(key), PREVIOUS.copy(row)));
         this.#deletedEarly(key, row);
         deleted += 1;
       };
@@ -197,13 +213,13 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return { revision: this.visibleRevision, deleted, prevKvs: withValues(this.#overlay, previous) };
   }
 
-  /** Deletes `keys`, which are in key order, and ignores missing ones. The keys are kept, not copied. */
-  deleteKeys(keys: readonly Uint8Array[]): void {
+  /** Deletes the keys with these binary strings, which are in order. Ignores missing ones. */
+  deleteKeys(names: readonly string[]): void {
     const remove = (entry: LatestEntry): void => {
       if (entry.row !== undefined) this.#delete(entry, entry.row);
     };
     const stored = (key: Uint8Array, row: Uint8Array): void => this.#deletedEarly(key, row);
-    this.#overlay.deleteKeys(keys, this.#deletion(remove, stored));
+    this.#overlay.deleteKeys(names, this.#deletion(remove, stored));
   }
 
   #deletion(entry: Deletion["entry"], stored: Deletion["stored"]): Deletion {

@@ -34,7 +34,7 @@ export class AppliedBatch implements ApplyResult {
   }
 
   get changed(): ApplyResult["changed"] {
-    return this.#session.changedRows;
+    return this.#session.changedNames;
   }
 
   get supersededRows(): ApplyResult["supersededRows"] {

@@ -1,3 +1,5 @@
+import { createHash } from "node:crypto";
+import { hexOf } from "@quorate/base";
 import type { RequestOp } from "@quorate/mvcc";
 import {
   bytes,
@@ -107,3 +109,53 @@ describe("a deletion of hundreds of keys", () => {
     for (const after of [0, 3, 150]) expect(resultAfter(after)).toEqual(expected);
   });
 });
+
+describe("a deletion of thousands of keys", () => {
+  const keys = Array.from({ length: 2600 }, (_none, at) => `k${String(at).padStart(4, "0")}`);
+  const ALL: readonly (readonly [string, readonly Command[]])[] = [
+    ["a delete", [remove("k0007", "k2590", true)]],
+    ["the end of a lease", [{ kind: "lease-revoke", request: { id: ID } }]],
+    ["deletes that overlap", [put("k1500+"), remove("k1400", "k1600"), remove("k", "l", true), put("k2000")]],
+  ];
+
+  describe.each([true, false])("whose rows are cached: %s", (isCached) => {
+    it.each(ALL)("leaves the same rows, counts and ranges: %s", (_what, commands) => {
+      const resultAfter = (earlyWritesAfter: number): string => {
+        const state = new StateFixture({ earlyWritesAfter });
+        const puts = keys.map((key, at) => put(key, key, at % 100 === 0 ? {} : { lease: ID }));
+        state.apply([state.entry({ kind: "lease-grant", request: { id: ID, ttlSeconds: 9 } }, txn(...puts))]);
+        if (!isCached) state.restart();
+        const read = () => [
+          ...[false, true].map((countOnly) =>
+            state.machine.read({ kind: "range", request: rangeRequest("k", "l", { countOnly }) }),
+          ),
+          state.machine.read({ kind: "range", request: rangeRequest("k0512", "k2048", { countOnly: true }) }),
+          state.machine.keyCount,
+        ];
+        while (!state.machine.isCounted) state.machine.countAhead(1000);
+        read();
+        const { outcomes, changed } = state.apply([state.entry(...commands)]);
+        const found = [
+          read(),
+          state.machine.position,
+          [...changed].sort(),
+          state.rows("history"),
+          state.rows("lease"),
+        ];
+        const again = state.apply([state.entry(put("k1234", "new", { prevKv: true }))]).outcomes;
+        expect(state.machine.condition.storedBytes).toBe(state.storedBytes());
+        return digestOf([outcomes, found, again]);
+      };
+      expect(resultAfter(1000)).toBe(resultAfter(Infinity));
+    });
+  });
+});
+
+/** Comparing thousands of rows with `toEqual` takes seconds. */
+function digestOf(value: unknown): string {
+  const text = JSON.stringify(value, function (this: Record<string, unknown>, name, part: unknown) {
+    const raw = this[name];
+    return ArrayBuffer.isView(raw) ? hexOf(raw as Uint8Array) : typeof part === "bigint" ? `${part}` : part;
+  });
+  return createHash("sha256").update(text).digest("hex");
+}

@@ -1,5 +1,6 @@
-import { afterPrefix, invariant, readUint64, ScratchMemory, writeUint64 } from "@quorate/base";
+import { afterPrefix, binaryString, invariant, readUint64, ScratchMemory, writeUint64 } from "@quorate/base";
 import { readLease, writeLease, type LeaseId, type LeaseRecord } from "@quorate/lease";
+import { keyOfName } from "@quorate/mvcc";
 
 /*
  * The rows of `lease`. Ids are 8 bytes, two's complement, big endian.
@@ -60,7 +61,7 @@ export function idOfRecordKey(key: Uint8Array): LeaseId {
 }
 
 export function attachmentKey(id: LeaseId, userKey: Uint8Array): Uint8Array {
-  return new AttachmentKeys(id).of(userKey);
+  return new AttachmentKeys(id).of(binaryString(userKey));
 }
 
 /** Makes the row keys of attachments to one lease. Each is valid until the next one. */
@@ -72,17 +73,10 @@ export class AttachmentKeys {
     this.#prefix = rowKey(ATTACHMENT, id, 0);
   }
 
-  of(userKey: Uint8Array): Uint8Array {
-    const row = this.#memory.take(KEY_OFFSET + userKey.length);
-    row.set(this.#prefix);
-    row.set(userKey, KEY_OFFSET);
-    return row;
+  /** @param name The user key as a binary string. */
+  of(name: string): Uint8Array {
+    return keyOfName(name, this.#memory, this.#prefix);
   }
-}
-
-/** A view into the row's key. */
-export function userKeyOfAttachment(key: Uint8Array): Uint8Array {
-  return key.subarray(KEY_OFFSET);
 }
 
 /** The range of the attached keys of one lease. */

@@ -1,4 +1,4 @@
-import { assertNever, binaryString, bytesOfBinaryString, EMPTY_BYTES, writeUint64 } from "@quorate/base";
+import { assertNever, binaryString, EMPTY_BYTES, writeUint64 } from "@quorate/base";
 import { NO_LEASE, writeLease, type LeaseId, type LeaseRecord } from "@quorate/lease";
 import type { LeaseAttachments, LeaseTable, Revision } from "@quorate/mvcc";
 import {
@@ -9,7 +9,7 @@ import {
   recordKey,
   recordOf,
 } from "./lease-rows";
-import { storedLeaseKeys } from "./leases";
+import { keysOfNames, storedLeaseNames } from "./leases";
 import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
@@ -17,7 +17,7 @@ import type { StateBatch, StateView } from "./columns";
  * The leases during one apply batch: those in the store with the changes of the batch. A lease is read when a command names it, so
  * the number of leases doesn't slow down opening a store.
  *
- * Keys are kept, not copied. Nothing is written before `flush`.
+ * Nothing is written before `flush`.
  */
 export class LeaseSession implements LeaseTable, LeaseAttachments {
   readonly #view: StateView;
@@ -26,8 +26,8 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   readonly #changed = new Set<LeaseId>();
   /** The keys that the batch has attached (true) or detached (false), as binary strings, by lease. */
   readonly #attachments = new Map<LeaseId, Map<string, boolean>>();
-  /** Stored keys of ended leases. A new lease with the same id begins without them. */
-  readonly #endedAttachments = new Map<LeaseId, readonly Uint8Array[]>();
+  /** Stored keys of ended leases, as binary strings. A new lease with the same id begins without them. */
+  readonly #endedAttachments = new Map<LeaseId, readonly string[]>();
   /** The lease whose keys are being deleted. */
   #ending = NO_LEASE;
   readonly #changes: LeaseChange[] = [];
@@ -56,19 +56,19 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
 
   /** The attached keys, ascending. */
   keysOf(id: LeaseId): readonly Uint8Array[] {
-    return withMoved(this.#storedKeysOf(id), this.#attachments.get(id));
+    return keysOfNames(withMoved(this.#storedKeysOf(id), this.#attachments.get(id)));
   }
 
-  #storedKeysOf(id: LeaseId): readonly Uint8Array[] {
-    return this.#endedAttachments.has(id) ? [] : storedLeaseKeys(this.#view, id);
+  #storedKeysOf(id: LeaseId): readonly string[] {
+    return this.#endedAttachments.has(id) ? [] : storedLeaseNames(this.#view, id);
   }
 
   /**
    * Detaches all keys of a lease at once, which is much faster than one by one.
    *
-   * @returns The attached keys, ascending. The caller must delete all of them and then call `end`.
+   * @returns The attached keys as binary strings, ascending. The caller must delete all of them and then call `end`.
    */
-  beginEnd(id: LeaseId): readonly Uint8Array[] {
+  beginEnd(id: LeaseId): readonly string[] {
     const stored = this.#storedKeysOf(id);
     const moved = this.#attachments.get(id);
     this.#attachments.delete(id);
@@ -130,7 +130,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     for (const [id, keys] of this.#attachments) {
       const rows = new AttachmentKeys(id);
       for (const [name, attached] of keys) {
-        const row = rows.of(bytesOfBinaryString(name));
+        const row = rows.of(name);
         if (attached) batch.put("lease", row, EMPTY_BYTES);
         else batch.del("lease", row);
       }
@@ -152,17 +152,17 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
 
 /** Adds the keys that the batch attached to the lease (true) and removes the detached ones (false). Ascending. */
 function withMoved(
-  keys: readonly Uint8Array[],
+  keys: readonly string[],
   moved: ReadonlyMap<string, boolean> | undefined,
-): readonly Uint8Array[] {
+): readonly string[] {
   if (moved === undefined) return keys;
-  const names = new Set(keys.map(binaryString));
+  const names = new Set(keys);
   for (const [name, attached] of moved) {
     if (attached) names.add(name);
     else names.delete(name);
   }
   // Binary strings have the order of their bytes.
-  return [...names].sort((a, b) => (a < b ? -1 : 1)).map(bytesOfBinaryString);
+  return [...names].sort((a, b) => (a < b ? -1 : 1));
 }
 
 const CHANGE_BYTES = 25;

@@ -1,6 +1,7 @@
-import { ByteArena, copyOf } from "@quorate/base";
+import { binaryString, ByteArena, OWN_MEMORY, pushAll } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
-import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf, userKeyOfAttachment } from "./lease-rows";
+import { keyOfName, readNamed } from "@quorate/mvcc";
+import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf } from "./lease-rows";
 import type { StateView } from "./columns";
 
 /** Every lease in the store, without its keys. O(leases). */
@@ -13,19 +14,40 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   return records;
 }
 
-/** Most leases have few keys, which would not fill a chunk. */
-const SINGLE_COPIES_MAX = 100;
+/** Most leases have fewer keys. They are not worth a chunk of memory or a second scan. */
+const FEW_KEYS = 100;
+
+/** Keys of a lease that are read with one call. */
+const READ_KEYS_MAX = 1000;
 
 /** The keys attached to one lease, ascending. O(keys of the lease). */
 export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
-  const keys: Uint8Array[] = [];
-  // Rows of a scan need several times the memory of copies that share a chunk.
-  const memory = new ByteArena();
-  const { from, to } = attachmentsOf(id);
-  using rows = view.scan("lease", from, to, { keysOnly: true });
-  for (let row = rows.next(); row !== undefined; row = rows.next()) {
-    const key = userKeyOfAttachment(row.key);
-    keys.push(keys.length < SINGLE_COPIES_MAX ? copyOf(key) : memory.copy(key));
+  return keysOfNames(storedLeaseNames(view, id));
+}
+
+export function keysOfNames(names: readonly string[]): Uint8Array[] {
+  const memory = names.length > FEW_KEYS ? new ByteArena() : OWN_MEMORY;
+  return names.map((name) => keyOfName(name, memory));
+}
+
+/** The same keys as binary strings. */
+export function storedLeaseNames(view: StateView, id: LeaseId): string[] {
+  const { from: prefix, to } = attachmentsOf(id);
+  const names: string[] = [];
+  {
+    // One scan is the cheapest way to all keys of a small lease.
+    using rows = view.scan("lease", prefix, to, { keysOnly: true });
+    while (names.length < FEW_KEYS) {
+      const row = rows.next();
+      if (row === undefined) return names;
+      names.push(binaryString(row.key.subarray(prefix.length)));
+    }
   }
-  return keys;
+  const scan = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };
+  for (;;) {
+    const from = keyOfName(`${names.at(-1)!}\0`, OWN_MEMORY, prefix);
+    const part = readNamed(view, "lease", { ...scan, from });
+    pushAll(names, part.names);
+    if (part.isLast) return names;
+  }
 }

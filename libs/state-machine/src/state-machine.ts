@@ -105,7 +105,7 @@ export interface StateMachineOptions {
   readonly inlineBytesMax?: number | undefined;
   /** For tests of other formats. Default: {@link STATE_FORMATS}. */
   readonly formats?: StateFormats;
-  /** After this many deleted keys of a batch, deletions write their rows into it at once. Default: 1000. For tests. */
+  /** Beyond this many deleted keys of a batch, deletions write their rows into it at once. Default: 1000. For tests. */
   readonly earlyWritesAfter?: number;
 }
 
@@ -278,8 +278,9 @@ export class StateMachine {
       if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) break;
     }
     this.#storedBytes += session.flush(batch) + leases.flush(batch);
-    this.#counted.changed(session.changedRows);
-    this.#scanned.changed(session.changedRows);
+    const { changedRows, removedSpans } = session;
+    this.#counted.changed(changedRows, removedSpans);
+    this.#scanned.changed(changedRows, removedSpans);
     this.#alarms.flush(batch);
     this.#auth.flush(batch);
     storeStoredBytes(batch, this.#storedBytes);

@@ -199,8 +199,8 @@ export interface ApplyResult {
   /** See `WriteSession.supersededRows`. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
   readonly counts: ChangeCounts;
-  /** The keys that have changed, in no particular order. Cheaper than `events`. */
-  readonly changed: Iterable<{ readonly key: Uint8Array }>;
+  /** The keys that have changed, as binary strings in no particular order. Cheaper than `events`. */
+  readonly changed: readonly string[];
   /** All lease changes, in order. The events show the attached keys. */
   readonly leases: readonly LeaseChange[];
   /** The effect hash after each newly applied entry. The last one belongs to the new position. */

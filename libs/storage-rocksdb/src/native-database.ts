@@ -2,6 +2,8 @@ import { compareBytes, invariant } from "@quorate/base";
 import {
   type KeyValueIterator,
   type KeyValueScanOptions,
+  type NamedRows,
+  type NamedScan,
   StorageClosedError,
   makeDirectory,
 } from "@quorate/storage";
@@ -10,6 +12,7 @@ import type { DatabaseShare } from "./database-share";
 import { engine } from "./engine";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
+import { namedRowsOf, textEndOf } from "./text-keys";
 
 export interface NativeDatabaseOptions {
   readonly directory: string;
@@ -159,6 +162,37 @@ export class NativeDatabase {
       return opened;
     } catch (error) {
       throw readErrorOf(this.directory, error);
+    }
+  }
+
+  /** See `KeyValueStore`. */
+  readNamed(column: string, scan: NamedScan): NamedRows | undefined {
+    const handle = this.#column(column).column;
+    const { from, to, keysOnly, rowsMax } = scan;
+    const end = textEndOf(scan);
+    if (end !== undefined && compareBytes(from, end) >= 0) return undefined;
+    let iterator: binding.IteratorHandle | undefined;
+    try {
+      iterator = engine().iterator_init(this.#database, {
+        column: handle,
+        keyEncoding: "utf8",
+        valueEncoding: "buffer",
+        reverse: false,
+        values: !keysOnly,
+        gte: from.length === 0 ? undefined : from,
+        lt: end,
+        fillCache: false,
+        highWaterMarkBytes: CHUNK_BYTES_MAX,
+        asyncIO: true,
+      });
+      const chunk = engine().iterator_nextv_sync<string | Uint8Array>(iterator, rowsMax);
+      const isLast = chunk.finished && end === to;
+      const rows = chunk.rows.length > 0 || isLast ? namedRowsOf(chunk, scan) : undefined;
+      return rows && { ...rows, isLast };
+    } catch (error) {
+      throw readErrorOf(this.directory, error);
+    } finally {
+      if (iterator !== undefined) engine().iterator_close(iterator);
     }
   }
 

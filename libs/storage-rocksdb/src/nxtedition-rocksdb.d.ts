@@ -42,7 +42,7 @@ declare module "@nxtedition/rocksdb/binding" {
 
   export interface IteratorOptions {
     readonly column: ColumnHandle;
-    readonly keyEncoding: "buffer";
+    readonly keyEncoding: "buffer" | "utf8";
     readonly valueEncoding: "buffer";
     readonly reverse: boolean;
     readonly values: boolean;
@@ -56,9 +56,9 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly asyncIO: boolean;
   }
 
-  export interface IteratorChunk {
+  export interface IteratorChunk<Part = Uint8Array> {
     /** Keys and values alternate. */
-    readonly rows: readonly (Uint8Array | undefined)[];
+    readonly rows: readonly (Part | undefined)[];
     readonly finished: boolean;
   }
 
@@ -90,7 +90,10 @@ declare module "@nxtedition/rocksdb/binding" {
 
   export function iterator_init(database: DatabaseHandle, options: IteratorOptions): IteratorHandle;
   export function iterator_seek(iterator: IteratorHandle, key: Uint8Array): void;
-  export function iterator_nextv_sync(iterator: IteratorHandle, rowsMax: number): IteratorChunk;
+  export function iterator_nextv_sync<Part = Uint8Array>(
+    iterator: IteratorHandle,
+    rowsMax: number,
+  ): IteratorChunk<Part>;
   /** Reads on a thread of Node's pool. Until `done`, any other use of the iterator ends the process, as does closing its database. */
   export function iterator_nextv(
     iterator: IteratorHandle,

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { afterPrefix, binaryString, textOf, utf8 } from "@quorate/base";
 import { type KeyValueIterator } from "@quorate/storage";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -44,6 +44,30 @@ keyValueStoreContract("RocksKeyValueStore", async () => {
 });
 
 describe("RocksKeyValueStore", () => {
+  it("names keys exactly or not at all, whatever bytes they have", async () => {
+    // ASCII, each kind of byte of UTF-8, and bytes that it never has.
+    const bytes = [0, 0x61, 0x7f, 0x80, 0x90, 0xbb, 0xbf, 0xc3, 0xe0, 0xed, 0xef, 0xf0, 0xff];
+    const pairs = bytes.flatMap((first) => bytes.map((second) => [first, second]));
+    await using store = await open(newDirectory());
+    for (const [at, shared] of [[], [0xef, 0xbb, 0xbf], ...pairs.map((pair) => [2, ...pair])].entries()) {
+      const prefix = Uint8Array.from(shared);
+      const keys = bytes.map((byte) => Uint8Array.of(...shared, byte, 0x62));
+      const column = at === 0 ? "one" : "two";
+      const batch = store.batch();
+      for (const key of keys) batch.put(column, key, key);
+      batch.write({ sync: false });
+      const scan = { to: afterPrefix(prefix), sharedBytes: prefix.length, keysOnly: false, rowsMax: 3 };
+      const ascii = keys.slice(0, 3);
+      expect(store.readNamed(column, { ...scan, from: prefix })).toEqual({
+        names: ascii.map((key) => binaryString(key.subarray(prefix.length))),
+        values: ascii.map((key) => Buffer.from(key)),
+        isLast: false,
+      });
+      expect(store.readNamed(column, { ...scan, from: keys[2]! })?.isLast).not.toBe(true);
+      for (const from of keys.slice(3)) expect(store.readNamed(column, { ...scan, from })).toBeUndefined();
+    }
+  });
+
   it("refuses a directory without a database unless it may create one", async () => {
     await expect(open(newDirectory(), false)).rejects.toMatchObject({
       code: "storage-open",

@@ -1,5 +1,12 @@
 /* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
-import type { KeyValueBatch, KeyValueIterator, KeyValueScanOptions, KeyValueStore } from "@quorate/storage";
+import type {
+  KeyValueBatch,
+  KeyValueIterator,
+  KeyValueScanOptions,
+  KeyValueStore,
+  NamedRows,
+  NamedScan,
+} from "@quorate/storage";
 import type { ColumnOptions } from "@nxtedition/rocksdb/binding";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -100,6 +107,10 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     options: KeyValueScanOptions = {},
   ): KeyValueIterator {
     return this.#database.scan(column, from, to, options);
+  }
+
+  readNamed(column: Column, scan: NamedScan): NamedRows | undefined {
+    return this.#database.readNamed(column, scan);
   }
 
   batch(): KeyValueBatch<Column> {

@@ -16,6 +16,8 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
     to: Uint8Array | undefined,
     options?: KeyValueScanOptions,
   ): KeyValueIterator;
+  /** Reads many rows faster than a scan. @returns `undefined` if it can't read these; then the caller must scan. */
+  readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
   /** A new batch for this store. */
   batch(): KeyValueBatch<Column>;
   /** Deletes [from, to) of a column at once. It is not atomic with any batch, and not synced. */
@@ -33,6 +35,25 @@ export interface KeyValueScanOptions {
   readonly seeksBack?: boolean;
   /** The caller will use `load`. */
   readonly loads?: boolean;
+}
+
+/** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+export interface NamedScan {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** All keys of the range begin with this many bytes of `from`. The names lack them. */
+  readonly sharedBytes: number;
+  readonly keysOnly: boolean;
+  readonly rowsMax: number;
+}
+
+export interface NamedRows {
+  /** The keys as binary strings, ascending. At least one, unless `isLast`. */
+  readonly names: readonly string[];
+  /** One for each name; none with `keysOnly`. They stay valid. */
+  readonly values: readonly Uint8Array[];
+  /** The range has no more rows. */
+  readonly isLast: boolean;
 }
 
 export interface KeyValueIterator extends Disposable {
