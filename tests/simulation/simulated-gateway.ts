@@ -78,6 +78,10 @@ export class SimulatedGateway {
     this.#call(kind === "alarms" ? alarms.alarm : kv[kind], bytes, done);
   }
 
+  changeQuota(action: "set" | "remove", bytes: Uint8Array, done: AnswerCallback): void {
+    this.#call(this.#gateway.quotas[action], bytes, done);
+  }
+
   askLease({ kind, bytes }: RawLeaseQuery, done: AnswerCallback): void {
     const { lease } = this.#gateway;
     this.#call(kind === "keep-alive" ? lease.keepAlive : lease.timeToLive, bytes, done);
@@ -101,6 +105,7 @@ export class SimulatedGateway {
       case "alarm":
         return alarms.alarm;
       case "auth":
+      case "quota":
         throw new Error("not simulated");
     }
   }

@@ -20,7 +20,7 @@ export { CountedView } from "./counted-view";
 export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./event-recorder";
 export { decodeEventRow, EventFormatError } from "./event-row";
 export { KeyValueHash, workOf, type HashRun } from "./hash-kv";
-export { leaseOfLatest } from "./latest-row";
+export { leaseOfLatest, liveBytesOf } from "./latest-row";
 export { forgetKey, LoadingSession, type LoadedChange } from "./loading-session";
 export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./key-range";
 export { keyOfName, readNamed } from "./named-rows";
@@ -61,6 +61,7 @@ export * from "./view";
 export {
   WriteSession,
   type ChangeCounts,
+  type KeySizes,
   type LeaseAttachments,
   type WriteSessionDependencies,
 } from "./write-session";

@@ -8,6 +8,7 @@ import {
   createOfLatest,
   isLeased,
   leaseOfLatest,
+  liveBytesOf,
   modOfLatest,
   valueBytesOfLatest,
   versionOfLatest,
@@ -37,6 +38,17 @@ import type { ReadView, Row, WriteBatch } from "./view";
 export interface LeaseAttachments {
   /** The lease of `key` changed. Either one may be `NO_LEASE`. The key is valid only during the call. */
   moved(key: Uint8Array, from: LeaseId, to: LeaseId): void;
+}
+
+/** Counts the bytes of keys and their current values. */
+export interface KeySizes {
+  /**
+   * Called for each put and each deleted key. The key is valid only during the call.
+   *
+   * @param before The bytes of the key and its value; 0 if the key doesn't exist. So is `after`.
+   * @param at The revisions before the command.
+   */
+  resized(key: Uint8Array, before: number, after: number, at: StoreRevisions): void;
 }
 
 const NO_ATTACHMENTS: LeaseAttachments = { moved: () => undefined };
@@ -82,6 +94,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #revision: Revision;
   #compactRevision: Revision;
   #changes = 0;
+  /** Hears of the changes from now on. */
+  sizes: KeySizes | undefined;
 
   constructor(start: StoreRevisions, dependencies: WriteSessionDependencies) {
     this.#overlay = new OverlayView(dependencies.view, dependencies.cache, dependencies.early);
@@ -184,6 +198,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const kv = { key: entry.key, createRevision: create, modRevision: main, version, value, lease };
     kv.value = this.#overlay.put(entry, kv, this.#changes);
     if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);
+    this.sizes?.resized(entry.key, liveBytesOf(entry.key, old), entry.key.length + value.length, this);
     this.#record("put", entry, kv);
     const prevKv = request.prevKv ? oldKv : undefined;
     return { revision: main, prevKv };
@@ -255,6 +270,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const lease = leaseOfLatest(row);
     this.#overlay.delete(entry, main);
     if (lease !== NO_LEASE) this.#attachments.moved(entry.key, lease, NO_LEASE);
+    this.sizes?.resized(entry.key, liveBytesOf(entry.key, row), 0, this);
     this.#record("delete", entry, tombstone(entry.key, main));
   }
 
@@ -264,6 +280,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const historyBytes = historyBytesOf(key, valueBytesOfLatest(row));
     const place = { main: this.#nextRevision, sub: this.#changes, supersededRevision, historyBytes };
     if (isLeased(row)) this.#attachments.moved(key, leaseOfLatest(row), NO_LEASE);
+    this.sizes?.resized(key, liveBytesOf(key, row), 0, this);
     this.#recorder.appendDelete(key, place);
     this.#earlyDeletes += 1;
     this.#changes += 1;

@@ -128,7 +128,7 @@ function addsData(command: Command): boolean {
 }
 
 function changesData(command: Command): boolean {
-  return command.kind !== "alarm" && command.kind !== "auth" && command.kind !== "lease-checkpoint";
+  return !["alarm", "auth", "quota", "lease-checkpoint"].includes(command.kind);
 }
 
 function storedAlarms(view: StateView): Alarm[] {

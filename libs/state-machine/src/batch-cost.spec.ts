@@ -1,5 +1,6 @@
 import type { RequestOp } from "@quorate/mvcc";
 import {
+  bytes,
   compareOf,
   deleteRequest,
   lease,
@@ -77,6 +78,12 @@ const REQUESTS: Record<Command["kind"], Record<string, Request>> = {
     "a checkpoint": ({ id }) => ({
       kind: "lease-checkpoint",
       request: { term: 1, checkpoints: [{ id, sequence: 1, remainingSeconds: 5 }] },
+    }),
+  },
+  quota: {
+    "a new quota": ({ from }) => ({
+      kind: "quota",
+      request: { action: "set", prefix: bytes(from), user: "", limits: { keys: 9 } },
     }),
   },
   compact: {},

@@ -13,7 +13,7 @@
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The highest version that this build can apply. */
-export const CLUSTER_VERSION_MAX = 8;
+export const CLUSTER_VERSION_MAX = 9;
 
 /** A member works only beside builds that can apply at least this version. Stored data may have any version. */
 export const PEER_VERSION_MIN = 6;
@@ -45,6 +45,8 @@ export const SINCE = {
   tokenKey: 7,
   /** Small values of updated keys are only in their event rows, too: state format 4. */
   updatesInEvents: 8,
+  /** Quotas of prefixes and users. */
+  quotas: 9,
 } as const;
 
 /**

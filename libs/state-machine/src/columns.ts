@@ -86,6 +86,7 @@ export const META_ROWS = {
   membership: "cluster",
   auth: "cluster",
   alarm: "cluster",
+  quota: "cluster",
   size: "member",
   compaction: "member",
 } as const satisfies Readonly<Record<string, "cluster" | "member">>;

@@ -32,6 +32,8 @@ export function refusalOfCommand(by: CallerAccess, command: Command): AuthError 
       return access.refusalOfUser(caller) ?? refusalOfLeaseKeys(by, command.request.id, "write");
     case "auth":
       return access.refusalOfRoot(caller);
+    case "quota":
+      return command.request.action === "count" ? undefined : access.refusalOfRoot(caller);
     case "compact":
     case "alarm":
       // Leaders do this, too, and name no caller. Gateways name one for each request of a client.
@@ -74,6 +76,8 @@ export function refusalOfRead(
       );
     case "alarms":
       return access.refusalOfUser(caller);
+    case "quotas":
+      return command.request.isLiveOnly ? undefined : access.refusalOfUser(caller);
     case "auth":
       return undefined; // only gateways ask
     default:

@@ -118,6 +118,14 @@ function errorCode(error: StateError): number {
       return 47;
     case "invalid-auth-token":
       return 48;
+    case "quota-exceeded":
+      return 49;
+    case "quota-not-found":
+      return 50;
+    case "quota-invalid":
+      return 51;
+    case "too-many-quotas":
+      return 52;
     default:
       return assertNever(error);
   }

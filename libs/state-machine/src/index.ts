@@ -25,6 +25,8 @@ export { RESTORED_REVISION_MAX } from "./last-revision";
 export { leaseInRow } from "./lease-rows";
 export { loadPosition, STATE_FORMAT, STATE_FORMATS } from "./meta-rows";
 export * from "./membership/membership";
+export { PrefixTable, type PrefixEntry } from "./quotas/prefix-table";
+export * from "./quotas/quota";
 export type { Founding } from "./restoring/founding";
 export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";
 export type { RestoredRows, RestoringStore } from "./restoring/restoring-store";

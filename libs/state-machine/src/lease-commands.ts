@@ -1,6 +1,7 @@
 import { LEASE_TTL_SECONDS_MAX, NO_LEASE, type LeaseRecord } from "@quorate/lease";
 import type { WriteSession } from "@quorate/mvcc";
 import type { LeaseSession } from "./lease-session";
+import type { Quotas } from "./quotas/quotas";
 import type {
   CommandOutcome,
   CommittedEntry,
@@ -14,19 +15,23 @@ import type {
 export interface LeaseStore {
   readonly session: WriteSession;
   readonly leases: LeaseSession;
+  readonly quotas: Quotas;
   readonly entry: CommittedEntry;
 }
 
 /** The checks have etcd's order, so that a grant with two faults gets the same error. */
 export function grantLease(
-  { session, leases, entry }: LeaseStore,
+  { session, leases, quotas, entry }: LeaseStore,
   request: LeaseGrantRequest,
+  user: string | undefined,
 ): CommandOutcome {
   const { id } = request;
   if (id === NO_LEASE) return { ok: false, error: { code: "lease-not-found" } };
   if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX)
     return { ok: false, error: { code: "lease-ttl-too-large" } };
   if (leases.has(id)) return { ok: false, error: { code: "lease-exists" } };
+  const error = quotas.takeLease(id, user);
+  if (error !== undefined) return { ok: false, error };
   const ttlSeconds = Math.max(1, request.ttlSeconds);
   leases.grant(id, ttlSeconds, entry.index);
   const { revision } = session;
@@ -38,6 +43,7 @@ export function revokeLease(store: LeaseStore, { id }: LeaseRevokeRequest): Comm
   if (record === undefined) return { ok: false, error: { code: "lease-not-found" } };
   deleteKeys(store, record);
   store.leases.end(record);
+  store.quotas.leaseEnded(id);
   const revision = store.session.visibleRevision;
   return { ok: true, response: { kind: "lease-revoke", response: { revision } } };
 }
@@ -49,6 +55,7 @@ export function expireLease(store: LeaseStore, { id, sequence, term }: LeaseExpi
   if (expired) deleteKeys(store, record);
   const revision = store.session.visibleRevision;
   if (expired) store.leases.end(record, revision);
+  if (expired) store.quotas.leaseEnded(id);
   return { ok: true, response: { kind: "lease-expire", response: { revision, expired } } };
 }
 

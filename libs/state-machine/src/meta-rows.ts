@@ -33,6 +33,7 @@ import type { StateBatch, StateView } from "./columns";
  *   compaction  done + 1, target + 1 (8 bytes each), finished events of the row (4), key of the row
  *   membership  see membership-row.ts
  *   auth        see auth-row.ts
+ *   quota...    see quota-rows.ts
  */
 
 /** A format of the state, and the cluster version from which on members write it. */

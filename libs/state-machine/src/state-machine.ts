@@ -72,6 +72,10 @@ import {
   valueLayoutOf,
 } from "./meta-rows";
 import { pointKeysOf } from "./point-keys";
+import type { QuotaCommand } from "./quotas/quota";
+import { quotaPage } from "./quotas/quota-page";
+import { Quotas } from "./quotas/quotas";
+import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
 import { StoreHash } from "./store-hash";
 import { countStoredBytes } from "./stored-bytes";
 import type {
@@ -139,6 +143,7 @@ export class StateMachine {
   readonly #scanned: ScannedRows;
   readonly #alarms: Alarms;
   readonly #auth: Auth;
+  #loadedQuotas: Quotas | undefined;
   #storedBytes: number;
   #position: AppliedPosition;
   #compaction: CompactionProgress;
@@ -192,12 +197,22 @@ export class StateMachine {
   /** The condition after the last filled batch. */
   get condition(): StoreCondition {
     const { state } = this.#auth;
-    return {
+    const { isCounting, reliefRevision } = this.#quotas;
+    const condition: { -readonly [name in keyof StoreCondition]: StoreCondition[name] } = {
       storedBytes: this.#storedBytes,
       alarms: this.#alarms.active,
       isAuthEnabled: state.isEnabled,
       authVersion: authVersionOf(state),
     };
+    if (isCounting) condition.isCountingQuotas = true;
+    if (reliefRevision > 0 && reliefRevision > this.#position.compactRevision)
+      condition.reliefRevision = reliefRevision;
+    return condition;
+  }
+
+  /** They are read at the first use, because a state machine that only answers one range has no use for thousands of them. */
+  get #quotas(): Quotas {
+    return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision));
   }
 
   /**
@@ -223,6 +238,8 @@ export class StateMachine {
       attachments: leases,
       early: { batch, afterKeys: this.#earlyWritesAfter },
     });
+    const quotas = this.#quotas;
+    if (quotas.prefixes.size > 0) session.sizes = quotas;
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
     const outcomes: (readonly CommandOutcome[])[] = entries.slice(0, first).map(() => []);
     const effectHashes: number[] = [];
@@ -232,6 +249,7 @@ export class StateMachine {
       membership,
       alarms: this.#alarms,
       auth: this.#auth,
+      quotas,
       storedBytes: this.#readableBytes,
       entry: entries[first]!,
       isAnswered: true,
@@ -261,7 +279,7 @@ export class StateMachine {
       outcomes.push(entryOutcomes);
       const { index, term } = entry;
       const { revision, compactRevision } = session;
-      const effectHash = chainEffects(position.effectHash, {
+      const effectHash = chainEffects(quotas.chainChanges(position.effectHash), {
         index,
         revision,
         compactRevision,
@@ -283,6 +301,7 @@ export class StateMachine {
     this.#scanned.changed(changedRows, removedSpans);
     this.#alarms.flush(batch);
     this.#auth.flush(batch);
+    quotas.flush(batch, position.compactRevision);
     storeStoredBytes(batch, this.#storedBytes);
     membership.flush(batch);
     storePosition(batch, position);
@@ -335,12 +354,20 @@ export class StateMachine {
       }
       case "lease-access":
         return { ok: true, kind: "lease-access", response: { revision: this.#position.revision } };
-      case "auth":
+      case "quotas": {
+        const by = { access: this.#auth.access, caller: command.caller };
         return {
           ok: true,
-          kind: "auth",
-          response: { revision: this.#position.revision, state: this.#auth.state },
+          kind: "quotas",
+          response: quotaPage(this.#quotas, command.request, by, this.#position),
         };
+      }
+      case "auth": {
+        const quotaDigest =
+          this.#membership.clusterVersion < SINCE.quotas ? undefined : this.#quotas.liveDigest;
+        const response = { revision: this.#position.revision, state: this.#auth.state, quotaDigest };
+        return { ok: true, kind: "auth", response };
+      }
       default:
         return assertNever(command);
     }
@@ -540,7 +567,7 @@ function runBegun(store: CommandStore, command: RevisedCommand): CommandOutcome 
     case "compact":
       return runCompact(session, command.request.revision);
     case "lease-grant":
-      return grantLease(store, command.request);
+      return grantLease(store, command.request, command.caller?.user);
     case "lease-revoke":
       return revokeLease(store, command.request);
     case "lease-expire":
@@ -554,15 +581,27 @@ function runBegun(store: CommandStore, command: RevisedCommand): CommandOutcome 
     case "auth": {
       const error = store.auth.change(command.request);
       if (error !== undefined) return failed(error);
+      if (command.request.action === "user-delete") store.quotas.userDeleted(command.request.name);
       return { ok: true, response: { kind: "auth", response: { revision: session.revision } } };
     }
+    case "quota":
+      return runQuota(store, command.request);
     default:
       return assertNever(command);
   }
 }
 
-function runPut({ session, leases, isAnswered }: CommandStore, request: PutRequest): CommandOutcome {
-  const error = checkPut(session.view, request, leases);
+function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand): CommandOutcome {
+  const quota = quotas.change(command, session, auth.state);
+  if (quota !== undefined && "code" in quota) return failed(quota);
+  session.sizes = quotas;
+  return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
+}
+
+function runPut({ session, leases, quotas, isAnswered }: CommandStore, request: PutRequest): CommandOutcome {
+  const error =
+    checkPut(session.view, request, leases) ??
+    (session.sizes && refusalOfPut(quotas.prefixes, session, request));
   if (error !== undefined) return failed(error);
   const response = session.put(isAnswered ? request : withoutPrevKv(request));
   return { ok: true, response: { kind: "put", response } };
@@ -602,9 +641,11 @@ function succeeded(response: CommandResponse, isCut: boolean): CommandOutcome {
 }
 
 function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
-  const { session, leases } = store;
+  const { session, leases, quotas } = store;
   const path = choosePath(session.view, txn, session.revision);
-  const error = checkTxn(session.view, txn, path, session, leases);
+  const error =
+    checkTxn(session.view, txn, path, session, leases) ??
+    (session.sizes && refusalOfTxn(quotas.prefixes, session, txn, path));
   if (error !== undefined) return failed(error);
   const size = answerSizeOf(store, (limits) => isTxnTooLarge(limits, txn, path));
   if (size === "refused") return failed({ code: "answer-too-large" });

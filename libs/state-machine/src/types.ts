@@ -20,6 +20,7 @@ import type {
 } from "@quorate/mvcc";
 import type { ApplyReport } from "./apply-reports";
 import type { Membership, MembershipError, MembershipRequest } from "./membership/membership";
+import type { Quota, QuotaCommand, QuotaError, QuotaPage, QuotaQuery } from "./quotas/quota";
 
 /** The commands that the log can hold. Each gets at most one revision. */
 export type Command = CommandOfKind & {
@@ -43,6 +44,7 @@ export type CommandOfKind =
   | { readonly kind: "membership"; readonly request: MembershipRequest }
   | { readonly kind: "alarm"; readonly request: AlarmRequest }
   | { readonly kind: "auth"; readonly request: AuthCommand }
+  | { readonly kind: "quota"; readonly request: QuotaCommand }
   /** Doesn't change the state. It is for members that are stuck at an earlier entry. */
   | { readonly kind: "apply-report"; readonly request: ApplyReport }
   /** Replaces a request in the entry at `index` that no member can apply; see `ApplyReports`. */
@@ -110,7 +112,14 @@ export type CommandResponse =
   | { readonly kind: "membership"; readonly response: { readonly membership: Membership } }
   | { readonly kind: "alarm"; readonly response: AlarmsResponse }
   | { readonly kind: "auth"; readonly response: { readonly revision: Revision } }
+  | { readonly kind: "quota"; readonly response: QuotaResponse }
   | { readonly kind: "apply-report"; readonly response: { readonly revision: Revision } };
+
+export interface QuotaResponse {
+  readonly revision: Revision;
+  /** The quota that was set. */
+  readonly quota: Quota | undefined;
+}
 
 export interface AlarmsResponse {
   readonly revision: Revision;
@@ -151,6 +160,7 @@ export type StateError =
   | AlarmError
   | AuthError
   | MembershipError
+  | QuotaError
   | VoidedError
   | AnswerTooLargeError
   | LastRevisionError;
@@ -233,6 +243,10 @@ export interface StoreCondition {
   readonly isAuthEnabled: boolean;
   /** See `authVersionOf`. */
   readonly authVersion: number;
+  /** Set while the keys of a prefix with a quota are not all counted. The leader must propose "count" commands. */
+  readonly isCountingQuotas?: true;
+  /** Set while a prefix is short of room for its history: a compaction up to this revision gives it room. */
+  readonly reliefRevision?: Revision;
 }
 
 /** A read that doesn't go through the log. */
@@ -254,12 +268,15 @@ export type ReadOfKind =
   | { readonly kind: "alarms"; readonly type: AlarmType | undefined }
   /** Whether the caller may read, or write, all keys that are attached to a lease. */
   | { readonly kind: "lease-access"; readonly id: LeaseId; readonly access: "read" | "write" }
+  | { readonly kind: "quotas"; readonly request: QuotaQuery }
   /** All users and roles, for the services that check tokens. */
   | { readonly kind: "auth" };
 
 export interface AuthResponse {
   readonly revision: Revision;
   readonly state: AuthState;
+  /** The sum of `liveDigestOf` over all quotas. `undefined`: the cluster version has no quotas yet. */
+  readonly quotaDigest: number | undefined;
 }
 
 export interface LeasesResponse {
@@ -281,6 +298,7 @@ export type ReadOutcome =
   | { readonly ok: true; readonly kind: "leases"; readonly response: LeasesResponse }
   | { readonly ok: true; readonly kind: "alarms"; readonly response: AlarmsResponse }
   | { readonly ok: true; readonly kind: "lease-access"; readonly response: { readonly revision: Revision } }
+  | { readonly ok: true; readonly kind: "quotas"; readonly response: QuotaPage }
   | { readonly ok: true; readonly kind: "auth"; readonly response: AuthResponse }
   | { readonly ok: false; readonly error: StateError | RangeTooLargeError };
 

@@ -85,7 +85,8 @@ export class NaiveState {
     }
     // Without a budget a slice is the whole range.
     if (command.kind === "slice") return this.read({ kind: "range", request: command.request });
-    if (command.kind === "auth" || command.kind === "lease-access") throw new Error("not modelled");
+    if (command.kind === "auth" || command.kind === "lease-access" || command.kind === "quotas")
+      throw new Error("not modelled");
     const outcome = this.#store.execute(command);
     return outcome.ok ? ({ ok: true, ...outcome.response } as ReadOutcome) : outcome;
   }
@@ -152,7 +153,8 @@ export class NaiveState {
         return { ok: true, response: { kind: "lease-checkpoint", response: { revision: this.#revision } } };
       }
       case "membership":
-        throw new RangeError("a model of keys and leases knows no members");
+      case "quota":
+        throw new RangeError("a model of keys and leases knows no members and no quotas");
       default:
         return this.#store.execute(command) as CommandOutcome;
     }

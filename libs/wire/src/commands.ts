@@ -16,6 +16,7 @@ import {
 } from "./etcd-requests";
 import { decodeLeaseCheckpoint, decodeLeaseExpire } from "./lease-commands";
 import { decodeMessage, quorate } from "./protocol";
+import { decodeQuotaCommand, decodeQuotaQuery } from "./quotas";
 
 const { RawCommandBatch } = quorate.internal.v1;
 
@@ -106,6 +107,7 @@ function rawCommand(message: quorate.internal.v1.RawCommand.$Properties): RawCom
   if (message.alarm) return { kind: "alarm", bytes: message.alarm };
   if (message.applyReport) return { kind: "apply-report", bytes: message.applyReport };
   if (message.auth) return { kind: "auth", bytes: message.auth };
+  if (message.quota) return { kind: "quota", bytes: message.quota };
   throw new DecodeError("Command", "its kind is not known", { unknownKind: true });
 }
 
@@ -139,6 +141,8 @@ function commandOf(raw: RawCommand): Command {
       return { kind: "apply-report", request: decodeApplyReport(raw.bytes) };
     case "auth":
       return { kind: "auth", request: decodeAuthCommand(raw.bytes) };
+    case "quota":
+      return { kind: "quota", request: decodeQuotaCommand(raw.bytes) };
     default:
       return assertNever(raw.kind);
   }
@@ -168,6 +172,8 @@ function readOf(raw: RawRead): ReadCommand {
       return { kind: "lease-access", ...decodeLeaseAccess(raw.bytes) };
     case "auth":
       return { kind: "auth" };
+    case "quotas":
+      return { kind: "quotas", request: decodeQuotaQuery(raw.bytes) };
     default:
       return assertNever(raw.kind);
   }
@@ -207,6 +213,7 @@ export function isApplicable(
 const KINDS_SINCE: Partial<Record<RawCommand["kind"], number>> = {
   "apply-report": SINCE.applyReports,
   auth: SINCE.auth,
+  quota: SINCE.quotas,
 };
 
 /** The field number of RawCommandBatch.commands. */
@@ -225,6 +232,7 @@ const KIND_FIELDS: Readonly<Record<RawCommand["kind"], number>> = {
   alarm: 9,
   "apply-report": 10,
   auth: 11,
+  quota: 12,
 };
 const CALLER_FIELD = 15;
 /** The field number of AuthCommand.set_token_key. */

@@ -10,12 +10,19 @@ import {
   type Revision,
   type TxnResponse,
 } from "@quorate/mvcc";
-import type { AlarmsResponse, LeaseGrantResponse, LeasesResponse } from "@quorate/state-machine";
+import type {
+  AlarmsResponse,
+  AuthResponse,
+  QuotaPage,
+  QuotaResponse,
+  LeaseGrantResponse,
+  LeasesResponse,
+} from "@quorate/state-machine";
 import { Writer } from "protobufjs/minimal";
 import { wireAlarm } from "./alarms";
 import { wireId } from "./int64";
 import { fieldSize, numberSize, PartWriter } from "./part-writer";
-import { etcdserverpb, BYTES, tag, VARINT } from "./protocol";
+import { etcdserverpb, BYTES, quorate, tag, VARINT } from "./protocol";
 
 /** The answering member. This part of the response header is always the same. */
 export interface ResponseOrigin {
@@ -158,8 +165,21 @@ export class ResponseEncoder {
   }
 
   /** An AuthState message. */
-  auth(revision: Revision, state: Uint8Array, raftTerm: number): Uint8Array {
-    return this.#begin(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state).finish(true);
+  auth({ revision, quotaDigest }: AuthResponse, state: Uint8Array, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
+    if (quotaDigest !== undefined) writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
+    return writer.finish(true);
+  }
+
+  /** Without a quota it has only a header, like a QuotaRemoveResponse. */
+  quota({ revision, quota }: QuotaResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm);
+    return quorate.api.v1.QuotaSetResponse.encode({ quota: quota ?? null }, writer).finish(true);
+  }
+
+  quotas({ revision, quotas, next }: QuotaPage, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm);
+    return quorate.api.v1.QuotaListResponse.encode({ quotas: [...quotas], next }, writer).finish(true);
   }
 
   #leaseTtl(revision: Revision, id: LeaseId, ttlSeconds: number, raftTerm: number): Uint8Array {

@@ -2,6 +2,7 @@ import type { RangeTooLargeError } from "@quorate/mvcc";
 import type { StateError } from "@quorate/state-machine";
 import type { AccessErrorCode } from "@quorate/auth";
 import { quorate } from "./protocol";
+import { quotaErrorText } from "./quota-texts";
 
 const { Code } = quorate.internal.v1.Failure;
 
@@ -28,8 +29,17 @@ export type LeaderRefusal =
 
 /** Converts an error of the state machine. The revisions in `detail` are for logs; clients don't see them. */
 export function failureOf(error: StateError | RangeTooLargeError): Failure {
-  if (error.code === "voided") return { code: "internal", detail: voidedText(error.index) };
-  return { code: error.code, detail: "" };
+  switch (error.code) {
+    case "voided":
+      return { code: "internal", detail: voidedText(error.index) };
+    case "quota-exceeded":
+    case "quota-not-found":
+    case "quota-invalid":
+    case "too-many-quotas":
+      return { code: error.code, detail: quotaErrorText(error) };
+    default:
+      return { code: error.code, detail: "" };
+  }
 }
 
 function voidedText(index: number): string {
@@ -70,6 +80,10 @@ const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.C
   "no-space": Code.NO_SPACE,
   "corrupt-cluster": Code.CORRUPT_CLUSTER,
   "no-revision-left": Code.NO_REVISION_LEFT,
+  "quota-exceeded": Code.QUOTA_EXCEEDED,
+  "quota-not-found": Code.QUOTA_NOT_FOUND,
+  "quota-invalid": Code.QUOTA_INVALID,
+  "too-many-quotas": Code.TOO_MANY_QUOTAS,
   "root-user-missing": Code.ROOT_USER_MISSING,
   "root-role-missing": Code.ROOT_ROLE_MISSING,
   "user-name-empty": Code.USER_NAME_EMPTY,

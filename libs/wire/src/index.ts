@@ -59,6 +59,8 @@ export {
   v3electionpb,
   v3lockpb,
 } from "./protocol";
+export * from "./quota-texts";
+export * from "./quotas";
 export * from "./range-pages";
 export { encodeReadResults, RangeResult } from "./read-results";
 export {

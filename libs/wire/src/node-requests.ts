@@ -257,6 +257,7 @@ function uncalledRead(message: quorate.internal.v1.RawRead.$Properties): RawRead
   if (message.alarms) return { kind: "alarms", bytes: message.alarms };
   if (message.leaseAccess) return { kind: "lease-access", bytes: message.leaseAccess };
   if (message.auth) return { kind: "auth", bytes: message.auth };
+  if (message.quotas) return { kind: "quotas", bytes: message.quotas };
   throw new DecodeError("RawRead", "its kind is not known");
 }
 

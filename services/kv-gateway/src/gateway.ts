@@ -16,6 +16,7 @@ import { HealthService } from "./api/health-api";
 import { ActivityMeter } from "./middleware/metrics/activity-meter";
 import type { LimitListener } from "./middleware/limits/limit-counters";
 import { LoginAttempts } from "./middleware/limits/login-attempts";
+import { QuotaView } from "./middleware/limits/quota-view";
 import { RequestRates } from "./middleware/limits/request-rates";
 import { ApiCalls } from "./api/api-calls";
 import { Deletions } from "./api/recipes/deletions";
@@ -39,6 +40,7 @@ import { LeaseApi } from "./api/lease/lease-api";
 import { LockApi } from "./api/recipes/lock-api";
 import { MaintenanceApi } from "./api/maintenance/maintenance-api";
 import { MembershipApi } from "./api/cluster/membership-api";
+import { QuotaApi } from "./api/quota-api";
 import { SnapshotApi } from "./api/maintenance/snapshot-api";
 import { WatchApi } from "./api/watch/watch-api";
 import { MemoryGuard } from "./middleware/limits/memory-guard";
@@ -124,6 +126,9 @@ export class Gateway {
   readonly membership: MembershipApi;
   readonly snapshots: SnapshotApi;
   readonly alarms: AlarmApi;
+  readonly quotas: QuotaApi;
+  /** The quotas with rates and limits of watchers. */
+  readonly liveQuotas: QuotaView;
   readonly watch: WatchApi;
   readonly lock: LockApi;
   readonly election: ElectionApi;
@@ -158,6 +163,8 @@ export class Gateway {
     const { users } = routing;
     const view = new AuthView(requestTimeoutMs, clock, users.linearizable, users.serializable, tracker);
     this.users = view;
+    const liveQuotas = (this.liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable));
+    view.onQuotaDigest = (digest) => liveQuotas.heard(digest);
     const tokens = (this.#tokens = newTokenProvider(options, {
       now: wallClock,
       cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
@@ -220,6 +227,7 @@ export class Gateway {
     const keepAlive =
       audit?.method("etcdserverpb.Lease/LeaseKeepAlive", guardedKeepAlive) ?? guardedKeepAlive;
     this.keepAliveStreams = new KeepAliveStreams(electionTimeoutMs, { keepAlive, tracker, clock });
+    this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarms = new AlarmApi(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
     this.watch = newWatchApi(options, dependencies, routing);

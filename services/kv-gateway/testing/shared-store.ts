@@ -114,7 +114,8 @@ export class SharedStore {
         throw new Error("a range without a budget is read whole");
       case "lease-access":
       case "auth":
-        throw new Error("a store without users");
+      case "quotas":
+        throw new Error("a store without users and quotas");
     }
   }
 }

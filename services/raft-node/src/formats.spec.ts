@@ -37,7 +37,7 @@ describe("the formats of this build", () => {
       peers: 2,
       founding: 1,
       prepared: 1,
-      clusterVersion: 8,
+      clusterVersion: 9,
     });
   });
 });

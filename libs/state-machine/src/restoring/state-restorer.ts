@@ -22,11 +22,13 @@ import {
   storeStoredBytes,
   valueLayoutOf,
 } from "../meta-rows";
+import { QUOTA_ROWS } from "../quotas/quota-rows";
 import { StateMachine } from "../state-machine";
 import { COLUMN_USES, INCREMENTAL_BACKUP_COLUMNS, isRowOfMember, isStateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { foundedMembership, type Founding } from "./founding";
 import { repairLeases } from "./restored-leases";
+import { recountQuotas } from "./restored-quotas";
 import type { RestoredRows, RestoringStore } from "./restoring-store";
 
 /** Bytes of replayed rows in memory before they are written. A single transaction may be larger. */
@@ -88,8 +90,9 @@ export class StateRestorer {
     invariant(this.#kind === undefined, "one backup ends before the next begins");
     invariant((kind === "full") === (this.#revision === 0), "a full backup comes first, and only one");
     this.#kind = kind;
-    if (kind === "incremental")
-      for (const column of REPLACED_COLUMNS) this.#store.clearRange(column, EMPTY_BYTES, AFTER_ALL_KEYS);
+    if (kind === "full") return;
+    for (const column of REPLACED_COLUMNS) this.#store.clearRange(column, EMPTY_BYTES, AFTER_ALL_KEYS);
+    this.#store.clearRange("meta", QUOTA_ROWS.from, QUOTA_ROWS.to);
   }
 
   /**
@@ -151,6 +154,7 @@ export class StateRestorer {
     const versionMin = founding !== undefined && hasAuth(store) ? SINCE.tokenKey : 0;
     const membership = { ...former, clusterVersion: Math.max(former.clusterVersion, versionMin) };
     repairLeases(store, before.index);
+    recountQuotas(store, this.#target);
     const revision = (this.#target + (founding?.bumpRevision ?? 0)) as Revision;
     if (revision > RESTORED_REVISION_MAX)
       throw new RestoreError(

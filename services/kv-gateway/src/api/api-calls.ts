@@ -146,6 +146,8 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
   alarms: "maintenance.alarm",
   "lease-access": "lease.access",
   auth: "auth",
+  quota: "quota.change",
+  quotas: "quota.list",
 };
 
 /**

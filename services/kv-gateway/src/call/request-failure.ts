@@ -83,6 +83,14 @@ const STATUS = {
   "bad-transferee": [GrpcCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee"],
   "transfer-failed": [GrpcCode.UNKNOWN, "etcdserver: request timed out, leader transfer took too long"],
   "no-space": [GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"],
+  "quota-exceeded": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
+  "quota-not-found": [GrpcCode.NOT_FOUND, DETAIL],
+  "quota-invalid": [GrpcCode.INVALID_ARGUMENT, DETAIL],
+  "too-many-quotas": [GrpcCode.FAILED_PRECONDITION, DETAIL],
+  "members-without-quotas": [
+    GrpcCode.FAILED_PRECONDITION,
+    "quorate: some members run an earlier build, which has no quotas: upgrade them first",
+  ],
   "corrupt-cluster": [GrpcCode.DATA_LOSS, "etcdserver: corrupt cluster"],
   "no-revision-left": [
     GrpcCode.FAILED_PRECONDITION,
@@ -180,7 +188,9 @@ export type FailureCode = keyof typeof STATUS;
 export function statusOf(failure: RequestFailure): GrpcStatus {
   const [code, text] = STATUS[failure.code];
   const message = text === DETAIL ? (failure.detail ?? failure.code) : text;
-  const status = { code: failure.indirect === true ? GrpcCode.UNKNOWN : code, message };
+  // etcd has no quotas, so no client expects a lock to drop their code.
+  const dropsCode = failure.indirect === true && failure.code !== "quota-exceeded";
+  const status = { code: dropsCode ? GrpcCode.UNKNOWN : code, message };
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
 }
 

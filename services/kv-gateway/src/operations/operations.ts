@@ -127,9 +127,21 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     subject: "auth.replacetokenkey",
   },
 
-  "quorate.api.v1.Quotas/QuotaSet": { permission: "root", subject: "maintenance.quotaset" },
-  "quorate.api.v1.Quotas/QuotaRemove": { permission: "root", subject: "maintenance.quotaremove" },
-  "quorate.api.v1.Quotas/QuotaList": { permission: "user-at-member", subject: "maintenance.quotalist" },
+  "quorate.api.v1.Quotas/QuotaSet": {
+    permission: "root",
+    call: ({ quotas }) => quotas.set,
+    subject: "maintenance.quotaset",
+  },
+  "quorate.api.v1.Quotas/QuotaRemove": {
+    permission: "root",
+    call: ({ quotas }) => quotas.remove,
+    subject: "maintenance.quotaremove",
+  },
+  "quorate.api.v1.Quotas/QuotaList": {
+    permission: "user-at-member",
+    call: ({ quotas }) => quotas.list,
+    subject: "maintenance.quotalist",
+  },
 
   "v3lockpb.Lock/Lock": { permission: "recipe", call: ({ lock }) => lock.lock },
   "v3lockpb.Lock/Unlock": { permission: "recipe", call: ({ lock }) => lock.unlock },

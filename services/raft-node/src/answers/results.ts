@@ -32,6 +32,8 @@ export function encodeOutcome(encoder: ResponseEncoder, outcome: CommandOutcome,
       return { ok: true, bytes: encoder.alarms(response.response, raftTerm) };
     case "auth":
       return { ok: true, bytes: encoder.compact(response.response, raftTerm) }; // all of them have only a header
+    case "quota":
+      return { ok: true, bytes: encoder.quota(response.response, raftTerm) };
     case "lease-expire":
     case "lease-checkpoint":
     case "apply-report":
@@ -72,12 +74,14 @@ export function encodeRead(
       return { ok: true, bytes: encoder.leases(outcome.response, raftTerm) };
     case "alarms":
       return { ok: true, bytes: encoder.alarms(outcome.response, raftTerm) };
+    case "quotas":
+      return { ok: true, bytes: encoder.quotas(outcome.response, raftTerm) };
     case "lease-access":
       return { ok: true, bytes: encoder.compact(outcome.response, raftTerm) };
     case "auth":
       return {
         ok: true,
-        bytes: encoder.auth(outcome.response.revision, encodeAuth(outcome.response.state), raftTerm),
+        bytes: encoder.auth(outcome.response, encodeAuth(outcome.response.state), raftTerm),
       };
     default:
       return assertNever(outcome);

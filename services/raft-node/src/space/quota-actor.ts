@@ -4,6 +4,7 @@ import type { AlarmRequest, StoreCondition } from "@quorate/state-machine";
 import { encodeAlarmRequest, encodeCommandBatch } from "@quorate/wire";
 import type { Requester, LeadershipChange, RaftMessage } from "../messages/raft-messages";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
+import { QuotaCounting } from "./quota-counting";
 
 export type QuotaMessage =
   /** Time to retry a refused proposal. */
@@ -47,6 +48,7 @@ export class QuotaActor implements Actor<QuotaMessage> {
   #condition: StoreCondition;
   /** The last proposal of this leadership, until its outcome is known. */
   #proposal: AlarmProposal | undefined;
+  readonly #counting: QuotaCounting;
 
   constructor(
     private readonly options: QuotaActorOptions,
@@ -57,11 +59,17 @@ export class QuotaActor implements Actor<QuotaMessage> {
     },
   ) {
     this.#condition = dependencies.condition;
+    this.#counting = new QuotaCounting(dependencies.raft, () =>
+      this.#leadership?.established === true
+        ? { term: this.#leadership.term, condition: this.#condition }
+        : undefined,
+    );
   }
 
   receive(message: QuotaMessage): void {
     switch (message.kind) {
       case "tick":
+        this.#counting.step();
         return this.#clearIfRoom();
       case "leadership": {
         const { role, term, established } = message.leadership;
@@ -71,6 +79,7 @@ export class QuotaActor implements Actor<QuotaMessage> {
       }
       case "condition":
         this.#condition = message.condition;
+        if (message.condition.isCountingQuotas === true) this.#counting.step();
         return this.#clearIfRoom();
       default:
         assertNever(message);

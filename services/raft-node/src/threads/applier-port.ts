@@ -121,11 +121,12 @@ function readApply(record: RecordReader): ApplyMessage {
   return { kind: "apply", raftTerm, entries: readEntries(record), answered };
 }
 
-/** A report with leases, alarms or members is cloned. */
+/** A report with leases, alarms, members or work for quotas is cloned. */
 function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
   const { position, condition, effectHashes } = report;
   if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
     return false;
+  if (condition.isCountingQuotas === true || condition.reliefRevision !== undefined) return false;
   record.number(APPLIED);
   record.number(effectHashes.length);
   for (const hash of effectHashes) record.number(hash);

@@ -24,6 +24,8 @@ import {
   decodeWatchRequest,
   etcdserverpb,
   permissionOf,
+  quorate,
+  quotaDefinitionOf,
   rangeOf,
   saturatingNumber,
   signedId,
@@ -206,8 +208,8 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
   },
   "quorate.api.v1.Inspection/Overview": { kind: "read" },
   "quorate.api.v1.Inspection/Usage": { kind: "read" },
-  "quorate.api.v1.Quotas/QuotaSet": { kind: "admin" },
-  "quorate.api.v1.Quotas/QuotaRemove": { kind: "admin" },
+  "quorate.api.v1.Quotas/QuotaSet": named("admin", quorate.api.v1.QuotaSetRequest, quotaDetails),
+  "quorate.api.v1.Quotas/QuotaRemove": named("admin", quorate.api.v1.QuotaRemoveRequest, quotaDetails),
   "quorate.api.v1.Quotas/QuotaList": { kind: "read" },
   "etcdserverpb.Maintenance/Status": { kind: "read" },
   "etcdserverpb.Maintenance/Defragment": { kind: "admin" },
@@ -349,6 +351,14 @@ function putKey({ key, lease, ignoreLease }: PutRequest): AuditedKey {
 type TxnResult = Pick<etcdserverpb.TxnResponse.$Properties, "succeeded" | "responses">;
 
 /** Returns the compared keys and those of the branch that ran. Without a result, those of both branches. */
+function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Record<string, string> {
+  const { prefix, user, limits } = quotaDefinitionOf(request);
+  return {
+    ...(user === "" ? { prefix: keyTextOf(prefix).text } : { name: user }),
+    ...Object.fromEntries(Object.entries(limits).map(([name, limit]) => [name, String(limit)])),
+  };
+}
+
 function txnKeys({ compare, success, failure }: TxnRequest, result: TxnResult | undefined): AuditedKey[] {
   const keys = compare.map((one) => auditedKey("compare", one));
   const branch =

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer, messageOf } from "@quorate/base";
 import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
-import { decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
+import { counterOf, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
@@ -42,6 +42,8 @@ export class AuthView {
   #isClosed = false;
   /** 0 until a member has answered. */
   clusterId = 0n;
+  /** Gets what each answer tells about quotas, once the cluster version has them. So following them needs no reads of its own. */
+  onQuotaDigest: ((digest: number) => void) | undefined;
 
   constructor(
     private readonly requestTimeoutMs: number,
@@ -82,6 +84,11 @@ export class AuthView {
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
   current(done: AuthCallback): void {
     this.#read("linearizable", this.requestTimeoutMs, done);
+  }
+
+  /** Reads the users and roles at any member. */
+  atAnyMember(done: AuthCallback): void {
+    this.#read("serializable", this.requestTimeoutMs, done);
   }
 
   /** True if {@link access} has this version or a later one. */
@@ -164,12 +171,13 @@ export class AuthView {
         if (outcome.kind === "failed") return done(outcome.failure);
         let told: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
         try {
-          const { header, state: row } = decodeMessage(
-            "AuthState",
-            quorate.internal.v1.AuthState,
-            outcome.bytes,
-          );
+          const {
+            header,
+            state: row,
+            quotaDigest,
+          } = decodeMessage("AuthState", quorate.internal.v1.AuthState, outcome.bytes);
           this.clusterId = unsignedId(header?.clusterId ?? 0);
+          if (quotaDigest != null) this.onQuotaDigest?.(counterOf(quotaDigest, "quota_digest"));
           const known = equalBytes(row, this.#row) ? this.#access : undefined;
           told = { access: known ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {

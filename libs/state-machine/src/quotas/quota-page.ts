@@ -1,0 +1,59 @@
+import type { AccessControl, Caller } from "@quorate/auth";
+import { afterPrefix, compareBytes, concatBytes, EMPTY_BYTES, equalBytes, utf8 } from "@quorate/base";
+import type { StoreRevisions } from "@quorate/mvcc";
+import type { Account } from "./account";
+import type { PrefixTable } from "./prefix-table";
+import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quota";
+
+export const PAGE_QUOTAS_MAX = 1000;
+/** A page ends early if its names are this long together. */
+const PAGE_BYTES_MAX = 192 * 1024;
+/** The first byte of `from` and `next`. The name follows. */
+const TAGS = { prefix: 1, user: 2 } as const;
+
+export interface Accounts {
+  readonly prefixes: PrefixTable<Account>;
+  readonly users: PrefixTable<Account>;
+}
+
+export interface Asker {
+  readonly access: AccessControl;
+  readonly caller: Caller | undefined;
+}
+
+/** Lists the quotas that the query asks for and the caller may see. */
+export function quotaPage(accounts: Accounts, query: QuotaQuery, by: Asker, at: StoreRevisions): QuotaPage {
+  const limit = query.limit > 0 ? Math.min(query.limit, PAGE_QUOTAS_MAX) : PAGE_QUOTAS_MAX;
+  const quotas: Quota[] = [];
+  let bytes = 0;
+  for (const account of askedFor(accounts, query)) {
+    if (query.isLiveOnly ? !isLiveQuota(account.limits) : !maySee(by, account)) continue;
+    if (quotas.length === limit || bytes >= PAGE_BYTES_MAX) {
+      const next = concatBytes([Uint8Array.of(TAGS[account.kind]), account.name]);
+      return { revision: at.revision, quotas, next };
+    }
+    quotas.push(account.quota(at.compactRevision));
+    bytes += account.name.length;
+  }
+  return { revision: at.revision, quotas, next: EMPTY_BYTES };
+}
+
+function* askedFor({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<Account> {
+  const isAll = prefix.length === 0 && user === "";
+  const [isAtUsers, first] = [from[0] === TAGS.user, from.subarray(1)];
+  if (!isAtUsers && (isAll || prefix.length > 0))
+    for (const account of prefixes.from(compareBytes(first, prefix) > 0 ? first : prefix)) {
+      if (!equalBytes(account.name.subarray(0, prefix.length), prefix)) break;
+      yield account;
+    }
+  const named = users.get(utf8(user));
+  if (isAll) yield* users.from(isAtUsers ? first : EMPTY_BYTES);
+  else if (named !== undefined) yield named;
+}
+
+function maySee({ access, caller }: Asker, { kind, name }: Account): boolean {
+  if (access.refusalOfRoot(caller) === undefined) return true;
+  if (kind === "user") return equalBytes(name, utf8(caller?.user ?? ""));
+  const range = { key: name, rangeEnd: afterPrefix(name) ?? Uint8Array.of(0) };
+  return access.refusalOfRead(caller, range) === undefined;
+}

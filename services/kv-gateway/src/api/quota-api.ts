@@ -1,0 +1,124 @@
+import { copyOf, type ActorRef, type Clock } from "@quorate/base";
+import { appliedLimits, faultOfQuotaCommand, SINCE, type QuotaDefinition } from "@quorate/state-machine";
+import {
+  decodeMessage,
+  encodeQuotaCommand,
+  encodeQuotaQuery,
+  quorate,
+  quotaDefinitionOf,
+  quotaErrorText,
+  saturatingNumber,
+} from "@quorate/wire";
+import { fail, type AnswerCallback, type ApiMethod, type CallContext } from "../call/api-method";
+import type { ReadCall, WriteCall } from "../call/routed-call";
+import type { AuthCallback, AuthView } from "../middleware/auth/auth-view";
+import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
+import type { QuotaView } from "../middleware/limits/quota-view";
+import type { ApiCalls } from "./api-calls";
+
+export interface QuotaApiDependencies {
+  readonly calls: ApiCalls;
+  readonly clock: Clock;
+  readonly proposer: ActorRef<WriteCall>;
+  readonly readers: Readonly<Record<"linearizable" | "serializable", ActorRef<ReadCall>>>;
+  readonly members: ClusterVersionWait;
+  readonly users: AuthView;
+  readonly view: QuotaView;
+}
+
+/** How long the answer to a new quota waits for its keys to be counted, and how often the gateway looks. */
+const COUNTING_MS_MAX = 3000;
+const COUNTING_PAUSE_MS = 50;
+
+/** The service Quotas. Changes go through the log, and the members check who may make them. */
+export class QuotaApi {
+  constructor(private readonly dependencies: QuotaApiDependencies) {}
+
+  readonly set: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
+      const request = decodeMessage("QuotaSetRequest", quorate.api.v1.QuotaSetRequest, bytes);
+      const until = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
+      this.#change("set", quotaDefinitionOf(request), context, (outcome) => {
+        if (outcome.kind === "failed") return done(outcome);
+        const answer = quorate.api.v1.QuotaSetResponse.decode(copyOf(outcome.bytes));
+        this.#answerCounted(answer, until, context, done);
+      });
+    });
+
+  readonly remove: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
+      const request = decodeMessage("QuotaRemoveRequest", quorate.api.v1.QuotaRemoveRequest, bytes);
+      this.#change("remove", quotaDefinitionOf(request), context, done);
+    });
+
+  readonly list: ApiMethod = (bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
+      const { calls, readers, users, view } = this.dependencies;
+      const request = decodeMessage("QuotaListRequest", quorate.api.v1.QuotaListRequest, bytes);
+      if (saturatingNumber(request.limit) < 0)
+        return fail(done, "quota-invalid", "quorate: the limit of a list must not be negative");
+      if (calls.isTooLarge(bytes)) return "too-large";
+      const query = encodeQuotaQuery(request);
+      const reader = request.serializable ? readers.serializable : readers.linearizable;
+      if (view.isSupported) return calls.send(reader, "quotas", query, context, done);
+      // A member of an earlier build would refuse the read, with the reads of others in its batch.
+      const ask: AuthCallback = (result) => {
+        if ("code" in result) done({ kind: "failed", failure: result });
+        else if (view.isSupported) calls.send(reader, "quotas", query, context, done);
+        else
+          done({
+            kind: "ok",
+            bytes: quorate.api.v1.QuotaListResponse.encode({ header: result.header }).finish(),
+          });
+      };
+      return request.serializable ? users.atAnyMember(ask) : users.current(ask);
+    });
+
+  /** A change whose caller has left is made all the same. */
+  #change(
+    action: "set" | "remove",
+    given: QuotaDefinition,
+    context: CallContext,
+    done: AnswerCallback,
+  ): void {
+    const { calls, members, proposer, view } = this.dependencies;
+    const quota = { ...given, prefix: copyOf(given.prefix) };
+    const why = faultOfQuotaCommand({ action, ...quota });
+    if (why !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why }));
+    const command = encodeQuotaCommand({ action, ...quota });
+    if (calls.isTooLarge(command)) return fail(done, "too-large");
+    members.wait(SINCE.quotas, context, (areReady) => {
+      if (!areReady) return fail(done, "members-without-quotas");
+      calls.send(proposer, "quota", command, context, (outcome) => {
+        // This gateway knows the change before its caller does.
+        if (outcome.kind === "ok") view.changed({ ...quota, limits: appliedLimits(quota.limits) });
+        done(outcome);
+      });
+    });
+  }
+
+  /** A large prefix is counted in steps, and its quota holds in full only afterwards. */
+  #answerCounted(
+    answer: quorate.api.v1.QuotaSetResponse.$Properties,
+    until: number,
+    context: CallContext,
+    done: AnswerCallback,
+  ): void {
+    const { calls, clock, readers } = this.dependencies;
+    const { prefix, use } = answer.quota!;
+    if (use?.counting !== true || clock.now() >= until)
+      return done({ kind: "ok", bytes: quorate.api.v1.QuotaSetResponse.encode(answer).finish() });
+    clock.setTimer(COUNTING_PAUSE_MS, () => {
+      const query = encodeQuotaQuery({ prefix: prefix!, limit: 1 });
+      const short = { ...context, timeoutMs: Math.max(until - clock.now(), COUNTING_PAUSE_MS) };
+      calls.send(readers.linearizable, "quotas", query, short, (outcome) => {
+        const page =
+          outcome.kind === "ok" ? quorate.api.v1.QuotaListResponse.decode(outcome.bytes) : undefined;
+        // The quota may have been removed, and the first one may then be that of a longer prefix.
+        const now = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
+        const quota = { ...answer.quota, use: now ?? use };
+        this.#answerCounted({ ...answer, quota }, now == null ? 0 : until, context, done);
+      });
+    });
+  }
+}
