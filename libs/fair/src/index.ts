@@ -1,2 +1,3 @@
+export { BATCH_COST, BatchLimit } from "./batch-limit";
 export { FairQueue, type SharePath, type Ticket } from "./fair-queue";
 export { RateLimit, type RateLimitOptions } from "./rate-limit";

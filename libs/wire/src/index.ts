@@ -44,6 +44,7 @@ export type { JsonValue } from "./json-schema";
 export { encodeLeaseCheckpoint, encodeLeaseExpire } from "./lease-commands";
 export * from "./maintenance-requests";
 export * from "./member-waits";
+export * from "./batch-pace";
 export * from "./membership";
 export * from "./node-requests";
 export * from "./node-status";

@@ -139,7 +139,7 @@ export class Gateway {
   readonly recipeCalls: RecipeCalls;
   /** Limits the requests of each user and connection. */
   readonly rates: RequestRates;
-  /** Refuses requests while memory is short. */
+  /** Slows streams down while memory is short. */
   readonly memoryGuard: MemoryGuard;
   readonly answers: AnswerBudget;
   readonly #routing: Routing;
@@ -219,7 +219,7 @@ export class Gateway {
       proposer,
       leaseReader,
       serializable: routing.leaseLister,
-      linearizable,
+      linearizable: users.linearizable,
       drawLeaseId,
     });
     // A stream may live longer than its caller's permission, so each renewal is checked.

@@ -64,10 +64,11 @@ export class ApiCalls {
     const done = context.takesParts === true ? doneInParts : this.#whole(doneInParts);
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
-    const { caller, client } = context;
+    const { caller, certifiedName } = context;
+    const address = context.client?.address;
     const span = this.#startSpan(kind, context);
     const { listener, tracer } = this.dependencies;
-    const fields = { kind, bytes, startedAt, deadline, caller, address: client?.address, listener, done };
+    const fields = { kind, bytes, startedAt, deadline, caller, certifiedName, address, listener, done };
     if (span === undefined) return new RoutedCall(fields);
     context.observer?.traced(span.context);
     const call: RoutedCall<K> = new RoutedCall({

@@ -1,4 +1,5 @@
 import type { Caller } from "@quorate/auth";
+import type { KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
@@ -13,6 +14,9 @@ export type ReadKind = RawRead["kind"];
 export type WriteKind = Exclude<RawCommand["kind"], "lease-expire" | "lease-checkpoint" | "apply-report">;
 export type LeaseQueryKind = RawLeaseQuery["kind"];
 export type CallKind = ReadKind | WriteKind | LeaseQueryKind;
+
+/** A decoded request, as far as it tells which keys it touches. */
+export type KeyRequest = KeyRange | PutRequest | TxnRequest;
 
 export type CallOutcome =
   /** An encoded etcd answer. Borrowed: valid until the callback returns. */
@@ -71,6 +75,7 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly traceContext?: TraceContext;
   /** Set while authentication is on. */
   readonly caller?: Caller | undefined;
+  readonly certifiedName?: string | undefined;
   /** The address of the client. The gateway's own calls have none. */
   readonly address?: string | undefined;
   readonly listener?: CallListener | undefined;
@@ -90,11 +95,16 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly deadline: Instant;
   readonly traceContext: TraceContext | undefined;
   readonly caller: Caller | undefined;
+  readonly certifiedName: string | undefined;
   readonly address: string | undefined;
   readonly #listener: CallListener | undefined;
   /** The first key that the request names. */
   key = EMPTY_BYTES;
+  /** Set if the request names keys. */
+  request: KeyRequest | undefined;
   isWrite = false;
+  /** True for a write without keys whose place among the other writes of its connection doesn't matter. */
+  isIndependent = false;
   /** Unset while the call waits in a queue. */
   attempt: Attempt | undefined;
   /** True if one large answer is better than several smaller ones. */
@@ -108,6 +118,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.deadline = fields.deadline;
     this.traceContext = fields.traceContext;
     this.caller = fields.caller;
+    this.certifiedName = fields.certifiedName;
     this.address = fields.address;
     this.#listener = fields.listener;
     this.#done = fields.done;

@@ -33,7 +33,7 @@ export function apiMethods(
   for (const [name, { permission, call, stream }] of Object.entries(OPERATIONS)) {
     const meter = meters?.messagesOf(name);
     if (call !== undefined) {
-      const rated = gateway.rates.method(name, gateway.memoryGuard.method(name, call(gateway)));
+      const rated = gateway.rates.method(name, call(gateway));
       const method = checkedMethod(name, permission, rated, login, audit);
       unary[name] = meter ? countedMethod(method, meter) : method;
     }

@@ -1,11 +1,11 @@
-import type { Transport, RequestResult } from "@quorate/transport";
-import type { Subjects, AnswerAs } from "@quorate/wire";
-import type { Clock, Scheduler, ActorRef } from "@quorate/base";
+import type { Headers, Transport, RequestResult } from "@quorate/transport";
+import { memberWaitsOf, type Subjects, type AnswerAs, type Result } from "@quorate/wire";
+import type { Clock, Instant, Scheduler, ActorRef } from "@quorate/base";
 import { traceHeaders } from "@quorate/service";
 import type { RoutedCall, Attempt } from "../call/routed-call";
-import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
+import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { NewestRevision } from "./newest-revision";
-import { CallQueue, type CallQueueOptions } from "./call-queue";
+import { CallQueue, type CallQueueOptions, type QueueLimit } from "./call-queue";
 import { DeadlineTimer } from "./timers";
 
 /** What the proposer and the readers work with. */
@@ -17,10 +17,16 @@ export interface BatchDependencies {
   /** Returns the member that the headers of answers name. */
   readonly answerAs: () => AnswerAs;
   readonly newest: NewestRevision;
+  /** Called for each call that is refused because too much waits. */
+  readonly limitReached?: (limit: QueueLimit) => void;
 }
 
 /** A call may fail this much after its deadline, so that close deadlines share a timer. */
 const DEADLINE_SPACING_MS = 10;
+/** A refused client is told to come back after the time that calls wait now, but no sooner than this. */
+const RETRY_MS_MIN = 100;
+/** If a batch was answered this recently, the cluster works, and a call that times out in the queue is a case of overload. */
+const WORKING_MS = 500;
 
 /** Collects calls for batches, and fails each one at its deadline, whether it waits or is in flight. */
 export abstract class BatchSender<
@@ -34,12 +40,15 @@ export abstract class BatchSender<
   readonly #deadlines: DeadlineTimer;
   #turnPosted = false;
   #stopping = false;
+  #answeredAt: Instant = -Infinity;
+  /** How long the oldest call of the last batch has waited. */
+  #waitedMs = 0;
 
   protected constructor(
     queue: CallQueueOptions,
     protected readonly dependencies: BatchDependencies,
   ) {
-    this.queue = new CallQueue(queue);
+    this.queue = new CallQueue(queue, (call, limit) => this.refuse(call, limit));
     this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
   }
 
@@ -48,10 +57,10 @@ export abstract class BatchSender<
     return this.queue.size === 0 && this.inFlight.size === 0;
   }
 
-  /** Adds a call. It fails at once if the queue is full or the sender stops. */
+  /** Adds a call. It fails at once if the sender stops, or if the queue is full and its client has the most in it. */
   tell(call: C): void {
     if (this.#stopping) return call.fail(definite("stopped"));
-    if (!this.queue.push(call)) return this.fail(call, definite("too-many-requests"));
+    this.queue.push(call);
     this.#deadlines.setBy(call.deadline, DEADLINE_SPACING_MS);
     this.postTurn();
   }
@@ -65,7 +74,7 @@ export abstract class BatchSender<
   close(): void {
     this.stopIntake();
     this.#deadlines.cancel();
-    for (const call of this.queue.takeAll()) call.fail(definite("stopped"));
+    for (const call of this.queue.takeExpired(Infinity).expired) call.fail(definite("stopped"));
     for (const batch of [...this.inFlight]) {
       this.inFlight.delete(batch);
       for (const call of batch.calls)
@@ -103,15 +112,22 @@ export abstract class BatchSender<
     payload: Uint8Array,
     timeoutMs: number,
     answered: (result: RequestResult) => void,
+    headers?: Headers,
   ): void {
     const { transport, clock } = this.dependencies;
     const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
     const attempt: Attempt = { sentAt: clock.now(), trace, answerHeaders: undefined };
     for (const call of calls) call.attempt = attempt;
+    this.#waitedMs = attempt.sentAt - calls[0]!.startedAt;
+    const traced = traceHeaders(trace);
     transport.request(
       subject,
       payload,
-      { timeoutMs: Math.max(1, timeoutMs), headers: traceHeaders(trace), lasting: true },
+      {
+        timeoutMs: Math.max(1, timeoutMs),
+        headers: headers ? { ...traced, ...headers } : traced,
+        lasting: true,
+      },
       (result) => {
         if (result.kind === "answer") attempt.answerHeaders = result.headers;
         answered(result);
@@ -119,16 +135,34 @@ export abstract class BatchSender<
     );
   }
 
+  /** Notes what the calls of an answered batch have cost. */
+  protected learn({ calls }: Batch, results: readonly Result[]): void {
+    this.#answeredAt = this.dependencies.clock.now();
+    const headers = calls[0]!.attempt?.answerHeaders;
+    const { apply = 0, read = 0 } = headers === undefined ? {} : memberWaitsOf(headers);
+    this.queue.costs.learn(calls, results, apply + read);
+  }
+
   protected fail(call: C, failure: RequestFailure): void {
     if (!call.settled) this.counters.failed += 1;
     call.fail(failure);
   }
 
+  /** Refuses a call because of overload, and tells its client when to come back. */
+  protected refuse(call: C, limit: QueueLimit): void {
+    this.dependencies.limitReached?.(limit);
+    this.fail(call, tooManyRequests(Math.max(RETRY_MS_MIN, this.#waitedMs)));
+  }
+
   #failExpired(): void {
     const now = this.dependencies.clock.now();
-    for (const call of this.queue.takeExpired(now)) this.fail(call, this.lateFailure(call, false));
-    let next = Infinity;
-    for (const call of this.queue) next = Math.min(next, call.deadline);
+    const waiting = this.queue.takeExpired(now);
+    const isWorking = now - this.#answeredAt < WORKING_MS;
+    for (const call of waiting.expired) {
+      if (isWorking && call.startedAt < this.#answeredAt) this.refuse(call, "waiting-requests");
+      else this.fail(call, this.lateFailure(call, false));
+    }
+    let { next } = waiting;
     for (const { calls } of this.inFlight) {
       for (const call of calls) {
         if (call.settled) continue;

@@ -1,6 +1,6 @@
 import { assertNever, EMPTY_BYTES } from "@quorate/base";
 import type { RequestResult, Subscription } from "@quorate/transport";
-import { decodeNodeAnswer, encodeProposal, type Refusal } from "@quorate/wire";
+import { backlogHeaders, batchCostOf, decodeNodeAnswer, encodeProposal, type Refusal } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import { AnswerParts } from "../call/answer-parts";
 import type { WriteCall } from "../call/routed-call";
@@ -60,6 +60,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #restartedLeader: LeaderAt | undefined;
 
   #sequence = 0;
+  /** The limit that the leader has set for batches, if any. */
+  #batchCostMax: number | undefined;
 
   constructor(
     private readonly options: ProposerOptions,
@@ -103,7 +105,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (leader === undefined || isSame(leader, this.#restartedLeader)) return;
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
     while (!isSame(leader, this.#refusedBy) && this.#inFlightAt(leader) < this.options.batchesInFlightMax) {
-      const calls = this.queue.takeBatch();
+      const calls = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (calls.length === 0) return;
       this.#send({ calls, leader });
     }
@@ -122,13 +124,17 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     };
     const payload = encodeProposal(head, batch.calls);
     const timeoutMs = latestDeadline(batch.calls) - clock.now();
-    this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result));
+    const { queue } = this;
+    const headers =
+      queue.size === 0 ? undefined : backlogHeaders(queue.onlyClient ?? `gateway ${head.gateway}`);
+    this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result), headers);
   }
 
   #answered(batch: Batch, result: RequestResult): void {
     if (!this.inFlight.delete(batch)) return; // it has failed already
     switch (result.kind) {
       case "answer":
+        this.#batchCostMax = batchCostOf(result.headers);
         this.#settle(batch, result.payload);
         break;
       case "no-responders":
@@ -153,6 +159,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (answer === undefined) return this.#failUnknown(batch, undefined);
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
     this.#backOff.reset();
+    this.learn(batch, answer.results);
     this.dependencies.newest.note(answer.results);
     answer.results.forEach((result, at) => {
       const call = batch.calls[at]!;
@@ -172,7 +179,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
 
   #refused(batch: Batch, refusal: Refusal): void {
     if (refusal.reason === "overloaded") {
-      for (const call of batch.calls) this.fail(call, definite("too-many-requests"));
+      for (const call of batch.calls) this.refuse(call, "waiting-requests");
       return;
     }
     if (refusal.reason === "malformed") {

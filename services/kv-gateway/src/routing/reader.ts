@@ -166,6 +166,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
         : undefined;
     if (answer?.kind === "results") {
       this.#noteFit(answer.results);
+      this.learn(batch, answer.results);
       targets.answered(member);
       const isLasting = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);

@@ -1,5 +1,5 @@
 import type { Clock, Scheduler } from "@quorate/base";
-import type { Tracer } from "@quorate/service";
+import type { MemoryPressure, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
 import type { LeaseQueryCall } from "../call/routed-call";
@@ -13,7 +13,7 @@ import { NodeQueries } from "./node-queries";
 import { Proposer } from "./proposer";
 import { LEASE_QUERY, LINEARIZABLE_READ, Reader, SERIALIZABLE_READ } from "./reader";
 import { TimeoutCause } from "./timeout-cause";
-import type { CallQueueOptions } from "./call-queue";
+import type { CallQueueOptions, QueueLimit } from "./call-queue";
 
 export interface RoutingOptions {
   /** 64 random bits, new at each start. */
@@ -36,6 +36,8 @@ export interface RoutingDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly tracer: Tracer;
+  readonly memory?: MemoryPressure | undefined;
+  readonly limitReached?: (limit: QueueLimit) => void;
 }
 
 const ASK_LEADER_MS = 500;
@@ -60,7 +62,7 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: { readonly linearizable: Reader; readonly serializable: Reader };
-  /** So have the users and roles, so that a full queue of reads doesn't keep callers from being checked. */
+  /** So have the users and roles, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
   readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
@@ -90,8 +92,8 @@ export class Routing {
     // A large answer costs more on its way from another member than the question for the read index.
     const isHome = homeMember !== undefined && readPreference === "auto";
     this.users = {
-      linearizable: this.#newReader(false, readPreference),
-      serializable: this.#newReader(true, readPreference),
+      linearizable: this.#newReader(false, readPreference, this.#vitalQueue),
+      serializable: this.#newReader(true, readPreference, this.#vitalQueue),
     };
     this.long = {
       linearizable: this.#newReader(false, isHome ? "home" : readPreference),
@@ -138,7 +140,13 @@ export class Routing {
       bytesMax: this.options.queueBytesMax,
       batchCallsMax: BATCH_CALLS_MAX,
       batchBytesMax: BATCH_BYTES_MAX,
+      memory: this.dependencies.memory,
     };
+  }
+
+  /** Leases may be what fills the memory, and their renewals must go on. */
+  get #vitalQueue(): CallQueueOptions {
+    return { ...this.#queue, memory: undefined };
   }
 
   #newProposer(): Proposer {
@@ -156,7 +164,7 @@ export class Routing {
     );
   }
 
-  #newReader(serializable: boolean, readPreference: ReadPreference): Reader {
+  #newReader(serializable: boolean, readPreference: ReadPreference, queue = this.#queue): Reader {
     const { homeMember, readBatchesInFlight } = this.options;
     const { tracker, directory, answerAs, newest } = this;
     // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
@@ -167,7 +175,7 @@ export class Routing {
       {
         question: serializable ? SERIALIZABLE_READ : LINEARIZABLE_READ,
         batchesInFlightMax: readBatchesInFlight,
-        queue: this.#queue,
+        queue,
         attemptMs: 500,
         attemptMsMax: 4000,
         backOff: BACK_OFF,
@@ -193,7 +201,7 @@ export class Routing {
       {
         question: LEASE_QUERY,
         batchesInFlightMax: LEASE_BATCHES_IN_FLIGHT,
-        queue: this.#queue,
+        queue: this.#vitalQueue,
         // A request for a lease that is about to expire waits for a commit. If that takes longer than an election timeout, there may be
         // another leader.
         attemptMs: electionTimeoutMs,

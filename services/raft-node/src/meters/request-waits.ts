@@ -40,6 +40,11 @@ export class RequestWaits implements RequestSteps {
     return this.#stepFrom - this.#startedAt < TOLD_FROM_MS ? undefined : waitHeaders(this.#waits);
   }
 
+  /** The time from the arrival of a write until it was applied. `undefined`: it wasn't. */
+  get appliedAfterMs(): number | undefined {
+    return this.#waits.apply === undefined ? undefined : this.#stepFrom - this.#startedAt;
+  }
+
   appended(index: LogIndex): void {
     this.span?.appended(index);
   }

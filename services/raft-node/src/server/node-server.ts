@@ -1,9 +1,18 @@
 import type { ActorRef, Clock } from "@quorate/base";
+import { BATCH_COST, BatchLimit } from "@quorate/fair";
 import type { MachineFacts } from "@quorate/inspection";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Tracer } from "@quorate/service";
-import { lastingPayload, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
 import {
+  lastingPayload,
+  type Headers,
+  type InboundMessage,
+  type Subscription,
+  type Transport,
+} from "@quorate/transport";
+import {
+  backlogOf,
+  batchCostHeaders,
   decodeLeaseRequest,
   decodeMembershipOrder,
   decodeNodeStatusRequest,
@@ -59,6 +68,7 @@ export interface NodeServerOptions {
 /** Receives the requests of gateways, fan-outs and agents. */
 export class NodeServer {
   readonly #deliveries = new DeliveryWindow();
+  readonly #batchLimit = new BatchLimit();
   readonly #notes: Notes;
   /** Reads that were requested since the start. */
   reads = 0;
@@ -97,8 +107,8 @@ export class NodeServer {
   }
 
   #propose(message: InboundMessage): void {
-    const requester = this.#requester(message, "propose");
     const request = tryDecode(decodeProposeRequest, message.payload);
+    const requester = this.#requester(message, "propose", request?.gateway);
     if (request === undefined) return requester.answer(malformed());
     // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
     // accepted.
@@ -184,16 +194,28 @@ export class NodeServer {
     return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
   }
 
-  #requester(message: InboundMessage, name: "propose" | "read" | "lease"): Requester {
+  #requester(message: InboundMessage, name: "propose" | "read" | "lease", gateway?: bigint): Requester {
     const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
     const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
-    return { answer: this.#answerTo(message, waits), span: waits };
+    const client = backlogOf(message.headers);
+    if (gateway !== undefined && client !== undefined)
+      this.#batchLimit.backlog(gateway, client, this.dependencies.clock.now());
+    const headers = (): Headers | undefined =>
+      gateway === undefined ? waits.headers : this.#paced(gateway, waits);
+    return { answer: this.#answerTo(message, headers), span: waits };
   }
 
-  #answerTo({ reply }: InboundMessage, waits?: RequestWaits): Requester["answer"] {
+  /** Returns the headers for the answer to a proposal. They tell the gateway if its batches must be smaller. */
+  #paced(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
+    if (appliedAfterMs !== undefined) this.#batchLimit.answered(appliedAfterMs);
+    const cost = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());
+    return cost < BATCH_COST.max ? { ...headers, ...batchCostHeaders(cost) } : headers;
+  }
+
+  #answerTo({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["answer"] {
     const { transport } = this.dependencies;
     return (bytes) => {
-      if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: waits?.headers });
+      if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: headers?.() });
     };
   }
 }

@@ -18,7 +18,7 @@ import {
   decodeTxnRequest,
   type BatchCall,
 } from "@quorate/wire";
-import type { ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
+import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
 import type { AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
@@ -72,14 +72,14 @@ export class KvApi implements SliceReader {
   readonly put: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const request = decodePutRequest(bytes);
-      return validatePut(request)?.code ?? this.#write("put", request.key, bytes, context, done);
+      return validatePut(request)?.code ?? this.#write("put", request, bytes, context, done);
     });
 
   readonly deleteRange: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const request = decodeDeleteRangeRequest(bytes);
       const error = validateDeleteRange(request)?.code;
-      return error ?? this.#write("delete-range", request.key, bytes, context, done);
+      return error ?? this.#write("delete-range", request, bytes, context, done);
     });
 
   readonly txn: ApiMethod = (bytes, context, done) =>
@@ -87,7 +87,7 @@ export class KvApi implements SliceReader {
       const request = decodeTxnRequest(bytes);
       const error = validateTxn(request, this.limits)?.code;
       if (error !== undefined) return error;
-      if (!isReadOnlyTxn(request)) return this.#write("txn", firstKeyOf(request), bytes, context, done);
+      if (!isReadOnlyTxn(request)) return this.#write("txn", request, bytes, context, done);
       return this.#readTxn(request, bytes, context, done);
     });
 
@@ -96,7 +96,7 @@ export class KvApi implements SliceReader {
       const { revision, physical } = decodeCompactRequest(bytes);
       return this.#write(
         "compact",
-        EMPTY_BYTES,
+        undefined,
         bytes,
         context,
         physical ? this.#onceDeleted(revision, context, done) : done,
@@ -105,13 +105,14 @@ export class KvApi implements SliceReader {
 
   slice(
     bytes: Uint8Array,
-    { key, long, serializable, takesLarge }: SliceOptions,
+    { range, long, serializable, takesLarge }: SliceOptions,
     context: CallContext,
     done: AnswerCallback,
   ): ReadCall {
     const { calls, readers } = this.dependencies;
     const call = calls.begin("slice", bytes, context, done);
-    call.key = key;
+    call.key = range.key;
+    call.request = range;
     call.takesLarge = takesLarge;
     readerOf(long ? readers.long : readers, serializable).tell(call);
     return call;
@@ -143,13 +144,14 @@ export class KvApi implements SliceReader {
     const { calls, readers } = this.dependencies;
     const call = calls.begin("txn", bytes, context, done);
     call.key = firstKeyOf(request);
+    call.request = request;
     readerOf(readers, isSerializableTxn(request)).tell(call);
     return call;
   }
 
   #write(
     kind: WriteKind,
-    key: Uint8Array,
+    request: KeyRequest | undefined,
     bytes: Uint8Array,
     context: CallContext,
     done: AnswerCallback,
@@ -157,7 +159,9 @@ export class KvApi implements SliceReader {
     const { calls, proposer } = this.dependencies;
     if (calls.isTooLarge(bytes)) return "too-large";
     const call = calls.begin(kind, bytes, context, done);
-    call.key = key;
+    if (request !== undefined) call.key = "compare" in request ? firstKeyOf(request) : request.key;
+    call.request = request;
+    call.isIndependent = kind === "compact";
     proposer.tell(call);
     return call;
   }

@@ -1,4 +1,4 @@
-import type { RangeRequest } from "@quorate/mvcc";
+import type { KeyRange, RangeRequest } from "@quorate/mvcc";
 import { DecodeError, etcdserverpb, rangePageOf, type RangeEnd, type RangePage } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
@@ -6,7 +6,7 @@ import { definite, type RequestFailure } from "../../call/request-failure";
 
 export interface SliceOptions {
   /** The first key of the whole range. */
-  readonly key: Uint8Array;
+  readonly range: KeyRange;
   readonly serializable: boolean;
   /** Whether the answer may be large, so that other calls shouldn't share a batch with it. */
   readonly long: boolean;
@@ -91,7 +91,7 @@ export class RangeSlices implements Abandonable {
     }).finish();
     this.#call = this.kv.slice(
       bytes,
-      { key: this.#request.key, serializable, long: true, takesLarge: false },
+      { range: this.#request, serializable, long: true, takesLarge: false },
       this.context,
       (outcome) => this.#answered(outcome, serializable),
     );

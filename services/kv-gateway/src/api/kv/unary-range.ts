@@ -60,7 +60,7 @@ export class UnaryRange implements Abandonable {
     const { request, bytes } = this.#call;
     const { kv, answers, done } = this.dependencies;
     const options = {
-      key: request.key,
+      range: request,
       serializable: request.serializable,
       long: isLongRange(request),
       takesLarge: true,

@@ -44,13 +44,18 @@ export class LeaseApi {
       // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
       const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));
-      return this.#write("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, done);
+      const { calls, proposer } = this.dependencies;
+      const call = calls.begin("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, done);
+      // No other request can name an id that is drawn here.
+      call.isIndependent = request.id === NO_LEASE;
+      proposer.tell(call);
+      return call;
     });
 
   readonly revoke: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       decodeLeaseRevokeRequest(bytes);
-      return this.#write("lease-revoke", bytes, context, done);
+      return this.dependencies.calls.send(this.dependencies.proposer, "lease-revoke", bytes, context, done);
     });
 
   /** Renews a lease once. `KeepAliveStreams` serves the stream of etcd's API. */
@@ -90,10 +95,6 @@ export class LeaseApi {
       if (outcome.kind === "failed") done(outcome);
       else next();
     });
-  }
-
-  #write(kind: WriteKind, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
-    return this.dependencies.calls.send(this.dependencies.proposer, kind, bytes, context, done);
   }
 
   #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {

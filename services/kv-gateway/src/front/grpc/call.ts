@@ -17,10 +17,12 @@ import {
   definite,
   type RequestFailure,
   grpcStatusOf,
+  tooManyRequests,
   type FailureListener,
 } from "../../call/request-failure";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
+import { shareOfSender, type Sender } from "../../call/shares";
 import type { CallContext } from "../../call/api-method";
 import { FIRST_BYTES, type LargeRequest, type LargeRequests } from "../../middleware/limits/large-requests";
 
@@ -42,6 +44,8 @@ export interface GrpcCallDependencies {
   readonly incomplete?: IncompleteRequests | undefined;
   /** Set if a large message must wait for its turn. */
   readonly largeRequests?: LargeRequests | undefined;
+  /** Whose turn that is. The user isn't known before the message has arrived. */
+  readonly sender?: Sender;
 }
 
 /** Receives the messages of a caller. */
@@ -54,6 +58,8 @@ export interface GrpcCallHandler {
 
 /** The calls whose large requests wait for their turn. Others may run for long, and would keep their place. */
 const WRITES = new Set(["etcdserverpb.KV/Put", "etcdserverpb.KV/Txn"]);
+
+const RETRY_MS = 1000;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
 export class GrpcCall implements IncompleteRequest, LargeRequest {
@@ -118,7 +124,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   giveUp(why: "too-late" | "too-many"): void {
     this.#abort(
       why === "too-many"
-        ? definite("too-many-requests")
+        ? tooManyRequests(RETRY_MS)
         : definite("late-message", "grpc: the rest of a message did not arrive in time"),
     );
   }
@@ -150,10 +156,10 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 
   #awaitTurn(bytes: number): void {
-    const { largeRequests, stream } = this.dependencies;
+    const { largeRequests, stream, sender = {} } = this.dependencies;
     if (largeRequests === undefined || bytes <= FIRST_BYTES || !WRITES.has(this.options.name)) return;
     this.#isLarge = stream.holdsWindow = true;
-    largeRequests.enter(this, bytes);
+    largeRequests.enter(this, bytes, shareOfSender(sender));
   }
 
   #noteIncomplete(bytes: number): void {

@@ -183,7 +183,15 @@ export class GrpcServer implements AsyncDisposable {
     const { name, meter, takesParts } = served;
     const call = new GrpcCall(
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
-      { stream, headers, meter, failed, incomplete, largeRequests },
+      {
+        stream,
+        headers,
+        meter,
+        failed,
+        incomplete,
+        largeRequests,
+        sender: { certifiedName, address: client.address },
+      },
     );
 
     served.run(call, stream, {

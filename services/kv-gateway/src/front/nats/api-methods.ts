@@ -44,15 +44,15 @@ export function natsMethods(
     const checked = checkedMethod(
       name,
       operation.permission,
-      rates.method(name, gateway.memoryGuard.method(name, call(gateway))),
+      rates.method(name, call(gateway)),
       login,
       audit,
     );
     return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name), rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
-    const guarded = gateway.memoryGuard.method(batchOperation(kind), kv.methodOf(kind));
-    const audited = audit?.method(batchOperation(kind), guarded) ?? guarded;
+    const method = kv.methodOf(kind);
+    const audited = audit?.method(batchOperation(kind), method) ?? method;
     return rates.method(BATCH, limited(audited, messageBytesMax));
   };
   const batch = checkedMethod(

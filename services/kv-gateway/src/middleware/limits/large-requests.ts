@@ -1,4 +1,6 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
+import { FairQueue, type Ticket } from "@quorate/fair";
+import type { Share } from "../../call/shares";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 
 /** A request of which the client may send only this much before it is its turn. HTTP/2 begins with this window. */
@@ -18,7 +20,7 @@ interface Place {
   readonly since: Instant;
 }
 
-/** The size of all admitted requests while memory is short. `MemoryGuard` lets as many run. */
+/** The size of all admitted requests while memory is short. The queue of writes holds them all. */
 const SHORT_BYTES_MAX = 3 * 1024 * 1024;
 const CHECK_MS = 500;
 /** A request that hasn't arrived after this time loses its place, so that a slow client blocks no other. It may still arrive. */
@@ -31,7 +33,11 @@ const WAIT_MS = 20_000;
  * requests, and the gateway would spend its time on reading what it has to refuse.
  */
 export class LargeRequests {
-  readonly #waiting = new Map<LargeRequest, Place>();
+  readonly #turns = new FairQueue<LargeRequest>();
+  readonly #waiting = new Map<
+    LargeRequest,
+    { readonly ticket: Ticket<LargeRequest>; readonly since: Instant }
+  >();
   readonly #admitted = new Map<LargeRequest, Place>();
   #bytes = 0;
   #timer: Timer | undefined;
@@ -43,14 +49,14 @@ export class LargeRequests {
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
-  enter(request: LargeRequest, bytes: number): void {
-    this.#waiting.set(request, { bytes, since: this.clock.now() });
+  enter(request: LargeRequest, bytes: number, share: Share): void {
+    this.#waiting.set(request, { ticket: this.#turns.push(share, request, bytes), since: this.clock.now() });
     this.#admit();
   }
 
   /** The request was answered, or its client is gone. Idempotent. */
   leave(request: LargeRequest): void {
-    this.#waiting.delete(request);
+    this.#endWait(request);
     this.#bytes -= this.#admitted.get(request)?.bytes ?? 0;
     this.#admitted.delete(request);
     this.#admit();
@@ -58,14 +64,22 @@ export class LargeRequests {
 
   #admit(): void {
     const bytesMax = this.memory.isShort ? SHORT_BYTES_MAX : this.bytesMax;
-    for (const [request, { bytes }] of this.#waiting) {
+    for (let ticket = this.#turns.next; ticket !== undefined; ticket = this.#turns.next) {
+      const { item: request, cost: bytes } = ticket;
       if (this.#bytes > 0 && this.#bytes + bytes > bytesMax) break;
+      this.#turns.take(ticket);
       this.#waiting.delete(request);
       this.#admitted.set(request, { bytes, since: this.clock.now() });
       this.#bytes += bytes;
       request.admit(bytes);
     }
     if (this.#waiting.size > 0) this.#timer ??= this.clock.setTimer(CHECK_MS, () => this.#check());
+  }
+
+  #endWait(request: LargeRequest): void {
+    const ticket = this.#waiting.get(request)?.ticket;
+    if (ticket !== undefined) this.#turns.remove(ticket);
+    this.#waiting.delete(request);
   }
 
   #check(): void {
@@ -75,7 +89,7 @@ export class LargeRequests {
       if (request.isIncomplete && now - since >= ARRIVAL_MS) this.leave(request);
     for (const [request, { since }] of this.#waiting) {
       if (now - since < WAIT_MS) break;
-      this.#waiting.delete(request);
+      this.#endWait(request);
       request.giveUp("too-many");
     }
     this.#admit();

@@ -14,6 +14,7 @@ const LIMITS = [
   "control-frames",
   "unread-answers",
   "memory",
+  "waiting-requests",
   "user-requests",
   "connection-requests",
   "login-attempts",

@@ -1,40 +1,22 @@
 import type { MemoryPressure } from "@quorate/service";
 import type { Clock, Timer } from "@quorate/base";
-import type { ApiMethod } from "../../call/api-method";
-import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
+import { tooManyRequests } from "../../call/request-failure";
 import { ENDED, type StreamMethod, type StreamSink, type StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
-/** The calls that take memory. Deletions, compactions and revocations free some; renewals and health checks must go on. */
-const GUARDED = new Set([
-  "etcdserverpb.KV/Put",
-  "etcdserverpb.KV/Txn",
-  "etcdserverpb.KV/Range",
-  "etcdserverpb.Lease/LeaseGrant",
-]);
 const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
 
 const PACED = new Set([RANGE_STREAM, "etcdserverpb.Watch/Watch", "etcdserverpb.Maintenance/Snapshot"]);
 /** What these streams send together while memory is short. */
 const PACE = { bytes: 512 * 1024, ms: 10 };
-const NOTHING = (): void => undefined;
-
-/** What a running call takes besides its request, roughly. */
-const CALL_BYTES = 4 * 1024;
-/** Bytes of running calls that are accepted while memory is short. */
-const RUNNING_BYTES_MAX = 4 * 1024 * 1024;
-/** A stream holds one slice at a time. */
-const STREAM_BYTES = 2 * 1024 * 1024;
-/** Small requests have as much room again, so that a flood of large ones can't starve them. */
-const SMALL_REQUEST_BYTES = 16 * 1024;
+/** Each `RangeStream` holds a slice of up to 2 MiB. This many may begin while memory is short. */
+const RANGE_STREAMS_MAX = 2;
 const RETRY_MS = 100;
 
-/**
- * Lets only few calls run while the process is short of memory, and refuses the others with "too many requests". It never refuses all:
- * the memory may be held by leases or watchers, and then stays short for long.
- */
+/** Slows streams down while the process is short of memory. It never stops them: the memory may be held by leases or watchers, and stay short. */
 export class MemoryGuard {
-  #runningBytes = 0;
+  /** Those that began while memory was short. */
+  readonly #rangeStreams = new Set<StreamSink>();
   /** Streams that wait for their turn to send, and the bytes that were sent in this turn. */
   readonly #paused = new Set<() => void>();
   #sentBytes = 0;
@@ -46,38 +28,17 @@ export class MemoryGuard {
     private readonly limitReached: LimitListener,
   ) {}
 
-  /** @param name `etcdserverpb.KV/Range` */
-  method(name: string, method: ApiMethod): ApiMethod {
-    if (!GUARDED.has(name)) return method;
-    return (request, context, done) => {
-      this.memory.took(request.length);
-      if (!this.memory.isShort) return method(request, context, done);
-      const leave = this.#enter(request.length);
-      if (leave === undefined) return void done({ kind: "failed", failure: this.#refusal() });
-      const call = method(request, context, (outcome) => {
-        leave();
-        done(outcome);
-      });
-      return {
-        abandon: () => {
-          leave();
-          call?.abandon();
-        },
-      };
-    };
-  }
-
+  /** @param name `etcdserverpb.KV/RangeStream` */
   stream(name: string, method: StreamMethod): StreamMethod {
     if (!PACED.has(name)) return method;
     return (context, sink) => {
-      const leave = name === RANGE_STREAM && this.memory.isShort ? this.#enter(STREAM_BYTES) : NOTHING;
-      if (leave === undefined) {
-        sink.end(this.#refusal());
-        return ENDED;
+      if (name === RANGE_STREAM && this.memory.isShort) {
+        if (this.#rangeStreams.size >= RANGE_STREAMS_MAX) return this.#refuse(sink);
+        this.#rangeStreams.add(sink);
       }
       const goOn = (): void => call.drained();
       const ended = (): void => {
-        leave();
+        this.#rangeStreams.delete(sink);
         this.#paused.delete(goOn);
       };
       const call: StreamCall = method(context, this.#paced(sink, goOn, ended));
@@ -131,22 +92,9 @@ export class MemoryGuard {
     }
   }
 
-  /** @returns An idempotent function for the end of the call; `undefined` if there is no room. */
-  #enter(requestBytes: number): (() => void) | undefined {
-    let bytes = requestBytes + CALL_BYTES;
-    const room = requestBytes <= SMALL_REQUEST_BYTES ? 2 * RUNNING_BYTES_MAX : RUNNING_BYTES_MAX;
-    if (this.#runningBytes >= room) return undefined;
-    // One request may be larger than all room.
-    bytes = Math.min(bytes, RUNNING_BYTES_MAX / 2);
-    this.#runningBytes += bytes;
-    return () => {
-      this.#runningBytes -= bytes;
-      bytes = 0;
-    };
-  }
-
-  #refusal(): RequestFailure {
+  #refuse(sink: StreamSink): StreamCall {
     this.limitReached("memory");
-    return tooManyRequests(RETRY_MS);
+    sink.end(tooManyRequests(RETRY_MS));
+    return ENDED;
   }
 }

@@ -1,6 +1,5 @@
 import { EventEmitter } from "node:events";
 import { VirtualTime } from "@quorate/base";
-import type { AnswerCallback, ApiMethod } from "../../call/api-method";
 import { LargeRequests } from "./large-requests";
 import { MemoryGuard } from "./memory-guard";
 import { SlowReaders } from "./slow-readers";
@@ -10,33 +9,6 @@ const MIB = 1024 * 1024;
 const pressure = (isShort: boolean, isFull = false) => ({ isShort, isFull, took: () => undefined });
 
 describe("MemoryGuard", () => {
-  function build(isShort: boolean) {
-    const running: AnswerCallback[] = [];
-    const method: ApiMethod = (_request, _context, done) => void running.push(done);
-    const guard = new MemoryGuard(pressure(isShort), new VirtualTime(), () => undefined);
-    const call = (name: string, bytes: number): string => {
-      let result = "runs";
-      const context = { timeoutMs: 1000, requireLeader: false };
-      guard.method(`etcdserverpb.${name}`, method)(new Uint8Array(bytes), context, (outcome) => {
-        if (outcome.kind === "failed") result = outcome.failure.code;
-      });
-      return result;
-    };
-    const puts = (count: number): string[] => Array.from({ length: count }, () => call("KV/Put", MIB));
-    return { running, call, puts };
-  }
-
-  it("refuses nothing while there is memory", () => {
-    expect(new Set(build(false).puts(10))).toEqual(new Set(["runs"]));
-  });
-
-  it("lets a few large calls run while memory is short, and more when they have ended", () => {
-    const { running, puts } = build(true);
-    expect(puts(5)).toEqual(["runs", "runs", "runs", "runs", "too-many-requests"]);
-    running[0]!({ kind: "ok", bytes: new Uint8Array(0) });
-    expect(puts(2)).toEqual(["runs", "too-many-requests"]);
-  });
-
   it("lets watch streams send in turns while memory is short, until all have sent", () => {
     const time = new VirtualTime();
     const guard = new MemoryGuard(pressure(true), time, () => undefined);
@@ -55,28 +27,20 @@ describe("MemoryGuard", () => {
     time.advance(1000);
     expect(sent).toBe(200);
   });
-
-  it("keeps room for small calls, and never refuses renewals and deletions", () => {
-    const { call, puts } = build(true);
-    puts(10);
-    expect(call("KV/Range", 10)).toBe("runs");
-    while (call("KV/Range", 10) === "runs");
-    expect([call("Lease/LeaseKeepAlive", 10), call("KV/DeleteRange", 10)]).toEqual(["runs", "runs"]);
-  });
 });
 
 describe("LargeRequests", () => {
   function build() {
     const time = new VirtualTime();
     const line = new LargeRequests(2 * MIB, time);
-    const enter = (bytes: number, isIncomplete = false) => {
+    const enter = (bytes: number, isIncomplete = false, client = "a") => {
       const request = {
         state: "waits",
         isIncomplete,
         admit: () => void (request.state = "admitted"),
         giveUp: () => void (request.state = "refused"),
       };
-      line.enter(request, bytes);
+      line.enter(request, bytes, [client, "1"]);
       return request;
     };
     return { time, line, enter };
@@ -88,6 +52,13 @@ describe("LargeRequests", () => {
     expect(all.map(({ state }) => state)).toEqual(["admitted", "waits", "waits"]);
     line.leave(all[0]!);
     expect(all.map(({ state }) => state)).toEqual(["admitted", "admitted", "waits"]);
+  });
+
+  it("admits the request of another client before those of a flood", () => {
+    const { line, enter } = build();
+    const all = [enter(2 * MIB), enter(2 * MIB), enter(2 * MIB), enter(MIB, false, "b")];
+    line.leave(all[0]!);
+    expect(all.slice(1).map(({ state }) => state)).toEqual(["waits", "waits", "admitted"]);
   });
 
   it("takes the place of a client that doesn't send, and refuses a request that has waited too long", () => {

@@ -1,0 +1,79 @@
+import { BATCH_COST } from "@quorate/fair";
+import type { KeyRange } from "@quorate/mvcc";
+import type { Result } from "@quorate/wire";
+import type { RoutedCall } from "../call/routed-call";
+import { everyRange, prefixOf } from "./key-prefixes";
+
+/** Costs are in bytes. A request costs about as much as a kilobyte of it, and each operation of a transaction a quarter of that. */
+const CALL_COST = 1024;
+const OPERATION_COST = 256;
+/** The work of a member is turned into bytes at this rate. */
+const COST_PER_MS = 64 * 1024;
+/** A call above this cost is bulk work. */
+export const BULK_COST = 16 * 1024;
+/** Connections and prefixes whose costs are remembered. The one that was learned first is forgotten first. */
+const LEARNED_MAX = 4096;
+/** All costs are forgotten after this many calls without bulk work, so that one list doesn't slow down every later call. */
+const CHEAP_CALLS_MAX = 20_000;
+
+/**
+ * Estimates what a call will cost. Its size doesn't tell how many rows it touches or how large its answer is. So it is expected to cost
+ * what the last call of its kind, connection and prefix did.
+ */
+export class CallCosts {
+  /** Only costs of bulk work, so that other calls usually need no lookup. */
+  readonly #learned = new Map<string, number>();
+  #cheapCalls = 0;
+
+  of(call: RoutedCall): number {
+    const cost = call.bytes.length + CALL_COST + operationsOf(call.request) * OPERATION_COST;
+    return this.#learned.size === 0 ? cost : cost + (this.#learned.get(kindOf(call)) ?? 0);
+  }
+
+  /**
+   * Learns from the answer to a batch.
+   *
+   * @param workMs The time in which the member applied or read the batch. The calls with ranges share it.
+   */
+  learn(calls: readonly RoutedCall[], results: readonly Result[], workMs: number): void {
+    const ranges = workMs === 0 ? 0 : calls.filter(touchesMany).length;
+    for (let at = 0; at < calls.length; at += 1) {
+      const call = calls[at]!;
+      const result = results[at]!;
+      const cost =
+        (result.ok ? result.bytes.length : 0) +
+        (ranges > 0 && touchesMany(call) ? (workMs * COST_PER_MS) / ranges : 0);
+      if (cost > BULK_COST) this.#remember(kindOf(call), Math.min(cost, 16 * BATCH_COST.max));
+      else if (this.#learned.size > 0) this.#forget(kindOf(call));
+    }
+  }
+
+  #forget(kind: string): void {
+    this.#learned.delete(kind);
+    this.#cheapCalls += 1;
+    if (this.#cheapCalls > CHEAP_CALLS_MAX) this.#learned.clear();
+  }
+
+  #remember(kind: string, cost: number): void {
+    this.#cheapCalls = 0;
+    this.#learned.set(kind, cost);
+    if (this.#learned.size > LEARNED_MAX) this.#learned.delete(this.#learned.keys().next().value!);
+  }
+}
+
+function kindOf(call: RoutedCall): string {
+  return `${call.address} ${call.kind} ${prefixOf(call.key, 2)} ${touchesMany(call)}`;
+}
+
+function touchesMany({ kind, request }: RoutedCall): boolean {
+  return request === undefined ? kind === "lease-revoke" : !everyRange(request, isOneKey);
+}
+
+function isOneKey({ rangeEnd }: Partial<KeyRange>): boolean {
+  return rangeEnd === undefined || rangeEnd.length === 0;
+}
+
+function operationsOf(request: RoutedCall["request"]): number {
+  if (request === undefined || !("compare" in request)) return 0;
+  return request.compare.length + Math.max(request.success.length, request.failure.length);
+}
