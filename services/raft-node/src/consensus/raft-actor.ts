@@ -312,6 +312,7 @@ export class RaftActor implements Actor<RaftMessage> {
         const { entries } = effect;
         this.#handedToApply = entries[entries.length - 1]!.index;
         traces?.applyBegins(this.#handedToApply);
+        lessor.tell({ kind: "committed", entries });
         const answered = this.#proposals.pendingAnswers(entries);
         return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, answered });
       }

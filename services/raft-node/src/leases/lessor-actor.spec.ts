@@ -1,7 +1,8 @@
 import type { LeaseId } from "@quorate/lease";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { Command, LeaseChange } from "@quorate/state-machine";
-import { encodeNodeAnswer, etcdserverpb, type LeaseQuery } from "@quorate/wire";
+import { encodeCommandBatch, encodeNodeAnswer, etcdserverpb, type LeaseQuery } from "@quorate/wire";
+import { RENEWAL_WAIT_MS } from "./lessor-actor";
 import { LEASE, LessorBench as Bench, SELF, TERM, TTL_MS, ttlOf } from "../../testing/lessor-bench";
 
 const keepAlive: LeaseQuery = { kind: "keep-alive", id: LEASE };
@@ -218,5 +219,65 @@ describe("LessorActor", () => {
     const seen = bench.ask(keepAlive);
     bench.confirm();
     expect(ttlOf(seen)).toBe(60);
+  });
+});
+
+describe("a renewal while the applier is busy", () => {
+  const revoke = (ID: LeaseId): Uint8Array =>
+    encodeCommandBatch([
+      { kind: "lease-revoke", bytes: etcdserverpb.LeaseRevokeRequest.encode({ ID: Number(ID) }).finish() },
+    ]);
+  const OTHER = 8n as LeaseId;
+
+  /** The query is confirmed at entry 11, which the applier has got but not applied. */
+  function askedBehind(data: Uint8Array, query = keepAlive, index = 11) {
+    const bench = new Bench().lead();
+    const entry = { index: 11 as LogIndex, term: TERM, type: "command", chain: 0, data } as const;
+    bench.lessor.receive({ kind: "committed", entries: [entry] });
+    const seen = bench.ask(query);
+    bench.confirm(index);
+    bench.time.advance(RENEWAL_WAIT_MS);
+    return { bench, seen };
+  }
+
+  it("passes the end of another lease, and so keeps its own from expiring", () => {
+    const { bench, seen } = askedBehind(revoke(OTHER));
+    expect(ttlOf(seen)).toBe(10);
+    bench.time.advance(TTL_MS - 1000);
+    bench.ask(keepAlive);
+    bench.confirm(11);
+    bench.time.advance(TTL_MS - 1000);
+    const rounds = bench.confirms.length;
+    bench.tick();
+    expect(bench.confirms).toHaveLength(rounds);
+  });
+
+  it.each<[string, Parameters<typeof askedBehind>]>([
+    ["the end of its lease", [revoke(LEASE)]],
+    ["a change of users", [encodeCommandBatch([{ kind: "auth", bytes: Uint8Array.of(1) }])]],
+    ["an entry that can't be decoded", [Uint8Array.of(0xff)]],
+    ["any entry if its lease is unknown", [revoke(LEASE), { kind: "keep-alive", id: OTHER }]],
+    ["any entry if it asks for keys", [revoke(OTHER), { kind: "time-to-live", id: LEASE, keys: true }]],
+    ["an entry that the applier hasn't got yet", [revoke(OTHER), keepAlive, 12]],
+  ])("waits for %s", (_what, given) => {
+    expect(askedBehind(...given).seen.answer).toBeUndefined();
+  });
+
+  it("passes entries again once its lease was revoked and granted anew", () => {
+    const { bench, seen } = askedBehind(revoke(LEASE));
+    bench.apply(ended, { kind: "granted", id: LEASE, ttlSeconds: 7, sequence: 11 });
+    expect(ttlOf(seen)).toBe(7);
+    const entry = {
+      index: 12 as LogIndex,
+      term: TERM,
+      type: "command",
+      chain: 0,
+      data: revoke(OTHER),
+    } as const;
+    bench.lessor.receive({ kind: "committed", entries: [entry] });
+    const later = bench.ask(keepAlive);
+    bench.confirm(12);
+    bench.time.advance(RENEWAL_WAIT_MS);
+    expect(ttlOf(later)).toBe(7);
   });
 });

@@ -1,6 +1,6 @@
 import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";
-import type { LogIndex, MemberId, Term } from "@quorate/raft";
+import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
 import type { Tracer } from "@quorate/service";
 import {
@@ -16,6 +16,7 @@ import {
   type Result,
 } from "@quorate/wire";
 import { LeaseQueryBatch, type LeaseWaiter } from "./lease-query-batch";
+import { UnappliedEntries } from "./unapplied-entries";
 import { startOwnSpan, type RequestSpan } from "../meters/request-span";
 import type { Requester, LeadershipView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
@@ -27,6 +28,8 @@ export type LessorMessage =
   | { readonly kind: "query"; readonly queries: readonly LeaseQuery[]; readonly requester: Requester }
   /** Sent before any other actor is told. `commit`: the current commit index. */
   | { readonly kind: "leadership"; readonly leadership: LeadershipChange; readonly commit: LogIndex }
+  /** These entries are handed to the applier. */
+  | { readonly kind: "committed"; readonly entries: readonly Entry[] }
   | { readonly kind: "applied"; readonly position: AppliedPosition; readonly changes: readonly LeaseChange[] }
   | Extract<ApplierReport, { kind: "lease-list" | "lease-keys" }>;
 
@@ -56,6 +59,9 @@ const BATCHES_MAX = 10_000;
 const EXPIRIES_PER_SCAN_MAX = 500;
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
+/** How long renewals wait for the applier before they pass the entries that don't concern them, in milliseconds. */
+export const RENEWAL_WAIT_MS = 20;
+
 /** Encoded `keys` of a LeaseTimeToLiveResponse. */
 type Keys = Extract<ApplierReport, { kind: "lease-keys" }>["keys"];
 
@@ -72,6 +78,7 @@ interface Reset {
  *   does neither.
  * - It confirms a renewal within an election timeout of its arrival, or not at all. A new leader gives every lease its
  *   full TTL plus an election timeout, which is more than this confirmation promises.
+ * - A renewal passes unapplied entries that can't change its answer, so that a large deletion lets no lease expire.
  * - Every entry names the term in which it was proposed, and has no effect in another term.
  * - When the leadership ends, all leases are forgotten before any other message is handled.
  */
@@ -86,6 +93,8 @@ export class LessorActor implements Actor<LessorMessage> {
   readonly #batches = new Set<LeaseQueryBatch>();
   /** Batches whose leadership is confirmed. They wait until their index is applied, or until the leases are loaded. */
   #waiting: LeaseQueryBatch[] = [];
+  readonly #unapplied = new UnappliedEntries();
+  #isPassingDue = false;
   /** Leases whose expiry is proposed. Until it is applied or refused, they are neither renewed nor proposed again. */
   readonly #expiring = new Set<LeaseId>();
   /** Renewals that came too late. They are answered once the lease has been deleted. */
@@ -112,6 +121,8 @@ export class LessorActor implements Actor<LessorMessage> {
         return this.#query(message.queries, message.requester);
       case "leadership":
         return this.#leadershipChanged(message.leadership, message.commit);
+      case "committed":
+        return this.#unapplied.add(message.entries);
       case "applied":
         return this.#applied(message.position, message.changes);
       case "lease-list":
@@ -174,16 +185,34 @@ export class LessorActor implements Actor<LessorMessage> {
     this.dependencies.raft.tell({ kind: "confirm", term, settled });
   }
 
-  #answerWaiting(): void {
+  /** @param mayPass Renewals may pass unapplied entries. */
+  #answerWaiting(mayPass = false): void {
     if (!this.#lessor.primary) return;
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const batch of waiting) {
       if (!this.#batches.has(batch)) continue;
-      if (batch.index! > this.#position.index) this.#waiting.push(batch);
-      else if (!this.#isFresh(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
+      if (!this.#isFresh(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
+      else if (batch.index! > this.#position.index && !(mayPass && this.#canPass(batch)))
+        this.#waiting.push(batch);
       else batch.queries.forEach((query, at) => this.#answer({ batch, at }, query));
     }
+    if (this.#waiting.length === 0 || this.#isPassingDue) return;
+    this.#isPassingDue = true;
+    this.dependencies.clock.setTimer(RENEWAL_WAIT_MS, () => {
+      this.#isPassingDue = false;
+      this.#answerWaiting(true);
+    });
+  }
+
+  /** An unapplied entry may grant an unknown lease, and may change the keys of any lease. */
+  #canPass({ queries, index }: LeaseQueryBatch): boolean {
+    return queries.every(
+      (query) =>
+        !(query.kind === "time-to-live" && query.keys) &&
+        this.#lessor.find(query.id) !== undefined &&
+        this.#unapplied.spare(query.id, index!),
+    );
   }
 
   #answer(waiter: LeaseWaiter, query: LeaseQuery): void {
@@ -310,6 +339,7 @@ export class LessorActor implements Actor<LessorMessage> {
 
   #applied(position: AppliedPosition, changes: readonly LeaseChange[]): void {
     this.#position = position;
+    this.#unapplied.applied(position.index);
     if (!this.#lessor.primary) return;
     for (const change of changes) this.#changed(change);
     if (this.#waiting.length > 0) this.#answerWaiting();
