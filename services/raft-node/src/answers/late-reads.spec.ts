@@ -32,9 +32,9 @@ function build() {
       } as const;
       reads.tell({ kind: "apply", raftTerm: TERM, entries: [entry], answered: [] });
     },
-    ask(id: number): void {
+    ask(id: number, minIndex = 0): void {
       const request = new Uint8Array(1);
-      reads.tell({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
+      reads.tell({ kind: "read", id, minIndex: minIndex as LogIndex, raftTerm: TERM, request });
     },
   };
 }
@@ -62,6 +62,18 @@ describe("LateReads", () => {
     expect(lateIds()).toEqual([1]);
     time.advance(10 * APPLIER_SILENCE_MS);
     expect(lateIds()).toEqual([1]);
+  });
+
+  it("keeps a read from the reader until the entries that it needs are applied", () => {
+    const { apply, ask, reads, lateIds, time } = build();
+    apply();
+    ask(1, 1);
+    ask(2);
+    time.advance(10 * APPLIER_SILENCE_MS);
+    expect(lateIds()).toEqual([2]);
+    reads.heard(appliedReport(true));
+    time.advance(APPLIER_SILENCE_MS);
+    expect(lateIds()).toEqual([2, 1]);
   });
 
   it("gives the applier more time while it has no entries to apply or sync", () => {

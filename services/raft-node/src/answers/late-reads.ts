@@ -75,6 +75,8 @@ export class LateReads implements ActorRef<ApplierMessage> {
     const late = this.dependencies.clock.now() - (isApplying ? APPLIER_SILENCE_MS : READING_SILENCE_MS);
     for (const [id, { message, since }] of this.#waiting) {
       if (Math.max(since, this.#heardAt) > late) break;
+      // The reader can't answer before the entry is applied, and starting it would only slow the applier down.
+      if (isApplying && message.minIndex > this.#lastApplied) continue;
       this.#waiting.delete(id);
       this.dependencies.reader.tell(message);
     }
