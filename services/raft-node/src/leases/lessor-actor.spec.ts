@@ -102,6 +102,32 @@ describe("LessorActor", () => {
     expect(bench.proposals).toHaveLength(0);
   });
 
+  it("ends many leases in small entries, each after the one before is applied, and 500 for each tick", () => {
+    const bench = new Bench().lead([]);
+    const grant = (at: number): LeaseChange => ({
+      kind: "granted",
+      id: BigInt(at) as LeaseId,
+      ttlSeconds: 1,
+      sequence: 11,
+    });
+    bench.apply(...Array.from({ length: 620 }, (_none, at) => grant(at + 1)));
+    bench.time.advance(1000);
+    const counts: number[][] = [];
+    for (let tick = 0; tick < 2; tick += 1) {
+      counts.push([]);
+      for (bench.tick(); bench.confirms.length > 0;) {
+        bench.confirm();
+        bench.confirms.pop();
+        counts[tick]!.push(bench.proposed.length);
+        bench.proposals.pop()!.requester.answer(encodeNodeAnswer({ kind: "results", results: [] }));
+      }
+    }
+    expect(counts).toEqual([
+      [100, 100, 100, 100, 100],
+      [100, 20],
+    ]);
+  });
+
   it("repeats an expiry that was refused or not confirmed", () => {
     const bench = new Bench().lead();
     bench.time.advance(FIRST_TTL_MS);

@@ -55,8 +55,10 @@ export interface LessorActorDependencies {
 
 /** Batches of queries that may wait at once. Further ones are refused as overloaded. */
 const BATCHES_MAX = 10_000;
-/** Leases that may expire with one log entry (etcd: 500 per scan). */
+/** As in etcd. */
 const EXPIRIES_PER_SCAN_MAX = 500;
+/** Leases that expire with one log entry, which takes about ten milliseconds to apply. Writes of clients pass between the entries. */
+const EXPIRIES_PER_ENTRY_MAX = 100;
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
 /** How long renewals wait for the applier before they pass the entries that don't concern them, in milliseconds. */
@@ -275,8 +277,8 @@ export class LessorActor implements Actor<LessorMessage> {
     this.#resets.set(id, reset);
     const term = this.#leading!;
     const bytes = encodeLeaseCheckpoint({ term, checkpoints: [{ id, sequence, remainingSeconds: 0 }] });
-    this.#propose(term, [{ kind: "lease-checkpoint", bytes }], () => {
-      if (this.#resets.get(id) !== reset) return;
+    this.#propose(term, [{ kind: "lease-checkpoint", bytes }], (hasFailed) => {
+      if (!hasFailed || this.#resets.get(id) !== reset) return;
       this.#resets.delete(id);
       for (const { batch } of reset.waiters) this.#refuse(batch, "not-confirmed");
     });
@@ -286,9 +288,7 @@ export class LessorActor implements Actor<LessorMessage> {
     const term = this.#leading;
     if (term === undefined || !this.#lessor.primary) return;
     const now = this.dependencies.clock.now();
-    const expired = this.#lessor.takeExpired(now, EXPIRIES_PER_SCAN_MAX);
-    if (expired.length > 0)
-      this.#confirm(term, (index) => this.#expire(term, expired, now, index !== undefined));
+    this.#findExpired(term, EXPIRIES_PER_SCAN_MAX);
     // A lease whose checkpoint is being cleared gets no new one before that. Otherwise the entries could come in the wrong
     // order.
     const checkpoints = this.#lessor
@@ -298,9 +298,20 @@ export class LessorActor implements Actor<LessorMessage> {
     this.#propose(term, [{ kind: "lease-checkpoint", bytes: encodeLeaseCheckpoint({ term, checkpoints }) }]);
   }
 
+  /** Lets up to `countMax` leases expire, one entry after the other. */
+  #findExpired(term: Term, countMax: number): void {
+    const now = this.dependencies.clock.now();
+    const expired = this.#lessor.takeExpired(now, Math.min(countMax, EXPIRIES_PER_ENTRY_MAX));
+    if (expired.length === 0) return;
+    const isFull = expired.length === EXPIRIES_PER_ENTRY_MAX;
+    const goOn = (): void => this.#findExpired(term, isFull ? countMax - expired.length : 0);
+    this.#confirm(term, (index) => {
+      if (term === this.#leading) this.#expire(expired, now, index !== undefined, goOn);
+    });
+  }
+
   /** @param foundAt A time at which the deadlines had passed. The round that ends here began later. */
-  #expire(term: Term, expired: readonly LeaseView[], foundAt: number, confirmed: boolean): void {
-    if (term !== this.#leading) return;
+  #expire(expired: readonly LeaseView[], foundAt: number, confirmed: boolean, applied: () => void): void {
     const due = expired.filter(
       (lease) =>
         confirmed &&
@@ -308,26 +319,32 @@ export class LessorActor implements Actor<LessorMessage> {
         lease.deadline <= foundAt &&
         !this.#expiring.has(lease.id),
     );
-    if (due.length > 0) this.#proposeExpiries(due);
+    if (due.length > 0) this.#proposeExpiries(due, applied);
     for (const { id } of expired) if (!this.#expiring.has(id)) this.#lessor.postpone(id);
   }
 
-  #proposeExpiries(leases: readonly LeaseView[]): void {
+  #proposeExpiries(leases: readonly LeaseView[], applied?: () => void): void {
     const term = this.#leading!;
     const commands = leases.map(({ id, sequence }): RawCommand => {
       this.#expiring.add(id);
       return { kind: "lease-expire", bytes: encodeLeaseExpire({ id, sequence, term }) };
     });
-    const refused = (): void => {
+    const settled = (hasFailed: boolean): void => {
+      if (!hasFailed) return applied?.();
       for (const { id } of leases) if (this.#expiring.delete(id)) this.#lessor.postpone(id);
     };
-    this.#propose(term, commands, refused, startOwnSpan(this.dependencies.tracer, "lease expiry"));
+    this.#propose(term, commands, settled, startOwnSpan(this.dependencies.tracer, "lease expiry"));
   }
 
-  /** @param refused Called if the entry certainly has no effect, while this member still leads the term. */
-  #propose(term: Term, commands: readonly RawCommand[], refused?: () => void, span?: RequestSpan): void {
+  /** @param settled Called only while this member still leads the term. `hasFailed`: the entry certainly has no effect. */
+  #propose(
+    term: Term,
+    commands: readonly RawCommand[],
+    settled?: (hasFailed: boolean) => void,
+    span?: RequestSpan,
+  ): void {
     const answer = (bytes: Uint8Array): void => {
-      if (term === this.#leading && hasFailed(decodeNodeAnswer(bytes))) refused?.();
+      if (term === this.#leading) settled?.(isFailure(decodeNodeAnswer(bytes)));
     };
     this.dependencies.raft.tell({
       kind: "propose",
@@ -419,7 +436,7 @@ export function createLessor(
 }
 
 /** Either the entry is not in the log, or an alarm prevented its effect when it was applied. */
-function hasFailed(answer: NodeAnswer): boolean {
+function isFailure(answer: NodeAnswer): boolean {
   return answer.kind === "refused" || answer.results.some((result) => !result.ok);
 }
 
