@@ -32,8 +32,9 @@ import {
 import { mainOfEventRowKey, subOfEventRowKey, valueRowBytes } from "./event-row";
 import { ExpectedEntries } from "./expected-entries";
 import { isBefore } from "./key-range";
+import { LongScan } from "./long-scan";
 import { MergedRows, type BatchCost } from "./merged-rows";
-import { keyOfName, readNamed } from "./named-rows";
+import { keyOfName, MISSING_PART_MAX, readNamed } from "./named-rows";
 import { RemovedKeys, type RemovedSpan } from "./removed-keys";
 import type { RowCache } from "./row-cache";
 import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "./sorted-rows";
@@ -47,9 +48,6 @@ const LOOKUPS_MAX = 1000;
 
 /** A range delete scans this many rows first. Most ranges have fewer. */
 const FIRST_ROWS = 32;
-
-/** If the cache lacks more than this part of some rows, a range delete scans the next rows and doesn't look them up. */
-const MISSING_PART_MAX = 1 / 4;
 
 /** Memory for the rows of all batches. Clearing a new chunk for each batch would cost more than a put. */
 const ROWS = new ByteArena();
@@ -576,7 +574,13 @@ export class OverlayView implements ReadView {
     const changes = this.#changesOf(column);
     const removed = this.#removed.overlaps(from, to) ? this.#removed : undefined;
     const scan = { from, to, reverse: options.reverse === true, removed, cost: this.cost };
-    return new MergedRows(this.#base.scan(column, from, to, options), changes, scan);
+    const [view, cache] = [this.#base, this.#cache];
+    const mayBeLong =
+      column === "latest" && !scan.reverse && options.seeksBack !== true && cache !== undefined;
+    const rows = mayBeLong
+      ? new LongScan({ from, to, options }, { view, cache })
+      : view.scan(column, from, to, options);
+    return new MergedRows(rows, changes, scan);
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {

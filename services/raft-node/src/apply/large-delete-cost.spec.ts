@@ -3,7 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
-import { deleteRequest, lease, putRequest, rangeRequest } from "../../../../libs/mvcc/testing/requests";
+import {
+  compareOf,
+  txnRequest,
+  deleteRequest,
+  lease,
+  putRequest,
+  rangeRequest,
+} from "../../../../libs/mvcc/testing/requests";
 
 /** The costly steps of a deletion. Making one array of bytes takes the engine longer than storing a row. */
 const mockWork = { arrays: 0, comparisons: 0 };
@@ -36,7 +43,7 @@ jest.mock("../../../../libs/base/src/bytes", () => {
 const KEYS = 5000;
 /** Its last byte begins a character of UTF-8. */
 const ID = lease(0x80f0n);
-const DELETE: Command = { kind: "delete-range", request: deleteRequest("k", "l") };
+const DELETE = { kind: "delete-range", request: deleteRequest("k", "l") } as const;
 const REVOKE: Command = { kind: "lease-revoke", request: { id: ID } };
 
 const root = mkdtempSync(join(tmpdir(), "quorate-delete-cost-"));
@@ -85,5 +92,14 @@ describe.each([
 
   it("reads each other row once", async () => {
     expect((await workOf([command], false)).arrays).toBeLessThan(1.1);
+  });
+});
+
+describe("a transaction that compares thousands of keys", () => {
+  const compare = [compareOf("k", { kind: "version", operand: 1 }, "equal", "l")];
+  const txn: Command = { kind: "txn", request: txnRequest({ compare, success: [DELETE] }) };
+
+  it("reads no row that is cached", async () => {
+    expect((await workOf([txn], true)).arrays).toBeLessThan(0.1);
   });
 });
