@@ -93,7 +93,8 @@ function bytesOf({ view, revision }: AnswerLimits, { keys, range }: Returned, en
   }
 }
 
-function sizeOf({ key, value }: StoredVersion, keysOnly: boolean): number {
+/** The most bytes of a key-value in an answer. */
+export function sizeOf({ key, value }: StoredVersion, keysOnly: boolean): number {
   return key.length + (keysOnly ? 0 : value.length) + KEY_VALUE_BYTES;
 }
 

@@ -17,7 +17,7 @@ export function holds(view: ReadView, compare: Compare, current: Revision): bool
   }
 }
 
-function holdsFor(compare: Compare, kv: KeyValue): boolean {
+export function holdsFor(compare: Compare, kv: KeyValue): boolean {
   const { target } = compare;
   switch (target.kind) {
     case "version":
@@ -36,7 +36,7 @@ function holdsFor(compare: Compare, kv: KeyValue): boolean {
 }
 
 /** The numbers of a missing key are 0. It has no value, so every compare of its value fails, also "not equal". */
-function holdsForMissing(compare: Compare): boolean {
+export function holdsForMissing(compare: Compare): boolean {
   const { target } = compare;
   if (target.kind === "value") return false;
   if (target.kind === "lease")

@@ -29,6 +29,7 @@ export { range, rangeSlice, type RangeSlice } from "./range";
 export type { RangeBudget } from "./range-budget";
 export { changesAfter, KeptInHistory, keptInLatest, valueBefore } from "./readable-history";
 export { ReplayMismatchError, ReplaySession } from "./replay-session";
+export { ReadTxn, readsRanges, type ReadTxnResult } from "./read-txn";
 export { RecentRows } from "./recent-rows";
 export { RowCache } from "./row-cache";
 export { ScannedRows } from "./scanned-rows";

@@ -22,6 +22,8 @@ import {
   RecentRows,
   RowCache,
   ScannedRows,
+  readsRanges,
+  ReadTxn,
   SortedRange,
   type RangeBudget,
   runTxn,
@@ -342,7 +344,7 @@ export class StateMachine {
       case "page":
         return this.#range(command.request, command.kind === "range");
       case "txn":
-        return this.#readTxn(command.request, txnBytesMax);
+        return this.#readTxn(command.request, budget, txnBytesMax);
       case "leases": {
         // In the order of grants. etcd lists the lease that ends first, which only a leader knows here.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
@@ -499,8 +501,9 @@ export class StateMachine {
       : { ok: true, kind: "range", response, next };
   }
 
-  #readTxn(txn: TxnRequest, bytesMax: number): ReadOutcome {
+  #readTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
     invariant(isReadOnlyTxn(txn), "a transaction that may write goes through the log");
+    if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginTxn(txn, budget, bytesMax);
     const { revision } = this.#position;
     const path = choosePath(this.#scanned, txn, revision);
     const error = checkTxn(this.#scanned, txn, path, this.#position, new LeaseSession(this.#view));
@@ -510,6 +513,19 @@ export class StateMachine {
     if (isTxnTooLarge({ ...measure, answerBytesMax }, txn, path))
       return { ok: false, error: { code: "answer-too-large" } };
     return { ok: true, kind: "txn", response: runTxn(readOnly(this.#scanned, revision), txn, path) };
+  }
+
+  #beginTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
+    const run = new ReadTxn(txn, {
+      view: this.#scanned,
+      lastingView: this.#counted,
+      revisions: () => this.#position,
+      storedBytes: this.#storedBytes,
+      answerBytesMax: Math.min(bytesMax, ANSWER_LIMITS.answerBytesMax),
+    });
+    const result = run.step(budget);
+    if (result === undefined) return { ok: true, kind: "long-txn", run };
+    return "error" in result ? { ok: false, ...result } : { ok: true, kind: "txn", ...result };
   }
 }
 

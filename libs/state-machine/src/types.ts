@@ -14,6 +14,7 @@ import type {
   RangeTooLargeError,
   RangeResponse,
   Revision,
+  ReadTxn,
   SortedRange,
   TxnRequest,
   TxnResponse,
@@ -294,6 +295,8 @@ export type ReadOutcome =
     }
   /** A range that is not in key order and needs several steps. The caller must read it to the end and close it. */
   | { readonly ok: true; readonly kind: "sorted-range"; readonly run: SortedRange }
+  /** The same for a transaction whose ranges exceed the budget. */
+  | { readonly ok: true; readonly kind: "long-txn"; readonly run: ReadTxn }
   | { readonly ok: true; readonly kind: "txn"; readonly response: TxnResponse }
   | { readonly ok: true; readonly kind: "leases"; readonly response: LeasesResponse }
   | { readonly ok: true; readonly kind: "alarms"; readonly response: AlarmsResponse }

@@ -23,6 +23,11 @@ export class DeliveryQueue {
     );
   }
 
+  /** Bytes that make the queue full. */
+  get room(): number {
+    return this.isFull ? 0 : this.options.windowBytes - this.#unacknowledgedBytes - this.#itemBytes;
+  }
+
   /** The number of the last delivery. */
   get sequence(): number {
     return this.#sequence;

@@ -1,5 +1,6 @@
 import { invariant } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { endOfRevision } from "./replay";
 import type { WatchEvent } from "./types";
 
 /**
@@ -64,8 +65,13 @@ export class EventWindow {
    *
    * @param compactRevision A version that was superseded at this revision or before is compacted. Its event comes without it, as from
    * history.
+   * @param eventsMax The events end with the revision in which they reach this number.
    */
-  from(revision: Revision, compactRevision: Revision): readonly WatchEvent[] {
+  from(
+    revision: Revision,
+    compactRevision: Revision,
+    eventsMax: number,
+  ): { readonly events: readonly WatchEvent[]; readonly next: Revision } {
     invariant(revision >= this.#start, "only what is in the window is read from it", { revision });
     let low = this.#head;
     let high = this.#events.length;
@@ -74,10 +80,12 @@ export class EventWindow {
       if (this.#events[middle]!.main < revision) low = middle + 1;
       else high = middle;
     }
-    const events = this.#events.slice(low);
+    const all = this.#events;
+    const end = low + eventsMax >= all.length ? all.length : endOfRevision(all, low + eventsMax - 1);
+    const events = all.slice(low, end);
     for (let at = 0; at < events.length && events[at]!.main <= compactRevision; at += 1)
       events[at] = withoutPrevious(events[at]!);
-    return events;
+    return { events, next: all[end]?.main ?? ((this.#revision + 1) as Revision) };
   }
 
   #dropOldestRevision(): void {

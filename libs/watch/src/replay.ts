@@ -3,12 +3,22 @@ import type { Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 import type { WatchEvent } from "./types";
 
+/** The groups of one stream, in the order in which they are served. */
+interface StreamGroups {
+  readonly groups: Map<string, ReplayGroup>;
+  /** Bytes in the parts of all of them. */
+  bytes: number;
+}
+
 /** Watchers of one stream with the same spec and the same next revision. They all get the same events. */
 export class ReplayGroup {
   /** Events found for the group but not sent yet. */
   part: Part | undefined;
 
-  constructor(readonly watchers: Watcher[]) {}
+  constructor(
+    readonly watchers: Watcher[],
+    readonly ofStream: StreamGroups,
+  ) {}
 
   get first(): Watcher {
     return this.watchers[0]!;
@@ -38,6 +48,8 @@ export class Part {
  * @param events Whole revisions, in order.
  * @param partBytesMax A part is sent at the end of the revision in which it reaches this size.
  * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call.
+ * @param putOff Called instead of `send` as soon as the groups before this one are sure to fill the stream. So a stream with
+ * thousands of watchers costs little more than what it has room for.
  * @returns The groups that have been sent everything.
  */
 export function replay(
@@ -45,17 +57,36 @@ export function replay(
   events: readonly WatchEvent[],
   partBytesMax: number,
   send: (group: ReplayGroup, part: Part) => boolean,
+  putOff?: (group: ReplayGroup, part: Part) => void,
 ): Iterable<ReplayGroup> {
   const waiting = grouped(watchers);
   const index = new WatcherIndex<ReplayGroup>();
   for (const group of waiting) index.add(group.first.spec.range, group);
-  const flush = (group: ReplayGroup): void => {
-    const { part } = group;
-    if (part === undefined) return;
+  const takePart = (group: ReplayGroup): Part => {
+    const part = group.part!;
     group.part = undefined;
-    if (send(group, part)) return;
+    group.ofStream.bytes -= part.bytes;
+    return part;
+  };
+  const stop = (group: ReplayGroup): void => {
     waiting.delete(group);
     index.delete(group.first.spec.range, group);
+  };
+  const flush = (group: ReplayGroup): void => {
+    if (group.part !== undefined && !send(group, takePart(group))) stop(group);
+  };
+  const overfull = new Map<StreamGroups, number>();
+  const trim = (room: number, { groups }: StreamGroups): void => {
+    let bytes = 0;
+    for (const [name, group] of groups) {
+      if (group.part === undefined) continue;
+      if (bytes < room) bytes += group.part.bytes;
+      else {
+        putOff!(group, takePart(group));
+        stop(group);
+        groups.delete(name);
+      }
+    }
   };
   for (let at = 0; at < events.length && waiting.size > 0;) {
     const end = endOfRevision(events, at);
@@ -66,9 +97,19 @@ export function replay(
       index.visit(event.key, (group) => {
         if (!group.first.wants(event)) return;
         group.part ??= new Part(revision);
-        group.part.add(revision, group.first.bytesOf(event));
+        const bytes = group.first.bytesOf(event);
+        group.part.add(revision, bytes);
+        const { ofStream } = group;
+        ofStream.bytes += bytes.length;
+        if (putOff !== undefined && ofStream.groups.size > 1) {
+          const { room } = group.first.stream.queue;
+          if (ofStream.bytes > 2 * room) overfull.set(ofStream, room);
+        }
         if (group.part.bytes >= partBytesMax) full.add(group);
       });
+      if (overfull.size === 0) continue;
+      overfull.forEach(trim);
+      overfull.clear();
     }
     full.forEach(flush);
   }
@@ -85,19 +126,19 @@ export function endOfRevision(events: readonly WatchEvent[], from: number): numb
 }
 
 function grouped(watchers: Iterable<Watcher>): Set<ReplayGroup> {
-  const byStream = new Map<Watcher["stream"], Map<string, ReplayGroup>>();
+  const byStream = new Map<Watcher["stream"], StreamGroups>();
   const groups = new Set<ReplayGroup>();
   for (const watcher of watchers) {
-    const ofStream = byStream.get(watcher.stream) ?? new Map<string, ReplayGroup>();
+    const ofStream = byStream.get(watcher.stream) ?? { groups: new Map<string, ReplayGroup>(), bytes: 0 };
     byStream.set(watcher.stream, ofStream);
     const groupKey = `${watcher.next} ${watcher.specText}`;
-    const group = ofStream.get(groupKey);
+    const group = ofStream.groups.get(groupKey);
     if (group !== undefined) {
       group.watchers.push(watcher);
       continue;
     }
-    const first = new ReplayGroup([watcher]);
-    ofStream.set(groupKey, first);
+    const first = new ReplayGroup([watcher], ofStream);
+    ofStream.groups.set(groupKey, first);
     groups.add(first);
   }
   return groups;

@@ -1,5 +1,6 @@
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
+import { CatchUpTurns } from "./catch-up-turns";
 import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";
 import { EventWindow } from "./event-window";
@@ -7,6 +8,7 @@ import { endOfRevision, replay, type Part, type ReplayGroup } from "./replay";
 import type {
   EventPosition,
   StreamId,
+  StreamShare,
   WatchCommand,
   WatchDelivery,
   WatcherNumber,
@@ -22,7 +24,13 @@ export interface WatchHubOptions {
   readonly deliveriesMax: number;
   /** An item of past events ends at the end of the revision in which it reaches this size. */
   readonly itemBytesMax: number;
+  /** Events from the window that are replayed between two calls of `takeDeliveries`. Default: no limit. */
+  readonly replayEventsMax?: number;
 }
+
+/** In a stream with more watchers, those that get the same events of a revision are found first, and share one item. */
+const CROWDED_WATCHERS = 32;
+const NO_CLIENT: StreamShare = ["", ""];
 
 /** All events of the revisions after `prevRevision` up to `revision`. */
 export interface FeedBatch {
@@ -55,7 +63,7 @@ export interface HistoryChunk extends HistoryQuery {
  * A watcher is *synced* if it has been sent everything. New events are matched to synced watchers at once. A watcher is
  * *unsynced* if it starts in the past, if its stream had no room for an event, or if the feed had a gap. It is then served from
  * its `next` revision on: from the window of recent events, or from history that the owner reads from a raft node. So a slow
- * subscriber doesn't hold up others, and only its unacknowledged deliveries take memory.
+ * subscriber doesn't hold up others, and only its unacknowledged deliveries take memory. Clients take turns at both sources.
  *
  * A subscriber may have seen a newer revision than the feed has brought. Its watchers wait until the feed reaches that
  * revision.
@@ -77,6 +85,12 @@ export class WatchHub {
   #compactRevision: Revision;
   /** Streams whose unsynced watchers may be servable now. */
   readonly #catchUpDue = new Set<HubStream>();
+  /** Streams that may have watchers which the window can serve. */
+  readonly #replayDue = new Set<HubStream>();
+  /** The work for the window since the last `takeDeliveries`, counted in events. */
+  #replayed = 0;
+  readonly #windowTurns = new CatchUpTurns();
+  readonly #historyTurns = new CatchUpTurns();
   /** The newest revision that a subscriber has seen. Watchers may wait until the feed reaches it. */
   #highestSeen = 0 as Revision;
 
@@ -107,6 +121,11 @@ export class WatchHub {
     return this.#needPrevious.size > 0;
   }
 
+  /** True if the owner should take deliveries again soon, because the window has more for some watchers. */
+  get isReplaying(): boolean {
+    return this.#replayDue.size > 0;
+  }
+
   get unsyncedCount(): number {
     let count = 0;
     for (const { unsynced } of this.#lagging) count += unsynced.size;
@@ -132,10 +151,10 @@ export class WatchHub {
    * @param windowBytes Bytes that may be unacknowledged.
    * @param takesParts Whether the subscriber accepts large revisions in parts.
    */
-  open(id: StreamId, windowBytes: number, takesParts: boolean): void {
+  open(id: StreamId, windowBytes: number, takesParts: boolean, share = NO_CLIENT): void {
     if (this.#streams.has(id)) return;
     const { deliveriesMax } = this.options;
-    this.#streams.set(id, new HubStream(id, { windowBytes, deliveriesMax, takesParts }));
+    this.#streams.set(id, new HubStream(id, share, { windowBytes, deliveriesMax, takesParts }));
   }
 
   close(id: StreamId): void {
@@ -233,28 +252,25 @@ export class WatchHub {
   /** Returns the history that the owner should read next, if a watcher needs some. */
   nextHistoryQuery(): HistoryQuery | undefined {
     this.#catchUp();
-    let least: Watcher | undefined;
-    let withPrevious = false;
-    let wasSynced = false;
-    for (const watcher of this.#servableWatchers()) {
-      const { inParts } = watcher.stream;
-      if (inParts !== undefined && inParts !== watcher) continue;
-      const order = least === undefined ? -1 : watcher.next - least.next || watcher.sub - least.sub;
-      if (order > 0) continue;
-      withPrevious = watcher.spec.prevKv || (order === 0 && withPrevious);
-      wasSynced = watcher.wasSynced || (order === 0 && wasSynced);
-      least = watcher;
-    }
-    if (least === undefined) return undefined;
-    const from = { main: least.next, sub: least.sub };
+    if (this.#lagging.size === 0) return undefined;
+    const waiting = [...this.#servableWatchers(this.#lagging)].filter(
+      (watcher) => !this.#isInWindow(watcher) && (watcher.stream.inParts ?? watcher) === watcher,
+    );
+    const chosen = this.#historyTurns.choose(waiting);
+    if (chosen === undefined) return undefined;
+    const from = { main: chosen.next, sub: chosen.sub };
+    const there = waiting.filter(({ next, sub }) => next === from.main && sub === from.sub);
+    const withPrevious = there.some(({ spec }) => spec.prevKv);
+    const wasSynced = there.some((watcher) => watcher.wasSynced);
     return { from, withPrevious, ...(wasSynced && { wasSynced }) };
   }
 
   /** Takes the answer to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
   history(chunk: HistoryChunk): void {
     const { events, next, withPrevious } = chunk;
+    this.#historyTurns.served(events.length);
     const waiting: Watcher[] = [];
-    for (const watcher of this.#servableWatchers()) {
+    for (const watcher of this.#servableWatchers(this.#lagging)) {
       if (this.#isCompacted(watcher)) continue;
       if (isServedBy(chunk, watcher) && (withPrevious || !watcher.spec.prevKv)) waiting.push(watcher);
     }
@@ -265,6 +281,7 @@ export class WatchHub {
 
   /** Called when history can't be read because everything before `compactRevision` was compacted. */
   historyCompacted(compactRevision: Revision, query: HistoryQuery): void {
+    this.#historyTurns.served(0);
     // The node has not kept the events of these watchers.
     for (const { unsynced } of query.wasSynced ? this.#lagging : [])
       for (const watcher of unsynced) if (watcher.next <= query.from.main) watcher.wasSynced = false;
@@ -278,6 +295,7 @@ export class WatchHub {
     const deliveries: WatchDelivery[] = [];
     for (const stream of this.#pending) deliveries.push(this.#delivery(stream));
     this.#pending.clear();
+    this.#replayed = 0;
     return deliveries;
   }
 
@@ -352,11 +370,33 @@ export class WatchHub {
     const first = events[from]!;
     if (to - from === 1) return this.#deliverEvent(first);
     const matches = new Map<Watcher, Uint8Array[]>();
-    for (let at = from; at < to; at += 1) this.#match(events[at]!, matches);
+    const crowded: Watcher[] = [];
+    for (let at = from; at < to; at += 1) this.#match(events[at]!, matches, crowded);
+    if (crowded.length > 0) this.#deliverShared(crowded, events.slice(from, to));
     for (const [watcher, matched] of matches) {
       if (watcher.stream.queue.isFull) this.#desync(watcher, first.main);
       else this.#pushEvents(watcher.stream, [watcher.number], first.main, matched);
     }
+  }
+
+  /** Delivers one revision with several events. Watchers of a stream that want the same share one item. */
+  #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
+    const { main } = events[0]!;
+    const desync = (group: ReplayGroup): void => group.watchers.forEach((one) => this.#desync(one, main));
+    const send = (group: ReplayGroup, part: Part): boolean => {
+      const { stream } = group.first;
+      if (stream.queue.isFull) desync(group);
+      else
+        this.#pushEvents(
+          stream,
+          group.watchers.map(({ number }) => number),
+          main,
+          part.events,
+        );
+      return true;
+    };
+    for (const watcher of watchers) watcher.advance(main); // so that they are equal, whenever they began
+    replay(watchers, events, Number.POSITIVE_INFINITY, send, desync);
   }
 
   #deliverEvent(event: WatchEvent): void {
@@ -367,9 +407,13 @@ export class WatchHub {
     for (const watcher of matched.blocked) this.#desync(watcher, event.main);
   }
 
-  #match(event: WatchEvent, matches: Map<Watcher, Uint8Array[]>): void {
+  #match(event: WatchEvent, matches: Map<Watcher, Uint8Array[]>, crowded: Watcher[]): void {
     this.#synced.visit(event.key, (watcher) => {
-      if (!watcher.wants(event)) return;
+      if (watcher.matchedAt === event.main || !watcher.wants(event)) return;
+      if (watcher.stream.watchers.size > CROWDED_WATCHERS) {
+        watcher.matchedAt = event.main;
+        return void crowded.push(watcher);
+      }
       const matched = matches.get(watcher);
       if (matched === undefined) matches.set(watcher, [watcher.bytesOf(event)]);
       else matched.push(watcher.bytesOf(event));
@@ -387,23 +431,29 @@ export class WatchHub {
 
   /** Ends watchers whose next revision was compacted, and serves watchers from the window. */
   #catchUp(): void {
-    if (this.#catchUpDue.size === 0) return;
-    const streams = [...this.#catchUpDue];
-    this.#catchUpDue.clear();
-    const { revision } = this.#window;
-    const waiting: Watcher[] = [];
-    let least: Revision | undefined;
-    for (const stream of streams) {
-      for (const watcher of [...stream.unsynced]) {
-        if (this.#isCompacted(watcher)) this.#endCompacted(watcher);
-        else if (this.#isInWindow(watcher) && watcher.seen <= revision && !stream.queue.isFull) {
-          waiting.push(watcher);
-          if (least === undefined || watcher.next < least) least = watcher.next;
-        }
-      }
+    if (this.#catchUpDue.size === 0 && this.#replayDue.size === 0) return;
+    for (const stream of this.#catchUpDue) {
+      this.#replayDue.add(stream);
+      for (const watcher of stream.unsynced) if (this.#isCompacted(watcher)) this.#endCompacted(watcher);
     }
-    if (least === undefined) return;
-    this.#replay(waiting, this.#window.from(least, this.#compactRevision), (revision + 1) as Revision);
+    this.#catchUpDue.clear();
+    const { replayEventsMax = Number.POSITIVE_INFINITY } = this.options;
+    while (this.#replayDue.size > 0 && this.#replayed < replayEventsMax) this.#replayWindow(replayEventsMax);
+  }
+
+  /** Replays a part of the window for the client whose turn it is, and for all other watchers that this part fits. */
+  #replayWindow(eventsMax: number): void {
+    const waiting = [...this.#servableWatchers(this.#replayDue)].filter((one) => this.#isInWindow(one));
+    this.#replayDue.clear();
+    const from = this.#windowTurns.choose(waiting)?.next;
+    if (from === undefined) return;
+    const { events, next } = this.#window.from(from, this.#compactRevision, eventsMax);
+    const served = waiting.filter((one) => one.next >= from && (one.next < next || next > this.revision));
+    this.#replay(served, events, next);
+    this.#windowTurns.served(events.length);
+    this.#replayed += events.length + waiting.length;
+    for (const { synced, stream } of waiting)
+      if (!synced && !stream.queue.isFull) this.#replayDue.add(stream);
   }
 
   /**
@@ -413,7 +463,13 @@ export class WatchHub {
    */
   #replay(watchers: Iterable<Watcher>, events: readonly WatchEvent[], next: Revision): void {
     const { itemBytesMax } = this.options;
-    const served = replay(watchers, events, itemBytesMax, (group, part) => this.#sendPart(group, part));
+    const served = replay(
+      watchers,
+      events,
+      itemBytesMax,
+      (group, part) => this.#sendPart(group, part),
+      putOff,
+    );
     for (const { watchers: upToDate } of served) {
       for (const watcher of upToDate) {
         watcher.advance(next);
@@ -468,10 +524,13 @@ export class WatchHub {
     return true;
   }
 
-  #sendPart({ first: { stream }, watchers }: ReplayGroup, part: Part): boolean {
+  #sendPart(group: ReplayGroup, part: Part): boolean {
+    const {
+      first: { stream },
+      watchers,
+    } = group;
     if (stream.queue.isFull) {
-      // They are served again from this revision on.
-      for (const watcher of watchers) watcher.advance(part.first);
+      putOff(group, part);
       return false;
     }
     this.#push(stream, {
@@ -504,9 +563,9 @@ export class WatchHub {
   }
 
   /** Yields unsynced watchers whose stream has room and whose `seen` revision the feed has reached. */
-  *#servableWatchers(): Iterable<Watcher> {
+  *#servableWatchers(streams: Iterable<HubStream>): Iterable<Watcher> {
     const { revision } = this;
-    for (const { queue, unsynced } of this.#lagging) {
+    for (const { queue, unsynced } of streams) {
       if (queue.isFull) continue;
       for (const watcher of unsynced) if (watcher.seen <= revision) yield watcher;
     }
@@ -558,6 +617,7 @@ export class WatchHub {
     if (stream.unsynced.size > 0) return;
     this.#lagging.delete(stream);
     this.#catchUpDue.delete(stream);
+    this.#replayDue.delete(stream);
   }
 
   #remove(watcher: Watcher): void {
@@ -574,6 +634,11 @@ export class WatchHub {
     stream.queue.push(item);
     this.#pending.add(stream);
   }
+}
+
+/** The watchers are served again from the first revision of the part on. */
+function putOff({ watchers }: ReplayGroup, part: Part): void {
+  for (const watcher of watchers) watcher.advance(part.first);
 }
 
 function isServedBy({ from, next }: HistoryChunk, watcher: Watcher): boolean {

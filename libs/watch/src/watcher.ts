@@ -2,7 +2,7 @@ import { binaryString } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { DeliveryQueue } from "./delivery-queue";
 import { PartJoiner } from "./part-joiner";
-import type { EventPosition, StreamId, WatcherNumber, WatcherSpec, WatchEvent } from "./types";
+import type { EventPosition, StreamId, StreamShare, WatcherNumber, WatcherSpec, WatchEvent } from "./types";
 
 /** The hub's state of one stream. */
 export class HubStream {
@@ -16,11 +16,15 @@ export class HubStream {
   readonly joiner: PartJoiner | undefined;
   /** The number of the last command carried out. */
   commands = 0;
+  /** Equal for the streams of one share, and never empty. */
+  readonly connection: string;
 
   constructor(
     readonly id: StreamId,
+    readonly share: StreamShare,
     options: { readonly windowBytes: number; readonly deliveriesMax: number; readonly takesParts: boolean },
   ) {
+    this.connection = JSON.stringify(share);
     this.queue = new DeliveryQueue(options);
     this.joiner = options.takesParts ? undefined : new PartJoiner();
   }
@@ -39,6 +43,9 @@ export class Watcher {
   synced = true;
   /** It is unsynced only since a batch was too large for the feed. A compaction ends it only if the node has not kept its events. */
   wasSynced = false;
+  /** The last revision with several events that it has matched. */
+  matchedAt = 0;
+  #specText: string | undefined;
   readonly spec: WatcherSpec;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;
@@ -77,6 +84,10 @@ export class Watcher {
 
   /** Equal for watchers that want the same events with the same fields. */
   get specText(): string {
+    return (this.#specText ??= this.#describeSpec());
+  }
+
+  #describeSpec(): string {
     const { range, prevKv, noPut, noDelete } = this.spec;
     const { key, rangeEnd } = range;
     const end = rangeEnd === undefined ? "" : binaryString(rangeEnd);

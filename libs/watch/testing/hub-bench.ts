@@ -97,8 +97,8 @@ export class HubBench {
     );
   }
 
-  open(id: number, windowBytes = 1024 * 1024, takesParts = true): void {
-    this.hub.open(stream(id), windowBytes, takesParts);
+  open(id: number, windowBytes = 1024 * 1024, takesParts = true, client = ""): void {
+    this.hub.open(stream(id), windowBytes, takesParts, [client, ""]);
   }
 
   command(id: number, ...commands: WatchCommand[]): void {

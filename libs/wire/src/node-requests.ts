@@ -42,6 +42,8 @@ export interface ReadRequest {
   readonly answerAs?: AnswerAs;
   /** True if a large answer is better than several slices. */
   readonly takesLarge?: boolean;
+  /** "long": the reads take turns with other work, and one that needs steps is put off. "steps": it is such a read. Default: short. */
+  readonly length?: "long" | "steps" | undefined;
   /** Asks for a part of an earlier answer. The request then contains nothing else. */
   readonly part?: AnswerPartRequest;
 }
@@ -158,6 +160,7 @@ export function encodeReadRequest({
   serializable,
   answerAs,
   takesLarge = false,
+  length,
   part,
 }: ReadRequest): Uint8Array {
   return wire.ReadRequest.encode({
@@ -166,6 +169,8 @@ export function encodeReadRequest({
     answerAs: wireId(answerAs ?? 0n),
     takesParts: TAKES_PARTS,
     takesLarge,
+    isLong: length === "long",
+    needsSteps: length === "steps",
     part: part === undefined ? null : wireAnswerPartRequest(part),
   }).finish();
 }
@@ -180,7 +185,9 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
   const { serializable, answerAs, takesLarge } = message;
   const reads = message.reads.map(rawRead);
-  const request = { reads, serializable, answerAs: knownMember(answerAs), takesLarge };
+  const short = { reads, serializable, answerAs: knownMember(answerAs), takesLarge };
+  const length = message.needsSteps ? "steps" : message.isLong ? "long" : undefined;
+  const request: ReadRequest = length === undefined ? short : { ...short, length };
   return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
 }
 

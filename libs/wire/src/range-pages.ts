@@ -106,12 +106,22 @@ export function headerRevisionOf(response: Uint8Array): number {
 /** Reading fewer keys takes less time than the request itself. */
 const SHORT_KEYS = 100;
 
+type RangeFilter = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";
 type RangeSize = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
-  Partial<Pick<RangeRequest, "sortOrder" | "sortTarget">>;
+  Partial<Pick<RangeRequest, "sortOrder" | "sortTarget" | RangeFilter>>;
 
 /** True if the range may read so many keys that other calls should not wait for it. */
-export function isLongRange({ rangeEnd, limit, countOnly, sortOrder, sortTarget }: RangeSize): boolean {
-  // A sorted range reads all its keys, whatever the limit.
+export function isLongRange(range: RangeSize): boolean {
+  const { rangeEnd, limit, countOnly, sortOrder, sortTarget } = range;
+  if (rangeEnd === undefined) return false;
+  // A sorted or filtered range may read all its keys, whatever the limit.
   const isSorted = sortOrder === "descend" || (sortTarget ?? "key") !== "key";
-  return rangeEnd !== undefined && (countOnly || isSorted || limit <= 0 || limit > SHORT_KEYS);
+  const bounds = [
+    range.minModRevision,
+    range.maxModRevision,
+    range.minCreateRevision,
+    range.maxCreateRevision,
+  ];
+  const isFiltered = bounds.some((bound) => bound !== undefined && bound !== 0);
+  return countOnly || isSorted || isFiltered || limit <= 0 || limit > SHORT_KEYS;
 }

@@ -25,6 +25,8 @@ export interface WatchOpen {
   readonly commands: readonly WatchCommand[];
   /** True if the subscriber accepts a large revision in parts. Client libraries of the first release don't. */
   readonly parts: boolean;
+  /** Set by a gateway: the client that the stream is for, and its connection. */
+  readonly share?: readonly [client: string, connection: string] | undefined;
 }
 
 /** A message of a subscriber to the fan-out that serves its stream. */
@@ -54,13 +56,15 @@ export type WatchDeliveryMessage =
   | { readonly kind: "unknown"; readonly source: SourceId; readonly stream: StreamId };
 
 export function encodeWatchOpen(open: WatchOpen): Uint8Array {
-  const { stream, deliver, windowBytes, commands, parts } = open;
+  const { stream, deliver, windowBytes, commands, parts, share } = open;
   return wire.WatchOpen.encode({
     stream: wireId(stream),
     deliver,
     windowBytes,
     commands: commands.map(wireCommand),
     parts,
+    client: share?.[0] ?? null,
+    connection: share?.[1] ?? null,
   }).finish();
 }
 
@@ -73,6 +77,7 @@ export function decodeWatchOpen(bytes: Uint8Array): WatchOpen {
     windowBytes: message.windowBytes,
     commands: message.commands.map(commandOf),
     parts: message.parts,
+    ...(message.client !== "" && { share: [message.client, message.connection] as const }),
   };
 }
 

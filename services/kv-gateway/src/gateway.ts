@@ -209,7 +209,7 @@ export class Gateway {
       { homeMember, directory: options.spoolDirectory },
       { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer },
     );
-    const readers = { linearizable, serializable, long };
+    const readers = { linearizable, serializable, long, stepped: routing.stepped };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps ?? TXN_OPS_MAX },
       { calls, proposer, readers, answers, maintenance, clock },

@@ -111,6 +111,7 @@ export class SharedStore {
       case "alarms":
         return { ok: true, bytes: this.#encoder.alarms(outcome.response, TERM) };
       case "sorted-range":
+      case "long-txn":
         throw new Error("a range without a budget is read whole");
       case "lease-access":
       case "auth":

@@ -1,6 +1,6 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
-import { ResponseEncoder, etcdserverpb, saturatingNumber, type NodeAnswer } from "@quorate/wire";
+import { ResponseEncoder, etcdserverpb, saturatingNumber, type NodeAnswer, type Result } from "@quorate/wire";
 import type { SeenRead } from "./scripted-node";
 
 /** The store's revision at the first request. */
@@ -19,8 +19,12 @@ export class SlicedStore {
     private readonly keysAtOnce: number,
   ) {}
 
-  readonly read = ({ reads, serializable }: SeenRead): NodeAnswer => {
-    const [{ kind, bytes }] = reads as [SeenRead["reads"][number]];
+  readonly read = ({ reads, serializable }: SeenRead): NodeAnswer => ({
+    kind: "results",
+    results: reads.map((read) => this.#resultOf(read, serializable)),
+  });
+
+  #resultOf({ kind, bytes }: SeenRead["reads"][number], serializable: boolean): Result {
     const request = etcdserverpb.RangeRequest.decode(bytes);
     const limit = saturatingNumber(request.limit);
     const revision = saturatingNumber(request.revision);
@@ -40,8 +44,8 @@ export class SlicedStore {
     };
     const answer = { ok: true as const, bytes: encoder.range(response, 5) };
     const partial = { ...answer, next: seen.length === 0 ? request.key : utf8(`${seen.at(-1)}\0`) };
-    return { kind: "results", results: [seen.length < this.keysAtOnce ? answer : partial] };
-  };
+    return seen.length < this.keysAtOnce ? answer : partial;
+  }
 }
 
 function keyValue(key: string): KeyValue {

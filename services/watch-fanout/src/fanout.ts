@@ -71,6 +71,8 @@ export interface FanoutDependencies {
 const QUEUE = SERVICE_QUEUE.fanout;
 const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
+/** Replaying this many recent events takes a few milliseconds. Then new events and other clients get a turn. */
+const REPLAY_EVENTS_MAX = 4096;
 const STREAM_IDLE_MS = 6000;
 const TICK_MS = 1000;
 /** Limit for events on event subjects that the broker has not confirmed. */
@@ -106,6 +108,7 @@ export class Fanout {
         ...options,
         deliveriesMax: DELIVERIES_MAX,
         itemBytesMax: ITEM_BYTES_MAX,
+        replayEventsMax: REPLAY_EVENTS_MAX,
         streamIdleMs: STREAM_IDLE_MS,
         eventWindowBytes: EVENT_WINDOW_BYTES,
       },

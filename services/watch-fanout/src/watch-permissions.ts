@@ -9,6 +9,7 @@ import {
 import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
+import type { StreamShare } from "@quorate/watch";
 import { ACCESS_STATUS, type AuthStamp, type FeedPosition } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
 
@@ -108,6 +109,14 @@ export class WatchPermissions {
   /** Returns why the application may no longer watch all of these ranges. */
   refusalOfOpen(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
     return refusalFor(this.#rightsOf(application).refusalOfOpen(this.#access, ranges));
+  }
+
+  /** Names the client as gateways do. The connection is the inbox without its last part. */
+  shareOf({ token }: Application, inbox: string): StreamShare {
+    const connection = inbox.slice(0, Math.max(0, inbox.lastIndexOf(".")));
+    if (!this.#access.state.isEnabled) return ["nats", connection];
+    const caller = callerOfToken({ access: this.#access, tokens: this.tokens }, token);
+    return [typeof caller === "object" ? `user ${caller.user}` : "nats", connection];
   }
 
   #rightsOf(application: Application): WatchRights {

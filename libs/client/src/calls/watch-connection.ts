@@ -32,6 +32,8 @@ import { isTemporary } from "./repeat";
 import { attemptResultOf } from "./transport-failure";
 
 export interface WatchConnectionOptions {
+  /** Set by a gateway: the client that the stream is for, and its connection. */
+  readonly share?: readonly [string, string];
   /** The subject for a request to open a stream. Any fan-out may answer. */
   readonly openSubject: string;
   /** The subject of a fan-out that is nearer than the others. It is asked first. */
@@ -203,10 +205,10 @@ export class WatchConnection {
     if (this.#reopensWithRoom) return;
     this.#isReopening = false;
     const { transport, newStreamId } = this.dependencies;
-    const { deliverSubject: deliver, windowBytes } = this.options;
+    const { deliverSubject: deliver, windowBytes, share } = this.options;
     const stream = newStreamId();
     const commands = this.#subscriber.begin(stream);
-    const open = encodeWatchOpen({ stream, deliver, windowBytes, commands, parts: true });
+    const open = encodeWatchOpen({ stream, deliver, windowBytes, commands, parts: true, share });
     this.#missed = 0;
     this.#timer?.cancel();
     const session = this.#session;

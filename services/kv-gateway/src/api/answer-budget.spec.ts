@@ -1,10 +1,16 @@
+import { NO_PRESSURE } from "@quorate/service";
+import fc from "fast-check";
+import type { Share } from "../call/shares";
 import { AnswerBudget, type AnswerClaim } from "./answer-budget";
+
+const ONE: Share = ["one", ""];
+const OTHER: Share = ["other", ""];
 
 /** Collects the result of each call of `grow`, in order. */
 function growing() {
   const results: string[] = [];
-  const grow = (name: string, claim: AnswerClaim, bytes: number): void =>
-    claim.grow(bytes, (refusal) => results.push(`${name} ${refusal ?? "ok"}`));
+  const grow = (name: string, claim: AnswerClaim, bytes: number, isLast = false): void =>
+    claim.grow(bytes, (refusal) => results.push(`${name} ${refusal ?? "ok"}`), isLast);
   return { results, grow };
 }
 
@@ -12,10 +18,10 @@ describe("AnswerBudget", () => {
   it("gives out memory up to the limit, then lets responses wait in order", () => {
     const budget = new AnswerBudget({ bytesMax: 100 });
     const { results, grow } = growing();
-    const [a, b, c] = [budget.open(), budget.open(), budget.open()];
+    const [a, b, c] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
     grow("a", a, 80);
-    grow("c", c, 30);
     grow("b", b, 90);
+    grow("c", c, 30);
     expect([results, budget.held]).toEqual([["a ok"], 80]);
     a.release();
     expect([results, budget.held]).toEqual([["a ok", "b ok"], 90]);
@@ -26,16 +32,16 @@ describe("AnswerBudget", () => {
   it("refuses a response above the limit at once", () => {
     const budget = new AnswerBudget({ bytesMax: 100 });
     const { results, grow } = growing();
-    const claim = budget.open();
+    const claim = budget.open(ONE);
     grow("a", claim, 60);
     grow("a", claim, 41);
     expect(results).toEqual(["a ok", "a answer-too-large"]);
   });
 
-  it("refuses the youngest response if all of them wait for each other", () => {
-    const budget = new AnswerBudget({ bytesMax: 100 });
+  it("takes the memory of the youngest response if all of them wait for each other", () => {
+    const budget = new AnswerBudget({ bytesMax: 100, behindPart: 1 });
     const { results, grow } = growing();
-    const [a, b, c] = [budget.open(), budget.open(), budget.open()];
+    const [a, b, c] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
     grow("a", a, 40);
     grow("b", b, 30);
     grow("c", c, 30);
@@ -43,16 +49,72 @@ describe("AnswerBudget", () => {
     grow("c", c, 10);
     expect(results).toHaveLength(3);
     grow("a", a, 20);
-    expect(results.slice(3)).toEqual(["c too-many-requests", "a ok", "b ok"]);
+    expect(results.slice(3)).toEqual(["c gave-way", "a ok", "b ok"]);
     a.release();
     b.release();
     expect(budget.held).toBe(0);
   });
 
+  it("lets responses behind the first one hold a quarter, so that little work can be lost", () => {
+    const budget = new AnswerBudget({ bytesMax: 100 });
+    const { results, grow } = growing();
+    const [a, b] = [budget.open(ONE), budget.open(ONE)];
+    grow("a", a, 10);
+    grow("b", b, 20);
+    grow("b", b, 20);
+    grow("a", a, 40);
+    expect(results).toEqual(["a ok", "b ok", "a ok"]);
+    grow("a", a, 5, true);
+    expect([results.slice(3), budget.held]).toEqual([["a ok", "b ok"], 95]);
+  });
+
+  it("serves another client before the many responses of one, and a short response at once", () => {
+    const budget = new AnswerBudget({ bytesMax: 100 });
+    const { results, grow } = growing();
+    const many = Array.from({ length: 100 }, () => budget.open(ONE));
+    for (const claim of many) grow("one", claim, 100, true);
+    grow("other", budget.open(OTHER), 100, true);
+    grow("short", budget.open(ONE), 3, true);
+    expect(results).toEqual(["one ok", "short ok"]);
+    // The turn of the second began before the other client came. The third is even with it, and came earlier.
+    for (const claim of many.slice(0, 3)) claim.release();
+    expect(results.slice(2)).toEqual(["one ok", "one ok", "other ok"]);
+  });
+
+  it("completes all responses within the limit, whatever their sizes and order", () => {
+    const sizes = fc.array(fc.array(fc.integer({ min: 1, max: 25 }), { minLength: 1, maxLength: 4 }), {
+      maxLength: 8,
+    });
+    fc.assert(
+      fc.property(sizes, fc.infiniteStream(fc.nat()), fc.boolean(), (answers, picks, isShort) => {
+        const budget = new AnswerBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isShort });
+        const ready: (() => void)[] = [];
+        let sent = 0;
+        const read = (parts: readonly number[], claim: AnswerClaim, at: number): void => {
+          const isLast = at === parts.length - 1;
+          const next = (refusal: string | undefined) => (): void => {
+            if (refusal !== undefined) return read(parts, budget.open(OTHER), 0);
+            if (!isLast) return read(parts, claim, at + 1);
+            sent += 1;
+            claim.release();
+          };
+          claim.grow(parts[at]!, (refusal) => ready.push(next(refusal)), isLast);
+        };
+        for (const parts of answers) read(parts, budget.open(ONE), 0);
+        for (let steps = 0; ready.length > 0 && steps < 1000; steps += 1) {
+          expect(budget.held).toBeLessThanOrEqual(112);
+          ready.splice((picks.next().value as number) % ready.length, 1)[0]!();
+        }
+        expect([sent, budget.held, budget.hasWaiting]).toEqual([answers.length, 0, false]);
+      }),
+      { numRuns: 300 },
+    );
+  });
+
   it("drops a response that is released while it waits", () => {
     const budget = new AnswerBudget({ bytesMax: 100 });
     const { results, grow } = growing();
-    const [a, b] = [budget.open(), budget.open()];
+    const [a, b] = [budget.open(ONE), budget.open(ONE)];
     grow("a", a, 100);
     grow("b", b, 50);
     b.release();
@@ -64,10 +126,10 @@ describe("AnswerBudget", () => {
   it("never refuses a whole response, and lets one above the limit wait until it is alone", () => {
     const budget = new AnswerBudget({ bytesMax: 100 });
     const { results, grow } = growing();
-    const [a, whole, b] = [budget.open(), budget.open(), budget.open()];
-    grow("a", a, 1);
+    const [a, whole, b] = [budget.open(ONE), budget.open(ONE), budget.open(ONE)];
+    grow("a", a, 4);
     whole.takeAll(101, () => results.push("whole ok"));
-    grow("b", b, 1);
+    grow("b", b, 4);
     expect(results).toEqual(["a ok"]);
     a.release();
     expect([results, budget.held]).toEqual([["a ok", "whole ok"], 101]);

@@ -1,47 +1,67 @@
+import { FairQueue, type Ticket } from "@quorate/fair";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { AnswerParts } from "../call/answer-parts";
 import type { AnswerCallback } from "../call/api-method";
+import type { Share } from "../call/shares";
 
-/** Why an answer gets no memory: it exceeds the budget, or it had to give way to others. */
-export type AnswerRefusal = "answer-too-large" | "too-many-requests";
+/** Why an answer gets no memory: it exceeds the budget, or an answer before it needed what it held. */
+export type AnswerRefusal = "answer-too-large" | "gave-way";
 
 /** Larger answers count as memory in use until the client has them. */
 const FREE_BYTES_MAX = 2 * 1024 * 1024;
 /** The same while the process is short of memory. */
 const SHORT_FREE_BYTES_MAX = 16 * 1024;
 
+/** Short answers don't wait for long ones. Each may have this part of the budget, and all together that part on top of it. */
+const SHORT_PART = { each: 1 / 32, all: 1 / 8 };
+
+export interface AnswerBudgetOptions {
+  readonly bytesMax: number;
+  /** The part of the budget for incomplete answers behind the first one. They may lose it, so it limits lost work. Default: a quarter. */
+  readonly behindPart?: number;
+}
+
 /** An answer that holds memory or waits for some. */
 interface Holder {
+  readonly share: Share;
   bytes: number;
-  /** Set while it waits for memory. */
-  waiting:
-    | {
-        readonly bytes: number;
-        /** Whether it may exceed the budget if it is the only holder. */
-        readonly mayExceed: boolean;
-        readonly settled: (refusal: AnswerRefusal | undefined) => void;
-      }
-    | undefined;
+  /** True while its bytes count as those of a short answer. */
+  isShort: boolean;
+  waiting: Wish | undefined;
+  ticket: Ticket<Holder> | undefined;
+}
+
+interface Wish {
+  readonly bytes: number;
+  /** True if the answer needs no more after this. */
+  readonly isLast: boolean;
+  readonly settled: (refusal: AnswerRefusal | undefined) => void;
 }
 
 /**
- * Limits the memory for answers that come in parts. Answers wait for memory in the order in which they started. If all of
- * them hold some and wait for more, the youngest is refused, because they would block each other.
+ * Limits the memory for large answers, whose size is known only when they are complete. Clients take turns by bytes.
+ *
+ * One incomplete answer is the *first*: it may grow to the whole budget, so it always ends. Those *behind* it share a part of the
+ * budget, and then wait. They give way only if the first needs their memory as well.
  */
 export class AnswerBudget {
-  /** In the order in which they started. */
-  readonly #holders = new Set<Holder>();
-  #held = 0;
+  readonly #queue = new FairQueue<Holder>();
+  #first: Holder | undefined;
+  /** In the order in which they got memory. */
+  readonly #behind = new Set<Holder>();
+  #behindBytes = 0;
+  #longBytes = 0;
+  #shortBytes = 0;
+  #isServing = false;
 
   constructor(
-    private readonly options: { readonly bytesMax: number },
+    private readonly options: AnswerBudgetOptions,
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
   /** True if an answer waits for the memory of others. */
   get hasWaiting(): boolean {
-    for (const { waiting } of this.#holders) if (waiting !== undefined) return true;
-    return false;
+    return this.#queue.size > 0 || this.#first?.waiting !== undefined;
   }
 
   /** Notes an answer that has arrived. @returns True if it is so large that it needs a claim. */
@@ -50,9 +70,11 @@ export class AnswerBudget {
     return bytes > (this.memory.isShort ? SHORT_FREE_BYTES_MAX : FREE_BYTES_MAX);
   }
 
-  /** True if a new answer of this size would get its memory at once. */
-  hasRoom(bytes: number): boolean {
-    return !this.hasWaiting && this.#mayBegin(bytes);
+  /** True if a new answer would get these bytes at once. @param isLast They are all of it. */
+  hasRoom(bytes: number, isLast: boolean): boolean {
+    if (this.#fitsShort(0, bytes)) return true;
+    if (this.hasWaiting) return false;
+    return this.#first === undefined ? this.#fitsFirst(0, bytes) : this.#fitsBehind(bytes, isLast);
   }
 
   get bytesMax(): number {
@@ -61,80 +83,152 @@ export class AnswerBudget {
 
   /** Bytes held by all answers. */
   get held(): number {
-    return this.#held;
+    return this.#longBytes + this.#shortBytes;
   }
 
-  open(): AnswerClaim {
-    const holder: Holder = { bytes: 0, waiting: undefined };
-    this.#holders.add(holder);
+  open(share: Share): AnswerClaim {
+    const holder: Holder = { share, bytes: 0, isShort: true, waiting: undefined, ticket: undefined };
     let reserved = 0;
     return {
-      grow: (bytes, settled) => {
+      grow: (bytes, settled, isLast = false) => {
         const more = Math.max(0, bytes - reserved);
         reserved -= bytes - more;
-        if (more === 0) return settled(undefined);
         if (holder.bytes + more > this.options.bytesMax) return settled("answer-too-large");
-        holder.waiting = { bytes: more, mayExceed: false, settled };
+        if (more > 0) return this.#ask(holder, { bytes: more, isLast, settled });
+        if (isLast) this.#stopGrowing(holder);
+        settled(undefined);
         this.#serve();
       },
       reserve: (bytes, settled) => {
         reserved = bytes;
-        holder.waiting = { bytes, mayExceed: true, settled: () => settled() };
-        this.#serve();
+        this.#ask(holder, { bytes, isLast: false, settled: () => settled() });
       },
-      takeAll: (bytes, settled) => {
-        holder.waiting = { bytes, mayExceed: true, settled: () => settled() };
-        this.#serve();
-      },
+      takeAll: (bytes, settled) => this.#ask(holder, { bytes, isLast: true, settled: () => settled() }),
       release: () => {
-        if (!this.#drop(holder)) return;
-        holder.waiting = undefined;
+        this.#drop(holder);
         this.#serve();
       },
     };
   }
 
+  #ask(holder: Holder, wish: Wish): void {
+    if (holder.isShort && this.#fitsShort(holder.bytes, wish.bytes)) {
+      holder.bytes += wish.bytes;
+      this.#shortBytes += wish.bytes;
+      return wish.settled(undefined);
+    }
+    holder.waiting = wish;
+    if (holder === this.#first) this.#queue.charge(holder.share, wish.bytes);
+    else holder.ticket = this.#queue.push(holder.share, holder, Math.max(1, wish.bytes));
+    this.#serve();
+  }
+
+  /** An answer that gets memory may ask for more at once. The loop that runs serves that too. */
   #serve(): void {
-    for (;;) {
-      const waiting = [...this.#holders].filter((holder) => holder.waiting !== undefined);
-      const next = waiting[0];
-      if (next?.waiting === undefined) return;
-      const { bytes, mayExceed, settled } = next.waiting;
-      const fits = next.bytes === 0 ? this.#mayBegin(bytes) : this.#held + bytes <= this.options.bytesMax;
-      if (fits || (mayExceed && this.#held === 0)) {
-        next.waiting = undefined;
-        next.bytes += bytes;
-        this.#held += bytes;
-        settled(undefined);
-        continue;
-      }
-      const working = [...this.#holders].some((holder) => holder.bytes > 0 && holder.waiting === undefined);
-      const youngest = waiting.findLast((holder) => holder.bytes > 0);
-      if (working || youngest === undefined) return;
-      const yielding = youngest.waiting;
-      this.#drop(youngest);
-      youngest.waiting = undefined;
-      yielding?.settled("too-many-requests");
+    if (this.#isServing) return;
+    this.#isServing = true;
+    try {
+      while (this.#serveNext());
+    } finally {
+      this.#isServing = false;
     }
   }
 
-  /** While the process is short of memory, new answers get a quarter of the budget. One alone gets all of it. */
-  #mayBegin(bytes: number): boolean {
-    const { bytesMax } = this.options;
-    return this.#held + bytes <= (this.memory.isShort && this.#held > 0 ? bytesMax / 4 : bytesMax);
-  }
-
-  #drop(holder: Holder): boolean {
-    if (!this.#holders.delete(holder)) return false;
-    this.#held -= holder.bytes;
+  /** @returns False if nothing can be done until an answer grows or is released. */
+  #serveNext(): boolean {
+    const first = this.#first;
+    if (first?.waiting !== undefined) {
+      const own = first.isShort ? 0 : first.bytes;
+      if (!this.#fitsFirst(own, longBytesOf(first))) return this.#takeFromBehind(own);
+      this.#grant(first);
+      return true;
+    }
+    const ticket = this.#queue.next;
+    if (ticket === undefined) return false;
+    const next = ticket.item;
+    if (first !== undefined && !this.#fitsBehind(longBytesOf(next), next.waiting!.isLast)) return false;
+    this.#queue.take(ticket);
+    next.ticket = undefined;
+    this.#stopGrowing(next);
+    if (first === undefined) this.#first = next;
+    else this.#grant(next);
     return true;
   }
+
+  #grant(holder: Holder): void {
+    const { bytes, isLast, settled } = holder.waiting!;
+    this.#longBytes += longBytesOf(holder);
+    if (holder.isShort) this.#shortBytes -= holder.bytes;
+    holder.isShort = false;
+    holder.waiting = undefined;
+    holder.bytes += bytes;
+    if (isLast) this.#stopGrowing(holder);
+    else if (holder !== this.#first) {
+      this.#behind.add(holder);
+      this.#behindBytes += holder.bytes;
+    }
+    settled(undefined);
+  }
+
+  /** Takes the memory of the youngest answer behind the first one, unless complete answers will free some. */
+  #takeFromBehind(firstBytes: number): boolean {
+    if (this.#longBytes > firstBytes + this.#behindBytes) return false;
+    const youngest = [...this.#behind].findLast(({ waiting }) => waiting !== undefined);
+    if (youngest === undefined) return false;
+    const { settled } = youngest.waiting!;
+    this.#drop(youngest);
+    settled("gave-way");
+    return true;
+  }
+
+  #fitsShort(own: number, bytes: number): boolean {
+    const { bytesMax } = this.options;
+    const eachMax = Math.min(FREE_BYTES_MAX, bytesMax * SHORT_PART.each);
+    return own + bytes <= eachMax && this.#shortBytes + bytes <= bytesMax * SHORT_PART.all;
+  }
+
+  /** An answer above the budget must be alone. While memory is short, a new one also waits until most complete ones are sent. */
+  #fitsFirst(own: number, bytes: number): boolean {
+    const { bytesMax } = this.options;
+    if (this.#longBytes === 0) return true;
+    const complete = this.#longBytes - this.#behindBytes;
+    if (own === 0 && this.memory.isShort && complete > 0 && complete + bytes > bytesMax / 4) return false;
+    return this.#longBytes + bytes <= bytesMax;
+  }
+
+  #fitsBehind(bytes: number, isLast: boolean): boolean {
+    const { bytesMax, behindPart = 1 / 4 } = this.options;
+    if (this.#longBytes + bytes > (this.memory.isShort ? bytesMax / 4 : bytesMax)) return false;
+    return isLast || this.#behindBytes + bytes <= bytesMax * behindPart;
+  }
+
+  #stopGrowing(holder: Holder): void {
+    if (this.#first === holder) this.#first = undefined;
+    if (this.#behind.delete(holder)) this.#behindBytes -= holder.bytes;
+  }
+
+  #drop(holder: Holder): void {
+    this.#stopGrowing(holder);
+    if (holder.ticket !== undefined) this.#queue.remove(holder.ticket);
+    if (holder.isShort) this.#shortBytes -= holder.bytes;
+    else this.#longBytes -= holder.bytes;
+    holder.bytes = 0;
+    holder.waiting = holder.ticket = undefined;
+  }
+}
+
+/** The bytes that the wish of a holder adds to those of long answers. */
+function longBytesOf({ isShort, bytes, waiting }: Holder): number {
+  return waiting!.bytes + (isShort ? bytes : 0);
 }
 
 /** The memory of one answer. */
 export interface AnswerClaim {
-  /** @param settled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason. */
-  grow(bytes: number, settled: (refusal: AnswerRefusal | undefined) => void): void;
+  /**
+   * @param settled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason.
+   * @param isLast The answer is complete with these bytes.
+   */
+  grow(bytes: number, settled: (refusal: AnswerRefusal | undefined) => void, isLast?: boolean): void;
   /** Waits for memory before the answer is read. `grow` uses it up first. */
   reserve(bytes: number, settled: () => void): void;
   /**
@@ -155,10 +249,9 @@ export interface AnswerClaim {
 export function joinParts(
   header: Uint8Array,
   parts: AnswerParts,
-  answers: AnswerBudget,
+  claim: AnswerClaim,
   done: AnswerCallback,
 ): void {
-  const claim = answers.open();
   let whole: Uint8Array = new Uint8Array(header);
   let length = whole.length;
   let hasRoom = false;

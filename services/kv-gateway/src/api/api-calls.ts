@@ -5,6 +5,7 @@ import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
 import { type Abandonable, type CallContext, type AnswerCallback, fail } from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
+import { shareOf } from "../call/shares";
 import { type AnswerBudget, joinParts } from "./answer-budget";
 
 export interface ApiCallsOptions {
@@ -61,7 +62,7 @@ export class ApiCalls {
     context: CallContext,
     doneInParts: AnswerCallback,
   ): RoutedCall<K> {
-    const done = context.takesParts === true ? doneInParts : this.#whole(doneInParts);
+    const done = context.takesParts === true ? doneInParts : this.#whole(context, doneInParts);
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
     const { caller, certifiedName } = context;
@@ -101,10 +102,10 @@ export class ApiCalls {
   }
 
   /** Joins an answer that comes in parts. */
-  #whole(done: AnswerCallback): AnswerCallback {
+  #whole(context: CallContext, done: AnswerCallback): AnswerCallback {
     return (outcome) => {
       if (outcome.kind === "failed" || outcome.parts === undefined) return done(outcome);
-      joinParts(outcome.bytes, outcome.parts, this.dependencies.answers, done);
+      joinParts(outcome.bytes, outcome.parts, this.dependencies.answers.open(shareOf(context)), done);
     };
   }
 

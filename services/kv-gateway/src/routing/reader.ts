@@ -7,6 +7,7 @@ import {
   type AnswerAs,
   type NodeAnswer,
   type NodeOperation,
+  type ReadRequest,
   type Refusal,
   type Result,
 } from "@quorate/wire";
@@ -28,9 +29,14 @@ export interface NodeRequestType<C extends RoutedCall> {
 }
 
 /** Other calls would wait for a large answer. So only a call that is alone gets one. */
-function encodeRead(reads: readonly ReadCall[], answerAs: AnswerAs, serializable: boolean): Uint8Array {
+function encodeRead(
+  reads: readonly ReadCall[],
+  answerAs: AnswerAs,
+  serializable: boolean,
+  length?: ReadRequest["length"],
+): Uint8Array {
   const takesLarge = reads.length === 1 && reads[0]!.takesLarge;
-  return encodeReadRequest({ reads, serializable, answerAs, takesLarge });
+  return encodeReadRequest({ reads, serializable, answerAs, takesLarge, length });
 }
 
 /** Reads the state after a ReadIndex round. */
@@ -46,6 +52,14 @@ export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
   encode: (reads, answerAs) => encodeRead(reads, answerAs, true),
   decode: decodeNodeAnswer,
 };
+
+/** Reads that a member answers in turns with its other work. */
+export function longRead(serializable: boolean, length: ReadRequest["length"]): NodeRequestType<ReadCall> {
+  return {
+    ...SERIALIZABLE_READ,
+    encode: (reads, answerAs) => encodeRead(reads, answerAs, serializable, length),
+  };
+}
 
 /** Lease queries and renewals, which only the leader can answer. A renewal is safe to repeat: it only extends the lease. */
 export const LEASE_QUERY: NodeRequestType<LeaseQueryCall> = {

@@ -11,7 +11,14 @@ import { MemberDirectory } from "./member-directory";
 import { NewestRevision } from "./newest-revision";
 import { NodeQueries } from "./node-queries";
 import { Proposer } from "./proposer";
-import { LEASE_QUERY, LINEARIZABLE_READ, Reader, SERIALIZABLE_READ } from "./reader";
+import {
+  LEASE_QUERY,
+  LINEARIZABLE_READ,
+  longRead,
+  Reader,
+  SERIALIZABLE_READ,
+  type ReaderOptions,
+} from "./reader";
 import { TimeoutCause } from "./timeout-cause";
 import type { CallQueueOptions, QueueLimit } from "./call-queue";
 
@@ -47,6 +54,8 @@ const BATCH_CALLS_MAX = 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A batch waits for its slowest lease, so several may be in flight. */
 const LEASE_BATCHES_IN_FLIGHT = 16;
+/** Reads in steps share one thread, so more at once would only make each slower. An early second attempt would double the work. */
+const IN_STEPS = { batchesInFlightMax: 2, attemptMs: 4000 };
 const BACK_OFF = { firstMs: 10, maxMs: 500 };
 
 /** Finds the leader and the other members, and sends them the calls in batches. */
@@ -62,7 +71,9 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: { readonly linearizable: Reader; readonly serializable: Reader };
-  /** So have the users and roles, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
+  /** Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of large ranges. */
+  readonly stepped: { readonly linearizable: Reader; readonly serializable: Reader };
+  /** The users and roles have readers too, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
   readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
@@ -92,12 +103,22 @@ export class Routing {
     // A large answer costs more on its way from another member than the question for the read index.
     const isHome = homeMember !== undefined && readPreference === "auto";
     this.users = {
-      linearizable: this.#newReader(false, readPreference, this.#vitalQueue),
-      serializable: this.#newReader(true, readPreference, this.#vitalQueue),
+      linearizable: this.#newReader(false, readPreference, { queue: this.#vitalQueue }),
+      serializable: this.#newReader(true, readPreference, { queue: this.#vitalQueue }),
     };
     this.long = {
-      linearizable: this.#newReader(false, isHome ? "home" : readPreference),
-      serializable: this.#newReader(true, readPreference),
+      linearizable: this.#newReader(false, isHome ? "home" : readPreference, {
+        question: longRead(false, "long"),
+      }),
+      serializable: this.#newReader(true, readPreference, { question: longRead(true, "long") }),
+    };
+    const inSteps = { ...IN_STEPS, queue: { ...this.#queue, batchCallsMax: 1 } };
+    this.stepped = {
+      linearizable: this.#newReader(false, isHome ? "home" : readPreference, {
+        ...inSteps,
+        question: longRead(false, "steps"),
+      }),
+      serializable: this.#newReader(true, readPreference, { ...inSteps, question: longRead(true, "steps") }),
     };
     this.leaseReader = this.#newLeaseReader();
     this.leaseLister = this.#newReader(true, "leader");
@@ -123,11 +144,12 @@ export class Routing {
   }
 
   get #readers(): readonly Pick<Reader, "idle" | "close">[] {
-    const { linearizable, serializable, long, users, leaseReader, leaseLister } = this;
+    const { linearizable, serializable, long, stepped, users, leaseReader, leaseLister } = this;
     return [
       linearizable,
       serializable,
       ...Object.values(long),
+      ...Object.values(stepped),
       ...Object.values(users),
       leaseReader,
       leaseLister,
@@ -164,7 +186,11 @@ export class Routing {
     );
   }
 
-  #newReader(serializable: boolean, readPreference: ReadPreference, queue = this.#queue): Reader {
+  #newReader(
+    serializable: boolean,
+    readPreference: ReadPreference,
+    others: Partial<ReaderOptions> = {},
+  ): Reader {
     const { homeMember, readBatchesInFlight } = this.options;
     const { tracker, directory, answerAs, newest } = this;
     // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
@@ -175,10 +201,11 @@ export class Routing {
       {
         question: serializable ? SERIALIZABLE_READ : LINEARIZABLE_READ,
         batchesInFlightMax: readBatchesInFlight,
-        queue,
+        queue: this.#queue,
         attemptMs: 500,
         attemptMsMax: 4000,
         backOff: BACK_OFF,
+        ...others,
       },
       {
         ...this.dependencies,

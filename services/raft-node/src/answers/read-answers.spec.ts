@@ -29,6 +29,19 @@ function lookup(key: string): RawRead {
   return { kind: "slice", bytes: etcdserverpb.RangeRequest.encode({ key: utf8(key) }).finish() };
 }
 
+const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
+const list: RawRead = { kind: "slice", bytes: etcdserverpb.RangeRequest.encode(ALL).finish() };
+const twoLists: RawRead = {
+  kind: "txn",
+  bytes: etcdserverpb.TxnRequest.encode({ success: [{ requestRange: ALL }, { requestRange: ALL }] }).finish(),
+};
+
+function countsOf(result: Result | undefined): readonly number[] | "put off" | undefined {
+  if (result?.ok !== true) return undefined;
+  if (result.next !== undefined) return "put off";
+  return etcdserverpb.TxnResponse.decode(result.bytes).responses.map((one) => one.responseRange!.kvs!.length);
+}
+
 /** A store of 20 keys. One request reads at most 8 of them at once, and a step 2. */
 function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsMax: 8 }) {
   const time = new VirtualTime();
@@ -72,6 +85,10 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
       const request = encodeReadRequest({ reads, serializable: true });
       answers.answer({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
     },
+    askAs(length: "long" | "steps", id: number, ...reads: readonly RawRead[]): void {
+      const request = encodeReadRequest({ reads, serializable: true, length });
+      answers.answer({ kind: "read", id, minIndex: 0 as LogIndex, raftTerm: TERM, request });
+    },
     /** The keys that each read of a request found, or its error. */
     found(id: number): readonly string[] | undefined {
       return answered.get(id)?.map((result) => {
@@ -101,6 +118,39 @@ describe("ReadAnswers", () => {
     const { ask, found } = build();
     ask(1, lookup("k15"), lookup("k16"), newest);
     expect(found(1)).toEqual(["k15", "k16", " and more from k"]);
+  });
+
+  it("answers one long request in a turn, and short ones at once", () => {
+    const { ask, askAs, answered, time } = build();
+    for (const id of [1, 2, 3]) askAs("long", id, list);
+    ask(4, lookup("k15"));
+    time.advance(1);
+    ask(5, lookup("k15"));
+    time.advance(1);
+    expect([...answered.keys()]).toEqual([1, 4, 2, 5, 3]);
+  });
+
+  it("answers a lookup behind a range that has used all rows", () => {
+    const { ask, found } = build();
+    ask(1, list, lookup("k15"));
+    expect(found(1)![1]).toBe("k15");
+  });
+
+  it("puts off a large transaction, and reads it in steps when it is asked again", () => {
+    const { askAs, answered, time, put } = build();
+    askAs("long", 1, twoLists);
+    askAs("steps", 2, twoLists);
+    time.advance(5);
+    expect([countsOf(answered.get(1)?.[0]), answered.has(2)]).toEqual(["put off", false]);
+    put("k99");
+    time.advance(100);
+    expect(countsOf(answered.get(2)?.[0])).toEqual([KEYS, KEYS]);
+  });
+
+  it("answers a large transaction at once for a gateway that would not ask again", () => {
+    const { ask, answered } = build();
+    ask(1, twoLists, lookup("k15"));
+    expect(countsOf(answered.get(1)?.[0])).toEqual([KEYS, KEYS]);
   });
 
   it("answers more at once if the gateway would only join the slices", () => {

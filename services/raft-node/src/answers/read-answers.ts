@@ -1,6 +1,6 @@
-import type { ActorRef, Clock } from "@quorate/base";
-import type { RangeBudget, SortedRange, SortedRangeResult } from "@quorate/mvcc";
-import type { StateMachine } from "@quorate/state-machine";
+import { Deque, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
+import { isSingleKey, type RangeBudget } from "@quorate/mvcc";
+import type { ReadOutcome, StateMachine } from "@quorate/state-machine";
 import {
   decodeRead,
   DecodeError,
@@ -9,6 +9,7 @@ import {
   failureOf,
   type RangeResult,
   type RawRead,
+  type ReadRequest,
   type Result,
 } from "@quorate/wire";
 import type { AnswerEncoder, ResultEncoder } from "./answer-encoder";
@@ -41,38 +42,53 @@ export interface ReadAnswersDependencies {
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" }>;
 
-interface ReadJob {
+/** A request that has arrived. */
+interface Asked {
   readonly message: ReadMessage;
+  readonly request: ReadRequest;
+  /** The end of the time for a read in steps. Set when it begins, or begins to wait. */
+  deadline?: number;
+}
+
+interface ReadJob {
+  readonly asked: Asked;
   readonly encoder: ResultEncoder;
   /** The last entry that the state includes. */
   readonly index: number;
 }
 
-/** A sorted range that takes several steps. */
-interface SortedRead extends ReadJob {
-  readonly run: SortedRange;
-  readonly deadline: number;
+type Unfinished = Extract<ReadOutcome, { readonly run: unknown }>;
+
+/** A sorted range or a transaction that takes several steps. */
+interface SteppedRead extends ReadJob {
+  readonly unfinished: Unfinished;
 }
 
-/** Sorted ranges that run at the same time. Each may hold an answer of 32 MiB. Further ones wait. */
-const SORTED_MAX = 4;
-/** A step of a sorted range reads this share of the limit for one request. */
+/** Reads in steps that run at the same time. Each may hold a large answer. Further ones wait. */
+const STEPPED_MAX = 4;
+/** A step reads this share of the rows for one request. */
 const STEP_PART = 1 / 4;
-/** Lets other messages in between two steps. */
-const STEP_PAUSE_MS = 1;
+/** Lets other messages in between two turns. */
+const TURN_PAUSE_MS = 1;
 /** Gateways give up an attempt after four seconds at most, so a later answer is of no use. */
-const SORTED_MS_MAX = 10_000;
+const STEPPED_MS_MAX = 10_000;
 const TOO_LATE: Result = { ok: false, failure: { code: "internal", detail: "not done in time" } };
+/** The result of a transaction that was put off. The gateway only looks whether there is a `next`. */
+const PUT_OFF: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
 
 /**
- * Answers reads from the applied state, usually at once. A sorted range that is too large for that is read in steps.
- * Between the steps other requests are answered and entries applied. The range shows the state at its beginning.
+ * Answers reads from the applied state. Short ones are answered at once. Long ones take turns, and between two turns short reads are
+ * answered and entries applied. A sorted range or a transaction that is too large for one turn is read in steps, and shows the state at
+ * its beginning.
  */
 export class ReadAnswers {
-  /** The first one takes the next step. */
-  #sorted: SortedRead[] = [];
-  /** Sorted ranges that start when another one has ended. */
-  #waiting: ReadMessage[] = [];
+  /** Long requests, and the reads in steps. The gateways have put them in a fair order, and each sends only a few at a time. */
+  readonly #turns = new Deque<Asked | SteppedRead>();
+  #stepped = 0;
+  /** Reads that begin their steps when another one has ended. */
+  readonly #waiting = new Deque<Asked>();
+  /** What long reads have used in this turn, as a share of the limits for one request. */
+  #spent = 0;
   #isScheduled = false;
   #isPaused = false;
 
@@ -82,57 +98,67 @@ export class ReadAnswers {
   ) {}
 
   answer(message: ReadMessage): void {
-    const { reads, answerAs, takesLarge = false } = decodeReadRequest(message.request);
-    const { raftTerm } = message;
-    const encoder = this.dependencies.encoder.begin({ answerAs, raftTerm });
-    const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax: rows } = this.options;
-    const budget: RangeBudget = { bytes: takesLarge ? largeSliceBytesMax : sliceBytesMax, rows };
-    const job = { message, encoder, index: this.dependencies.state.stateMachine.position.index };
-    const results: (Result | RangeResult)[] = [];
-    for (const read of reads) {
-      const result = this.#read(read, job, budget, reads.length === 1);
-      if (result === undefined) return;
-      results.push(result);
-    }
-    this.#tell(job, results);
+    const asked = { message, request: decodeReadRequest(message.request) };
+    if (asked.request.length === undefined) return void this.#answer(asked);
+    this.#schedule();
+    if (this.#turns.size > 0 || this.#spent >= STEP_PART) this.#turns.push(asked);
+    else this.#spent += this.#answer(asked);
   }
 
-  /** Called before a snapshot replaces the state. Sorted ranges start again on the new state. */
+  /** Called before a snapshot replaces the state. Reads in steps start again on the new state. */
   pause(): void {
     this.#isPaused = true;
-    for (const { run, message } of this.#sorted) {
-      run[Symbol.dispose]();
-      this.#waiting.push(message);
+    for (const next of this.#turns.drain()) {
+      if ("unfinished" in next) next.unfinished.run[Symbol.dispose]();
+      this.#turns.push("unfinished" in next ? next.asked : next);
     }
-    this.#sorted = [];
+    this.#stepped = 0;
   }
 
   resume(): void {
     this.#isPaused = false;
-    this.#answerWaiting();
+    this.#schedule();
   }
 
-  /** @returns `undefined` for a sorted range that is answered later. This happens only if the read `isAlone` in its request. */
-  #read(
-    read: RawRead,
-    job: ReadJob,
-    budget: RangeBudget,
-    isAlone: boolean,
-  ): Result | RangeResult | undefined {
+  /** @returns The share of the limits for one request that it has used. */
+  #answer(asked: Asked): number {
+    const { reads, answerAs, takesLarge = false, length } = asked.request;
+    const encoder = this.dependencies.encoder.begin({ answerAs, raftTerm: asked.message.raftTerm });
+    const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
+    const bytes = takesLarge ? largeSliceBytesMax : sliceBytesMax;
+    const rows = length === "steps" ? this.#stepRows : sliceRowsMax;
+    const budget: RangeBudget = { bytes, rows };
+    const job = { asked, encoder, index: this.dependencies.state.stateMachine.position.index };
+    const results: (Result | RangeResult)[] = [];
+    for (const read of reads) {
+      const result = this.#read(read, job, budget);
+      if (result === undefined) return STEP_PART;
+      results.push(result);
+    }
+    this.#tell(job, results);
+    return (rows - budget.rows) / sliceRowsMax + (bytes - budget.bytes) / sliceBytesMax;
+  }
+
+  get #stepRows(): number {
+    return Math.ceil(this.options.sliceRowsMax * STEP_PART);
+  }
+
+  /** @returns `undefined` for a read that is answered after its steps. It is alone in its request. */
+  #read(read: RawRead, job: ReadJob, budget: RangeBudget): Result | RangeResult | undefined {
     try {
-      const outcome = this.dependencies.state.stateMachine.read(
-        decodeRead(read),
-        budget,
-        this.options.wholeAnswerBytes,
-      );
-      if (!outcome.ok || outcome.kind !== "sorted-range") {
-        return job.encoder.read(outcome);
-      }
-      if (isAlone) return this.#begin({ ...job, run: outcome.run });
+      const command = decodeRead(read);
+      // A lookup takes less time than asking for it again, so it is done even if ranges have used all rows.
+      if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
+      const { stateMachine } = this.dependencies.state;
+      const outcome = stateMachine.read(command, budget, this.options.wholeAnswerBytes);
+      if (!("run" in outcome)) return job.encoder.read(outcome);
+      const { reads, length } = job.asked.request;
+      if (reads.length === 1 && length !== "long") return this.#begin({ ...job, unfinished: outcome });
+      // The other reads must not wait for this one. It gets an empty answer, and the gateway asks again.
       outcome.run[Symbol.dispose]();
-      // The other reads of the request must not wait for this one. With a budget of 0 its answer is empty, and the
-      // gateway asks again.
-      return this.#read(read, job, { bytes: 0, rows: 0 }, isAlone);
+      if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
+      // A gateway of an earlier build doesn't ask again for a transaction.
+      return length === "long" ? PUT_OFF : this.#read(read, job, { bytes: Infinity, rows: Infinity });
     } catch (error) {
       const isMalformed = error instanceof DecodeError;
       const detail = isMalformed
@@ -142,68 +168,74 @@ export class ReadAnswers {
     }
   }
 
-  #begin(read: Omit<SortedRead, "deadline">): undefined {
-    if (this.#sorted.length < SORTED_MAX) {
-      this.#sorted.push({ ...read, deadline: this.dependencies.clock.now() + SORTED_MS_MAX });
+  #begin(read: SteppedRead): undefined {
+    read.asked.deadline ??= this.dependencies.clock.now() + STEPPED_MS_MAX;
+    if (this.#stepped < STEPPED_MAX) {
+      this.#stepped += 1;
+      this.#turns.push(read);
       this.#schedule();
       return;
     }
-    read.run[Symbol.dispose]();
-    this.#waiting.push(read.message);
+    read.unfinished.run[Symbol.dispose]();
+    this.#waiting.push(read.asked);
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#sorted.length === 0) return;
+    if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.dependencies.clock.setTimer(STEP_PAUSE_MS, () => this.#step());
+    this.dependencies.clock.setTimer(TURN_PAUSE_MS, () => this.#turn());
   }
 
-  /** Does one step of the first sorted range, which then goes to the end of the queue. */
-  #step(): void {
+  #turn(): void {
     this.#isScheduled = false;
-    const read = this.#sorted.shift();
-    if (read === undefined) return;
-    const { run, deadline } = read;
-    const { sliceBytesMax, sliceRowsMax } = this.options;
-    const budget = { bytes: sliceBytesMax, rows: Math.ceil(sliceRowsMax * STEP_PART) };
-    const result = this.dependencies.clock.now() >= deadline ? TOO_LATE : this.#resultOf(run, budget, read);
-    if (result === undefined) this.#sorted.push(read);
-    else {
-      run[Symbol.dispose]();
-      this.#tell(read, [result]);
-      this.#answerWaiting();
-    }
+    this.#spent = 0;
+    if (this.#isPaused) return;
+    if (this.#stepped < STEPPED_MAX && this.#waiting.size > 0) this.#turns.push(this.#waiting.shift()!);
+    if (this.#turns.size === 0) return;
+    // The pause runs during the work, so that a client alone doesn't wait for it.
     this.#schedule();
+    while (this.#spent < STEP_PART) {
+      const next = this.#turns.shift();
+      if (next === undefined) return;
+      try {
+        this.#spent += "unfinished" in next ? this.#step(next) : this.#answer(next);
+      } catch (error) {
+        answerFailed(this.dependencies.reports, "a read request", error); // the gateway asks again
+      }
+    }
   }
 
-  #resultOf(run: SortedRange, budget: RangeBudget, read: ReadJob): Result | RangeResult | undefined {
+  #step(read: SteppedRead): number {
+    const isLate = this.dependencies.clock.now() >= read.asked.deadline!;
+    const result = isLate ? TOO_LATE : this.#resultOfStep(read);
+    if (result === undefined) this.#turns.push(read);
+    else {
+      read.unfinished.run[Symbol.dispose]();
+      this.#stepped -= 1;
+      this.#tell(read, [result]);
+    }
+    return STEP_PART;
+  }
+
+  #resultOfStep({ unfinished, encoder }: SteppedRead): Result | RangeResult | undefined {
+    const { kind, run } = unfinished;
     try {
-      return resultOf(run.step(budget), read);
+      const found = run.step({ bytes: this.options.sliceBytesMax, rows: this.#stepRows });
+      if (found === undefined) return undefined;
+      if ("error" in found) return { ok: false, failure: failureOf(found.error) };
+      const { response } = found;
+      return encoder.read(
+        "kvs" in response ? { ok: true, kind: "range", response } : { ok: true, kind: "txn", response },
+      );
     } catch (error) {
-      const detail = answerFailed(this.dependencies.reports, "a sorted range", error);
+      const what = kind === "long-txn" ? "a txn" : "a sorted range";
+      const detail = answerFailed(this.dependencies.reports, what, error);
       return { ok: false, failure: { code: "internal", detail } };
     }
   }
 
-  #answerWaiting(): void {
-    while (!this.#isPaused && this.#sorted.length < SORTED_MAX) {
-      const message = this.#waiting.shift();
-      if (message === undefined) return;
-      this.answer(message);
-    }
-  }
-
-  #tell({ message: { id }, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
+  #tell({ asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
     const bytes = encodeReadResults(results, this.dependencies.memory?.take);
-    this.dependencies.reports.tell({ kind: "read-answer", id, bytes, index });
+    this.dependencies.reports.tell({ kind: "read-answer", id: asked.message.id, bytes, index });
   }
-}
-
-function resultOf(
-  found: SortedRangeResult | undefined,
-  { encoder }: ReadJob,
-): Result | RangeResult | undefined {
-  if (found === undefined) return undefined;
-  if ("error" in found) return { ok: false, failure: failureOf(found.error) };
-  return encoder.read({ ok: true, kind: "range", response: found.response });
 }

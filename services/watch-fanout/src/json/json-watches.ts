@@ -2,6 +2,7 @@ import { utf8 } from "@quorate/base";
 import type {
   SourceId,
   StreamId,
+  StreamShare,
   WatchCommand,
   WatchDelivery,
   WatcherNumber,
@@ -97,6 +98,7 @@ export class JsonWatches {
     hub: WatchHub,
     { request, inbox, application }: Omit<JsonOpenMessage, "kind">,
     now: number,
+    share?: StreamShare,
   ): { readonly stream: StreamId; readonly create: WatchCommand } {
     this.#opened += 1n;
     const stream = BigInt.asUintN(64, this.source + this.#opened) as StreamId;
@@ -109,7 +111,7 @@ export class JsonWatches {
       beatAt: now,
       unheard: 0,
     });
-    hub.open(stream, WINDOW_BYTES, true);
+    hub.open(stream, WINDOW_BYTES, true, share);
     const { spec, from } = request;
     const seen = 0 as WatchDelivery["revision"];
     return { stream, create: { kind: "create", watcher: WATCHER, spec, next: from.revision, seen } };

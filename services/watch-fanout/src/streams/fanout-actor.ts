@@ -40,6 +40,8 @@ export type FanoutMessage =
   | JsonOpenMessage
   | OpenMessage
   | ControlMessage
+  /** Only begins a turn, in which the hub replays more events. */
+  | { readonly kind: "replay" }
   /** Time to drop subscribers that were silent for too long. */
   | { readonly kind: "tick" };
 
@@ -82,6 +84,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   #toldRevision = 0 as Revision;
   /** This fan-out would publish event subjects if authentication was off. */
   #isSilenced = false;
+  #isReplayTold = false;
 
   constructor(
     private readonly options: FanoutActorOptions,
@@ -205,6 +208,9 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "json-sent":
       case "json-heartbeat":
         return this.#streams.receiveJson(message);
+      case "replay":
+        this.#isReplayTold = false;
+        return;
       case "tick":
         return this.#streams.tick();
       default:
@@ -217,6 +223,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#guard(undefined, () => (deliveries = this.#hub?.takeDeliveries() ?? []));
     for (const delivery of deliveries) this.#guard(delivery.stream, () => this.#deliver(delivery));
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
+    if (this.#hub?.isReplaying === true && !this.#isReplayTold) {
+      this.#isReplayTold = true;
+      this.dependencies.tell({ kind: "replay" });
+    }
     this.#streams.answerPositions();
     this.dependencies.turnDone();
   }

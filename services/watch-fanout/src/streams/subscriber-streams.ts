@@ -246,22 +246,25 @@ export class SubscriberStreams {
 
   /** @param revision The revision of the store, if the leader has told it after the request. */
   #serve({ open, application, whole, reply }: OpenMessage, revision?: Revision): void {
-    const { publish, refuse, clock, hub } = this.dependencies;
+    const { publish, refuse, clock, hub, permissions } = this.dependencies;
     const { stream: id, deliver, windowBytes, parts, commands } = open;
     const refusal = this.#refusalOfStream(id); // the request may have waited
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts);
+    // Only a gateway may name the client. One of an earlier build doesn't, so each of its streams takes turns.
+    const share = application === undefined ? open.share : permissions.shareOf(application, deliver);
+    hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, share ?? ["", deliver]);
     this.#streams.set(id, { deliver, whole, application, heardAt: clock.now() });
     this.#carryOut({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
 
   #serveJson(message: JsonOpenMessage, revision: Revision): void {
-    const { hub, clock } = this.dependencies;
+    const { hub, clock, permissions } = this.dependencies;
     const current = hub();
     if (current === undefined) return this.#json.refuse(message, NO_NODE);
-    const { stream: id, create } = this.#json.open(current, message, clock.now());
+    const share = permissions.shareOf(message.application, message.inbox);
+    const { stream: id, create } = this.#json.open(current, message, clock.now(), share);
     this.#carryOut({ id, first: 1, commands: [create] }, revision);
   }
 

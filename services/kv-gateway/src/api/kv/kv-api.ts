@@ -2,6 +2,7 @@ import { EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
 import {
   isReadOnlyTxn,
   isSerializableTxn,
+  readsRanges,
   validateDeleteRange,
   validatePut,
   validateRange,
@@ -19,8 +20,8 @@ import {
   type BatchCall,
 } from "@quorate/wire";
 import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
-import type { ApiCalls } from "../api-calls";
-import type { AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
+import { partOf, type ApiCalls } from "../api-calls";
+import type { Abandonable, AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode } from "../../call/request-failure";
@@ -36,6 +37,8 @@ export interface ReaderPair {
 export interface KvReaders extends ReaderPair {
   /** Used for ranges that may be large, because calls in the same batch wait for the whole answer. */
   readonly long: ReaderPair;
+  /** Used for reads that a member has put off, because they take several steps. */
+  readonly stepped: ReaderPair;
 }
 
 export interface KvApiDependencies {
@@ -65,7 +68,7 @@ export class KvApi implements SliceReader {
       if (error !== undefined) return error;
       return new UnaryRange(
         { request, bytes, context },
-        { kv: this, answers: this.dependencies.answers, done },
+        { kv: this, answers: this.dependencies.answers, clock: this.dependencies.clock, done },
       );
     });
 
@@ -105,7 +108,7 @@ export class KvApi implements SliceReader {
 
   slice(
     bytes: Uint8Array,
-    { range, long, serializable, takesLarge }: SliceOptions,
+    { range, long, needsSteps = false, serializable, takesLarge }: SliceOptions,
     context: CallContext,
     done: AnswerCallback,
   ): ReadCall {
@@ -114,7 +117,7 @@ export class KvApi implements SliceReader {
     call.key = range.key;
     call.request = range;
     call.takesLarge = takesLarge;
-    readerOf(long ? readers.long : readers, serializable).tell(call);
+    readerOf(needsSteps ? readers.stepped : long ? readers.long : readers, serializable).tell(call);
     return call;
   }
 
@@ -140,9 +143,31 @@ export class KvApi implements SliceReader {
     };
   }
 
-  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: AnswerCallback): ReadCall {
-    const { calls, readers } = this.dependencies;
-    const call = calls.begin("txn", bytes, context, done);
+  #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
+    const { readers } = this.dependencies;
+    if (!readsRanges(request)) return this.#askTxn(readers, { request, bytes, context }, done);
+    let again: ReadCall | undefined;
+    const first = this.#askTxn(readers.long, { request, bytes, context }, (outcome) => {
+      if (outcome.kind === "failed" || outcome.next === undefined) return done(outcome);
+      again = this.#askTxn(
+        readers.stepped,
+        { request, bytes, context: partOf(context, first.traceContext) },
+        done,
+      );
+    });
+    return { abandon: () => (again ?? first).abandon() };
+  }
+
+  #askTxn(
+    readers: ReaderPair,
+    {
+      request,
+      bytes,
+      context,
+    }: { readonly request: TxnRequest; readonly bytes: Uint8Array; readonly context: CallContext },
+    done: AnswerCallback,
+  ): ReadCall {
+    const call = this.dependencies.calls.begin("txn", bytes, context, done);
     call.key = firstKeyOf(request);
     call.request = request;
     readerOf(readers, isSerializableTxn(request)).tell(call);

@@ -10,6 +10,8 @@ export interface SliceOptions {
   readonly serializable: boolean;
   /** Whether the answer may be large, so that other calls shouldn't share a batch with it. */
   readonly long: boolean;
+  /** Whether a node has put the range off, because it takes several steps. */
+  readonly needsSteps?: boolean;
   /** Whether one large slice is better than several smaller ones. */
   readonly takesLarge: boolean;
 }

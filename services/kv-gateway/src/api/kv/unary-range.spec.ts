@@ -1,6 +1,7 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, saturatingNumber } from "@quorate/wire";
 import fc from "fast-check";
+import type { CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { CURRENT, SlicedStore } from "../../../testing/sliced-store";
 import { testGateway } from "../../../testing/test-gateway";
@@ -18,10 +19,17 @@ function build(keys: number, keysAtOnce: number, largeAnswerBytesMax = 100_000, 
   for (const node of nodes) node.read = store.read;
   nodes[0].leads(5);
   time.advance(1000);
-  const ask = (request: Request, received: (outcome: CallOutcome) => void) => {
+  const send = (
+    request: Request,
+    received: (outcome: CallOutcome) => void,
+    more: Partial<CallContext> = {},
+  ) => {
     const message = { key: utf8("k"), rangeEnd: utf8("l"), ...request };
     const bytes = etcdserverpb.RangeRequest.encode(message).finish();
-    const running = gateway.kv.range(bytes, { timeoutMs: Infinity, requireLeader: false }, received);
+    return gateway.kv.range(bytes, { timeoutMs: Infinity, requireLeader: false, ...more }, received);
+  };
+  const ask = (request: Request, received: (outcome: CallOutcome) => void) => {
+    const running = send(request, received);
     time.advance(5000);
     return running;
   };
@@ -32,7 +40,7 @@ function build(keys: number, keysAtOnce: number, largeAnswerBytesMax = 100_000, 
     });
     return outcomes;
   };
-  return { ask, range, names, store, nodes, time };
+  return { send, ask, range, answers: gateway.answers, names, store, nodes, time };
 }
 
 function readable(bytes: Uint8Array) {
@@ -112,6 +120,36 @@ describe("a Range whose response comes in slices", () => {
     expect(range({ revision: 400 })).toEqual(["compacted"]);
     compactions = 1000;
     expect(range({})).toEqual(["compacted"]);
+  });
+
+  it.each([3000, 2100])("is answered in its turn if six don't fit into %i bytes", (bytesMax) => {
+    const { send, time, answers } = build(100, 10, bytesMax);
+    const answered: unknown[] = [];
+    const note = (name: string) => (outcome: CallOutcome) =>
+      answered.push(
+        outcome.kind === "ok" ? `${name} ${readable(outcome.bytes).keys.length}` : outcome.failure.code,
+      );
+    for (let at = 0; at < 6; at += 1) send({}, note("many"));
+    send({}, note("other"), { client: { protocol: "grpc", address: "other:1" } });
+    time.advance(5000);
+    expect(answered.toSorted()).toEqual([...Array<string>(6).fill("many 100"), "other 100"]);
+    expect([answered.indexOf("other 100") <= 2, answers.held]).toEqual([true, 0]);
+  });
+
+  it("stops waiting at its deadline, and over NATS after a minute", () => {
+    const { send, ask, time, answers } = build(100, 10, 2100);
+    ask({}, (outcome) => void (outcome.kind === "ok" && outcome.hold?.keep()));
+    const { held } = answers;
+    const ends: string[] = [];
+    const note = (outcome: CallOutcome) => ends.push(outcome.kind === "ok" ? "ok" : outcome.failure.code);
+    send({}, note, { timeoutMs: 20_000 });
+    send({}, note, { client: { protocol: "nats", address: "_INBOX.a" } });
+    const counts = [19_000, 2000, 40_000].map((ms) => (time.advance(ms), ends.length));
+    expect([counts, ends]).toEqual([
+      [0, 1, 2],
+      ["timeout", "timeout"],
+    ]);
+    expect([answers.held, answers.hasWaiting]).toEqual([held, false]);
   });
 
   it("takes no memory for an empty slice", () => {

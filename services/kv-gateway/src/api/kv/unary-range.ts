@@ -1,9 +1,9 @@
-import { equalBytes, lendMemory } from "@quorate/base";
+import { equalBytes, lendMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
-import { type AnswerBudget, type AnswerClaim, answerHolding } from "../answer-budget";
+import { type AnswerBudget, type AnswerClaim, type AnswerRefusal, answerHolding } from "../answer-budget";
 import { partOf } from "../api-calls";
 import {
   type AnswerCallback,
@@ -13,6 +13,7 @@ import {
   fail,
 } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
+import { shareOf } from "../../call/shares";
 import { RangeSlices, type SliceReader } from "./range-slices";
 
 export interface UnaryRangeCall {
@@ -25,11 +26,14 @@ export interface UnaryRangeCall {
 interface UnaryRangeDependencies {
   readonly kv: SliceReader;
   readonly answers: AnswerBudget;
+  readonly clock: Clock;
   readonly done: AnswerCallback;
 }
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
 const ATTEMPTS_MAX = 3;
+/** The time for a large answer over NATS, if the caller names none. The broker doesn't tell when a caller has left. */
+const NATS_MS_MAX = 60_000;
 
 /**
  * Runs a Range call. Usually one request to a node is enough. An answer in slices is joined here, within the memory for large
@@ -40,6 +44,10 @@ export class UnaryRange implements Abandonable {
   #running: Abandonable;
   /** Set if the answer had to wait for memory. */
   #reserved: AnswerClaim | undefined;
+  /** Set for a large answer, which may wait for its turn. */
+  #deadline: Timer | undefined;
+  /** True after a node has put off a sorted range, because it takes several steps. */
+  #needsSteps = false;
 
   constructor(
     call: UnaryRangeCall,
@@ -51,6 +59,7 @@ export class UnaryRange implements Abandonable {
   }
 
   abandon(): void {
+    this.#deadline?.cancel();
     this.#running.abandon();
     this.#reserved?.release();
   }
@@ -58,11 +67,12 @@ export class UnaryRange implements Abandonable {
   /** @param whole Returns the trace context of the first request, which exists only after that request was sent. */
   #ask(context: CallContext, whole: () => TraceContext | undefined): ReadCall {
     const { request, bytes } = this.#call;
-    const { kv, answers, done } = this.dependencies;
+    const { kv, answers } = this.dependencies;
     const options = {
       range: request,
       serializable: request.serializable,
       long: isLongRange(request),
+      needsSteps: this.#needsSteps,
       takesLarge: true,
     };
     return kv.slice(bytes, options, context, (outcome) => {
@@ -71,41 +81,71 @@ export class UnaryRange implements Abandonable {
         (outcome.next === undefined && !answers.counts(outcome.bytes.length))
       ) {
         this.#reserved?.release();
-        return done(outcome);
+        return this.#done(outcome);
       }
       const parts = partOf(this.#call.context, whole());
       const askAgain = (): void => void (this.#running = this.#ask(parts, whole));
-      // The slice is empty, because the other calls of the batch filled the answer. So there is nothing to join yet.
-      if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) return askAgain();
+      this.#watchDeadline();
+      // The slice is empty: the other calls of the batch filled the answer, or it was put off. So there is nothing to join yet.
+      if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
+        this.#needsSteps = options.long && !request.countOnly && isSorted(request);
+        this.#reserved?.release(); // others must not wait for these steps
+        this.#reserved = undefined;
+        return askAgain();
+      }
       const { length } = outcome.bytes;
       const isAllowed = length <= bytesMaxOf(context, answers);
-      if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length)) {
+      if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length, outcome.next === undefined)) {
         // An answer that waited would take the memory that it waits for. So it is dropped, and read again in its turn.
-        this.#reserved = answers.open();
+        this.#reserved = answers.open(shareOf(context));
         return this.#reserved.reserve(length, askAgain);
       }
-      const claim = this.#reserved ?? answers.open();
+      const claim = this.#reserved ?? answers.open(shareOf(context));
       this.#reserved = undefined;
       if (outcome.next === undefined) return this.#answerLarge(outcome, claim);
-      this.#running = new LargeRange({ ...this.#call, context: parts }, this.dependencies, outcome, claim);
+      const dependencies = { ...this.dependencies, done: (joined: CallOutcome) => this.#done(joined) };
+      this.#running = new LargeRange({ ...this.#call, context: parts }, dependencies, outcome, claim);
     });
+  }
+
+  /** Each slice has a deadline of its own, but a wait for memory has none. */
+  #watchDeadline(): void {
+    const { timeoutMs, client } = this.#call.context;
+    const ms = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_MS_MAX : timeoutMs;
+    if (ms === Infinity) return;
+    this.#deadline ??= this.dependencies.clock.setTimer(ms, () => {
+      this.abandon();
+      fail(this.dependencies.done, "timeout");
+    });
+  }
+
+  #done(outcome: CallOutcome): void {
+    this.#deadline?.cancel();
+    this.dependencies.done(outcome);
   }
 
   /** A whole answer has the same limits as one that is joined. */
   #answerLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, claim: AnswerClaim): void {
-    const { answers, done } = this.dependencies;
-    if (bytes.length > bytesMaxOf(this.#call.context, answers)) {
+    const done = (outcome: CallOutcome): void => this.#done(outcome);
+    if (bytes.length > bytesMaxOf(this.#call.context, this.dependencies.answers)) {
       claim.release();
       return fail(done, "answer-too-large");
     }
     const kept = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
     this.#running = { abandon: () => claim.release() };
-    claim.grow(kept.length, (refusal) => {
+    const settled = (refusal: AnswerRefusal | undefined): void => {
       if (refusal === undefined) return answerHolding(kept, claim, done);
+      // It has grown since it reserved its memory, and has lost that. It is complete, so it only waits again.
+      if (refusal === "gave-way") return claim.takeAll(kept.length, () => answerHolding(kept, claim, done));
       claim.release();
       fail(done, refusal);
-    });
+    };
+    claim.grow(kept.length, settled, true);
   }
+}
+
+function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
+  return sortOrder === "descend" || sortTarget !== "key";
 }
 
 /** The most bytes that the caller and the memory for large answers allow. */
@@ -121,6 +161,8 @@ class LargeRange implements Abandonable {
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
+  /** True if this attempt has waited for others. A compaction meanwhile doesn't count against it. */
+  #hasWaited = false;
   #over = false;
 
   constructor(
@@ -156,16 +198,19 @@ class LargeRange implements Abandonable {
     const tail = end === undefined ? undefined : encodeRangeTail(end);
     const bytes = part.length + (head?.length ?? 0) + (tail?.length ?? 0);
     if (this.#length + bytes > this.#bytesMax) return this.#end(definite("answer-too-large"));
-    this.#claim.grow(bytes, (refusal) => {
+    const settled = (refusal: AnswerRefusal | undefined): void => {
       const pieces = [kvs, head, tail];
       kvs = undefined;
       if (this.#over) return;
+      if (refusal === "gave-way") return this.#startAgain();
       if (refusal !== undefined) return this.#end(definite(refusal));
       // Concatenated protobuf messages merge, so the header may come last.
       for (const piece of pieces) if (piece !== undefined) this.#append(piece);
       if (end === undefined) this.#slices.next();
       else this.#succeed();
-    });
+    };
+    this.#claim.grow(bytes, settled, end !== undefined);
+    this.#hasWaited ||= kvs !== undefined;
     // The part is borrowed, so it is copied if it must wait for memory.
     kvs &&= new Uint8Array(kvs);
   }
@@ -181,12 +226,21 @@ class LargeRange implements Abandonable {
     const mayMove = request.revision <= 0 && this.#attempts < ATTEMPTS_MAX;
     if (failure.code !== "compacted" || !mayMove) return this.#end(failure);
     // The caller asked for the current state and has got nothing yet, so a newer revision will do.
-    this.#attempts += 1;
+    if (!this.#hasWaited) this.#attempts += 1;
+    this.#startAgain();
+  }
+
+  /** Drops what was read, and reads again when it is the turn of this range and there is memory for as much. */
+  #startAgain(): void {
+    const bytes = this.#length;
     this.#length = 0;
+    this.#hasWaited = false;
+    this.#buffer.resize(0);
+    this.#slices.abandon();
     this.#claim.release();
-    this.#claim = this.dependencies.answers.open();
+    this.#claim = this.dependencies.answers.open(shareOf(this.call.context));
     this.#slices = this.#open();
-    this.#slices.next();
+    this.#claim.reserve(bytes, () => this.#slices.next());
   }
 
   #succeed(): void {

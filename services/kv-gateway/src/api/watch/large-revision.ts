@@ -1,10 +1,12 @@
 import { pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { encodeWatchEvents } from "@quorate/wire";
+import type { Share } from "../../call/shares";
 import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget";
 
 export interface LargeRevisionOptions {
   readonly revision: Revision;
+  readonly share: Share;
   /** The size above which events are split into several answers. `undefined`: the client doesn't accept fragments. */
   readonly fragmentBytes: number | undefined;
   /** The largest answer that the client accepts, in bytes. */
@@ -30,7 +32,7 @@ export class LargeRevision {
     budget: AnswerBudget,
   ) {
     const { fragmentBytes, answerBytesMax } = options;
-    this.#claim = budget.open();
+    this.#claim = budget.open(options.share);
     this.#isLimitedByBudget = fragmentBytes !== undefined || budget.bytesMax <= answerBytesMax;
     this.#bytesMax = this.#isLimitedByBudget ? budget.bytesMax : answerBytesMax;
   }
@@ -48,16 +50,24 @@ export class LargeRevision {
   }
 
   /** Adds a part. @param added Called once, possibly at once: when there was memory, or with the reason why there is none. */
-  add(events: readonly Uint8Array[], added: (refusal: AnswerRefusal | undefined) => void): void {
+  add(
+    events: readonly Uint8Array[],
+    added: (refusal: AnswerRefusal | undefined) => void,
+    isLast = false,
+  ): void {
     if (this.#isReleased) return added(undefined);
     const { fragmentBytes } = this.options;
     const runs = fragmentBytes === undefined ? [events] : fragmentsOf(events, fragmentBytes);
     const parts = runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
     const bytes = parts.reduce((sum, { length }) => sum + length, 0);
-    this.#claim.grow(bytes, (refusal) => {
-      if (refusal === undefined) pushAll(this.#parts, parts);
-      added(refusal);
-    });
+    this.#claim.grow(
+      bytes,
+      (refusal) => {
+        if (refusal === undefined) pushAll(this.#parts, parts);
+        added(refusal);
+      },
+      isLast,
+    );
   }
 
   /** Takes the encoded events, one entry for each answer. */

@@ -9,6 +9,7 @@ import type { NodeQueries } from "../../routing/node-queries";
 import { AnswerBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
+import { shareOfSender, type Share } from "../../call/shares";
 import { WatchStream, type WatchSink } from "./watch-stream";
 
 export interface WatchApiOptions {
@@ -64,7 +65,8 @@ export class WatchApi {
     private readonly options: WatchApiOptions,
     private readonly dependencies: WatchApiDependencies,
   ) {
-    this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax });
+    // A revision grows only as fast as its client reads, so the others must be able to pass it.
+    this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
     this.#probe = new LeaderProbe(
       options.electionTimeoutMs,
       dependencies.clock,
@@ -98,6 +100,7 @@ export class WatchApi {
    * @param traceparent The caller's W3C trace context.
    * @param answerBytesMax The largest answer that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.
+   * @param share The caller. Default: the gateway itself.
    */
   open(
     sink: WatchSink,
@@ -105,6 +108,7 @@ export class WatchApi {
     traceparent?: string,
     answerBytesMax = WATCH_ANSWER_BYTES_MAX,
     watchable?: WatchableRanges,
+    share = shareOfSender({}),
   ): WatchStream | undefined {
     const { prng, tracker, clock, tracer, answerAs, newest } = this.dependencies;
     if (requireLeader && tracker.isLeaderless) {
@@ -115,6 +119,7 @@ export class WatchApi {
     const jitter = 1 + (prng.next() % 1000) / 10_000;
     const stream = new WatchStream(
       {
+        share,
         progressNotifyMs: progressNotifyMs * jitter,
         leaderCheckMs: requireLeader ? electionTimeoutMs : undefined,
         fragmentBytes,
@@ -129,7 +134,7 @@ export class WatchApi {
         newest,
         answers: this.#answers,
         watchable,
-        connect: (consumer) => this.#connect(consumer),
+        connect: (consumer) => this.#connect(share, consumer),
         ...(tracer.enabled
           ? {
               startSpan: (name) =>
@@ -158,12 +163,16 @@ export class WatchApi {
     return Math.min(streamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, share));
   }
 
-  #connect(consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"]): WatchConnection {
+  #connect(
+    share: Share,
+    consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"],
+  ): WatchConnection {
     const { subjects, prng } = this.dependencies;
     const { nearFanout } = this.options;
     this.#opened += 1;
     return new WatchConnection(
       {
+        share,
         openSubject: subjects.watchOpen,
         nearOpenSubject: nearFanout === undefined ? undefined : subjects.watchOpenAt(nearFanout),
         controlSubject: (source) => subjects.watchControl(source),

@@ -1,5 +1,6 @@
 import { DecodeError, decodeWatchRequest, type WatchRequest } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
+import { shareOf } from "../../call/shares";
 import { type StreamMethod, ENDED } from "../../call/stream-method";
 import type { WatchApi } from "./watch-api";
 
@@ -30,6 +31,7 @@ export function watchMethod(api: WatchApi): StreamMethod {
       traceparent,
       answerBytesMax,
       watchable,
+      shareOf(context),
     );
     if (stream === undefined) return ENDED;
     return {

@@ -20,6 +20,7 @@ import {
   type RequestFailure,
 } from "../../call/request-failure";
 import type { WatchableRanges } from "../../call/api-method";
+import type { Share } from "../../call/shares";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AnswerBudget } from "../answer-budget";
 import { fragmentsOf, LargeRevision } from "./large-revision";
@@ -38,6 +39,7 @@ export interface WatchSink {
 }
 
 export interface WatchStreamOptions {
+  readonly share: Share;
   readonly progressNotifyMs: number;
   /** The interval of checks for a leader. `undefined`: the stream doesn't need one. */
   readonly leaderCheckMs: number | undefined;
@@ -443,10 +445,13 @@ export class WatchStream {
   #takePart(watcher: ClientWatcher, part: EventsItem): void {
     const { watchId, request, number } = watcher;
     const { answers } = this.dependencies;
-    const { answerBytesMax } = this.options;
+    const { answerBytesMax, share } = this.options;
     const fragmentBytes = request.fragment ? this.options.fragmentBytes : undefined;
     if (watcher.large?.isComplete !== false)
-      watcher.large = new LargeRevision({ revision: part.next, fragmentBytes, answerBytesMax }, answers);
+      watcher.large = new LargeRevision(
+        { revision: part.next, share, fragmentBytes, answerBytesMax },
+        answers,
+      );
     const { large } = watcher;
     const cancelReason = large.announce(part.events);
     if (cancelReason !== undefined) {
@@ -462,14 +467,18 @@ export class WatchStream {
   #hold({ part, watchId, large }: PartOfRevision): void {
     let isLater = false;
     this.#waiting = large;
-    large.add(part.events, (refusal) => {
-      this.#waiting = undefined;
-      // All streams that hold memory wait for more. The client reopens this one and continues with the same revision.
-      if (refusal !== undefined) return this.fail(definite("stopped"));
-      this.#outgoing.shift();
-      if (part.nextSub === undefined) this.#sendNext(watchId, part.revision, large);
-      if (isLater) this.#flush();
-    });
+    large.add(
+      part.events,
+      (refusal) => {
+        this.#waiting = undefined;
+        // All streams that hold memory wait for more. The client reopens this one and continues with the same revision.
+        if (refusal !== undefined) return this.fail(definite("stopped"));
+        this.#outgoing.shift();
+        if (part.nextSub === undefined) this.#sendNext(watchId, part.revision, large);
+        if (isLater) this.#flush();
+      },
+      part.nextSub === undefined,
+    );
     isLater = true;
   }
 
