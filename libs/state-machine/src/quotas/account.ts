@@ -2,6 +2,7 @@ import { afterPrefix, compareBytes, copyOf, EMPTY_BYTES, textOf } from "@quorate
 import type { LeaseId } from "@quorate/lease";
 import { liveBytesOf, type ReadView, type Revision } from "@quorate/mvcc";
 import { HistoryMarks } from "./history-marks";
+import { DELETION_MARK_BYTES, LAST_STATUS_BYTES } from "./kubernetes-objects";
 import {
   VERSION_BYTES,
   type Quota,
@@ -29,6 +30,8 @@ export class Account {
   keys = 0;
   /** The most history that deleting the whole prefix would ever have made. */
   peakBytes = 0;
+  /** How much the prefix has grown while it was above its limit of bytes. */
+  overdraft = 0;
   history = new HistoryMarks();
   /** `bytes` and `keys` lack the keys from this one on. `undefined`: all are counted. */
   uncounted: Uint8Array | undefined;
@@ -58,13 +61,15 @@ export class Account {
 
   /** @param before The bytes of the key and its value; 0 if it doesn't exist. So is `after`. */
   resized(key: Uint8Array, before: number, after: number): void {
-    if (this.uncounted === undefined || compareBytes(key, this.uncounted) < 0)
-      this.#add(after - before, Math.sign(after) - Math.sign(before));
+    if (this.uncounted !== undefined && compareBytes(key, this.uncounted) >= 0) return;
+    this.#add(after - before, Math.sign(after) - Math.sign(before));
+    const excess = this.bytes - (this.limits.bytes ?? Infinity);
+    this.overdraft = Math.max(0, Math.min(this.overdraft + after - before, excess));
   }
 
   /** Forgets the counts of a prefix, so that `count` begins again. */
   uncount(): void {
-    this.bytes = this.keys = 0;
+    this.bytes = this.keys = this.overdraft = 0;
     this.uncounted = this.name;
   }
 
@@ -81,10 +86,22 @@ export class Account {
     return work;
   }
 
-  /** Returns why the prefix has no room for a request that puts keys into it. */
-  refusalOf(growth: Growth, compactRevision: Revision): QuotaExceededError | undefined {
+  /**
+   * Returns why the prefix has no room for a request that puts keys into it.
+   *
+   * @param updatesObject Whether the request only updates one object of Kubernetes.
+   */
+  refusalOf(
+    growth: Growth,
+    compactRevision: Revision,
+    updatesObject = false,
+  ): QuotaExceededError | undefined {
     const { bytes = Infinity, keys = Infinity, historyBytes } = this.limits;
-    if (growth.bytes > 0 && this.bytes + growth.bytes > bytes)
+    if (
+      growth.bytes > 0 &&
+      this.bytes + growth.bytes > bytes &&
+      !(updatesObject && this.#mayOverdraw(growth.bytes))
+    )
       return this.exceeded("bytes", this.bytes, growth.bytes);
     if (growth.keys > 0 && this.keys + growth.keys > keys)
       return this.exceeded("keys", this.keys, growth.keys);
@@ -94,7 +111,9 @@ export class Account {
     // A loop that takes one byte off a large value could fill the store. So far above the limit, a write must free what it puts.
     const isFarAbove = history >= 2 * historyBytes + 4 * this.peakBytes;
     const shrinks = -growth.bytes >= (isFarAbove ? growth.written : 1);
-    return shrinks ? undefined : this.exceeded("historyBytes", history, growth.written);
+    const mayMarkDeletion =
+      updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_MARK_BYTES && !isFarAbove;
+    return shrinks || mayMarkDeletion ? undefined : this.exceeded("historyBytes", history, growth.written);
   }
 
   exceeded(name: QuotaExceededError["name"], use: number, added: number): QuotaExceededError {
@@ -108,6 +127,12 @@ export class Account {
     if (historyBytes === undefined || this.history.bytesAfter(compactRevision) < 0.75 * historyBytes)
       return undefined;
     return this.history.revisionLeaving(historyBytes / 2);
+  }
+
+  /** Half of the reserve is kept for the marks of deletion, so that other updates can't use it up. */
+  #mayOverdraw(bytes: number): boolean {
+    const reserve = (this.bytes - this.overdraft) / (bytes <= DELETION_MARK_BYTES ? 4 : 8);
+    return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= reserve;
   }
 
   #add(bytes: number, keys: number): void {

@@ -16,15 +16,15 @@ import { QUOTA_LIMIT_NAMES, type QuotaLimitName } from "./quota";
 /*
  * The rows of quotas in `meta`. Numbers have 8 bytes, big endian.
  *
- *   "quotap", prefix     the seven limits (0: none), bytes, keys, peak bytes, the number of marks, revision and bytes of each mark,
- *                        and the first uncounted key, if there is one
+ *   "quotap", prefix     the seven limits (0: none), bytes, keys, peak bytes, overdraft, the number of marks, revision and bytes of
+ *                        each mark, and the first uncounted key, if there is one
  *   "quotau", user       the same
  *   "quotal", lease id   the name of the user against whose quota the lease counts
  */
 const ALL = utf8("quota");
 const ACCOUNTS = { prefix: utf8("quotap"), user: utf8("quotau") };
 const OWNERS = utf8("quotal");
-const FIXED_NUMBERS = QUOTA_LIMIT_NAMES.length + 4;
+const FIXED_NUMBERS = QUOTA_LIMIT_NAMES.length + 5;
 
 export const QUOTA_ROWS = { from: ALL, to: afterPrefix(ALL)! };
 
@@ -50,6 +50,7 @@ export function encodeAccount(account: Account, memory: Allocator): Uint8Array {
   writeUint64(row, (at += 8), account.bytes);
   writeUint64(row, (at += 8), account.keys);
   writeUint64(row, (at += 8), account.peakBytes);
+  writeUint64(row, (at += 8), account.overdraft);
   writeUint64(row, (at += 8), history.marks.length);
   for (const { revision, bytes } of history.marks) {
     writeUint64(row, (at += 8), revision);
@@ -89,6 +90,7 @@ function accountOf(kind: Account["kind"], name: Uint8Array, row: Uint8Array): Ac
   account.bytes = next();
   account.keys = next();
   account.peakBytes = next();
+  account.overdraft = next();
   for (let left = next(); left > 0; left -= 1)
     account.history.marks.push({ revision: next() as Revision, bytes: next() });
   if (at + 8 < row.length) account.uncounted = copyOf(row.subarray(at + 8));

@@ -118,6 +118,48 @@ describe("the quota of a prefix", () => {
   });
 });
 
+describe("a full prefix with objects of Kubernetes", () => {
+  const update = (key: string, bytes: number, start = "k8s\0"): Command =>
+    txn({ kind: "put", request: putRequest(key, start.padEnd(bytes - key.length, "v")) });
+
+  it.each(["k8s\0", "k8s:enc:aescbc:v1:", '{"apiVersion":', '{"kind":'])(
+    "takes the updates before a deletion, of a value that begins with %j",
+    (start) => {
+      const store = new Store(
+        update("/a/1", 80_000, start),
+        setQuota("/a/", { bytes: 1000, historyBytes: 1e6 }),
+      );
+      expect(store.run(update("/a/1", 80_128, start), update("/a/1", 84_224, start))).toEqual(["ok", "ok"]);
+    },
+  );
+
+  it("takes no new object, no large update, and no update of another value", () => {
+    const store = new Store(update("/a/1", 80_000), setQuota("/a/", { bytes: 80_000 }));
+    const refused = [update("/a/2", 20), update("/a/1", 84_097), update("/a/1", 80_001, "v")];
+    expect(store.run(...refused)).toEqual(["bytes", "bytes", "bytes"]);
+  });
+
+  it("grows by an eighth through updates and by a quarter through marks of deletion, also across a restart", () => {
+    const store = new Store(update("/a/1", 8000), setQuota("/a/", { bytes: 100, historyBytes: 1e6 }));
+    expect(store.run(update("/a/1", 9000), update("/a/1", 9129))).toEqual(["ok", "bytes"]);
+    store.restart();
+    const marks = Array.from({ length: 11 }, (_none, at) => update("/a/1", 9100 + 100 * at));
+    expect(store.run(...marks)).toEqual([...Array<string>(10).fill("ok"), "bytes"]);
+    expect(store.run(update("/a/1", 9900), update("/a/1", 10_000))).toEqual(["ok", "ok"]);
+  });
+
+  it("takes marks of deletion when its history is full, but not without end", () => {
+    const store = new Store(
+      setQuota("/a/", { historyBytes: 1000 }),
+      update("/a/1", 1000),
+      update("/a/1", 1000),
+    );
+    expect(store.run(update("/a/1", 1000), update("/a/1", 1129))).toEqual(["historyBytes", "historyBytes"]);
+    const marks = Array.from({ length: 7 }, (_none, at) => update("/a/1", 1001 + at));
+    expect(store.run(...marks)).toEqual([...Array<string>(5).fill("ok"), "historyBytes", "historyBytes"]);
+  });
+});
+
 describe("the history of a prefix", () => {
   const rewrites = (count: number): Command[] => Array.from({ length: count }, () => put("/a/k", 936));
 

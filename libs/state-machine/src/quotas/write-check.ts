@@ -12,6 +12,7 @@ import {
   type TxnRequest,
 } from "@quorate/mvcc";
 import type { Account, Growth } from "./account";
+import { isKubernetesObject } from "./kubernetes-objects";
 import type { PrefixTable } from "./prefix-table";
 import type { QuotaExceededError } from "./quota";
 
@@ -50,6 +51,9 @@ export function refusalOfTxn(
   for (const [account, growth] of growths) {
     let refusal = account.refusalOf(growth, store.compactRevision);
     if (refusal === undefined) continue;
+    if (growth.keys === 0 && putsOneObject(txn, path))
+      refusal = account.refusalOf(growth, store.compactRevision, true);
+    if (refusal === undefined) continue;
     for (const bytes of deletedSizes(store.view, account.name, deletions)) {
       growth.bytes -= bytes;
       growth.keys -= 1;
@@ -59,6 +63,12 @@ export function refusalOfTxn(
     if (refusal !== undefined) return refusal;
   }
   return undefined;
+}
+
+/** An API server writes with a transaction that has nothing but the put if its condition holds. */
+function putsOneObject({ success }: TxnRequest, path: TxnPath): boolean {
+  const op = path[0] === true && success.length === 1 ? success[0] : undefined;
+  return op?.kind === "put" && isKubernetesObject(op.request.value);
 }
 
 /** A key that a transaction puts, with its bytes in the store and after the transaction. */
