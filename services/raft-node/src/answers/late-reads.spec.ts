@@ -76,6 +76,22 @@ describe("LateReads", () => {
     expect(lateIds()).toEqual([2, 1]);
   });
 
+  it("lets only the first read wait for a silent applier, and no longer than the limit", () => {
+    const { apply, ask, reads, lateIds, time } = build();
+    apply();
+    ask(1);
+    time.advance(1);
+    reads.heard(answerTo(1));
+    ask(2);
+    time.advance(APPLIER_SILENCE_MS);
+    ask(3);
+    ask(4, 1);
+    expect(lateIds()).toEqual([2, 3]);
+    reads.heard(appliedReport(false));
+    ask(5);
+    expect(lateIds()).toEqual([2, 3]);
+  });
+
   it("gives the applier more time while it has no entries to apply or sync", () => {
     const { apply, ask, reads, lateIds, time } = build();
     ask(1);

@@ -27,20 +27,28 @@ export class LateReads implements ActorRef<ApplierMessage> {
   #lastEntry = 0;
   #lastApplied = 0;
   #isSyncing = false;
+  /** The applier was found busy with entries for too long, and has been silent since. Further reads needn't wait for it. */
+  #isStalled = false;
 
   constructor(private readonly dependencies: LateReadsDependencies) {}
 
   tell(message: ApplierMessage): void {
-    if (message.kind === "read") {
-      this.#waiting.set(message.id, { message, since: this.dependencies.clock.now() });
-      this.#schedule();
-    } else if (message.kind === "apply") this.#lastEntry = message.entries.at(-1)?.index ?? this.#lastEntry;
+    if (message.kind === "read") this.#asked(message);
+    else if (message.kind === "apply") this.#lastEntry = message.entries.at(-1)?.index ?? this.#lastEntry;
     this.dependencies.applier.tell(message);
+  }
+
+  #asked(message: ReaderMessage): void {
+    if (this.#isStalled && message.minIndex <= this.#lastApplied)
+      return this.dependencies.reader.tell(message);
+    this.#waiting.set(message.id, { message, since: this.dependencies.clock.now() });
+    this.#schedule(APPLIER_SILENCE_MS);
   }
 
   /** Must be called for each report of the applier. */
   heard(report: ApplierReport): void {
     this.#heardAt = this.dependencies.clock.now();
+    this.#isStalled = false;
     this.#note(report);
   }
 
@@ -61,12 +69,12 @@ export class LateReads implements ActorRef<ApplierMessage> {
     }
   }
 
-  #schedule(): void {
+  #schedule(afterMs: number): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     const { clock, scheduler } = this.dependencies;
     // After a busy moment of this thread, reports of the applier may wait behind the timer.
-    clock.setTimer(APPLIER_SILENCE_MS, () => scheduler.post(() => this.#check()));
+    clock.setTimer(afterMs, () => scheduler.post(() => this.#check()));
   }
 
   #check(): void {
@@ -74,12 +82,14 @@ export class LateReads implements ActorRef<ApplierMessage> {
     const isApplying = this.#isSyncing || this.#lastEntry > this.#lastApplied;
     const late = this.dependencies.clock.now() - (isApplying ? APPLIER_SILENCE_MS : READING_SILENCE_MS);
     for (const [id, { message, since }] of this.#waiting) {
-      if (Math.max(since, this.#heardAt) > late) break;
+      const leftMs = Math.max(since, this.#heardAt) - late;
+      if (leftMs > 0) return this.#schedule(Math.min(Math.ceil(leftMs), APPLIER_SILENCE_MS));
+      this.#isStalled = isApplying;
       // The reader can't answer before the entry is applied, and starting it would only slow the applier down.
       if (isApplying && message.minIndex > this.#lastApplied) continue;
       this.#waiting.delete(id);
       this.dependencies.reader.tell(message);
     }
-    if (this.#waiting.size > 0) this.#schedule();
+    if (this.#waiting.size > 0) this.#schedule(APPLIER_SILENCE_MS);
   }
 }
