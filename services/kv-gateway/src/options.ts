@@ -82,13 +82,13 @@ export const GATEWAY_SETTINGS = {
   queueCallsMax: {
     schema: integer(1, 1_000_000),
     description:
-      "Requests of one kind that may wait in the gateway; more are refused with 'too many requests'",
+      "Requests of one kind that may wait in the gateway; beyond it, the largest consumer is refused with 'too many requests'",
     default: 20_000,
   },
   queueBytesMax: {
     schema: integer(2 * 1024 * 1024, Number.MAX_SAFE_INTEGER).optional(),
     description:
-      "Total size of the waiting requests of one kind; more are refused with 'too many requests'. Unless given: by --memory-limit, up to 128 MiB",
+      "Total size of the waiting requests of one kind; beyond it, the largest consumer is refused with 'too many requests'. Unless given: by --memory-limit, up to 128 MiB",
     unit: "bytes",
   },
   largeAnswerBytesMax: {

@@ -1,6 +1,7 @@
 import { encodeAuth, NO_AUTH } from "@quorate/auth";
-import type { Transport } from "@quorate/transport";
+import type { Headers, Transport } from "@quorate/transport";
 import {
+  backlogOf,
   decodeCommandBatch,
   decodeLeaseRequest,
   decodeMaintenanceRequest,
@@ -85,6 +86,9 @@ export class ScriptedNode {
   order: OrderScript = () => acceptAll(1);
   /** The parts of large answers after their headers, by the ids of the answers. */
   readonly largeAnswers = new Map<bigint, Uint8Array>();
+  /** What each proposal has told of waiting calls, and the headers of the answers. */
+  readonly backlogs: (string | undefined)[] = [];
+  proposalHeaders: Headers | undefined;
   /** False: requests for the status get no answer. */
   tellsStatus = true;
   /** The active alarms in its status. */
@@ -99,8 +103,8 @@ export class ScriptedNode {
   ) {
     const { transport, subjects } = dependencies;
     const { member } = options;
-    const answer = (reply: string | undefined, payload: Uint8Array | undefined): void => {
-      if (reply !== undefined && payload !== undefined) transport.publish(reply, payload);
+    const answer = (reply: string | undefined, payload: Uint8Array | undefined, headers?: Headers): void => {
+      if (reply !== undefined && payload !== undefined) transport.publish(reply, payload, { headers });
     };
     transport.subscribe(subjects.leader, ({ payload }) => {
       if (payload.length === 0) this.announce();
@@ -113,7 +117,8 @@ export class ScriptedNode {
       const proposal = { ...request, answerAs, commands, traceparent: headers?.["traceparent"] };
       this.proposals.push(proposal);
       const scripted = this.propose(proposal);
-      answer(reply, scripted && encodeNodeAnswer(scripted));
+      this.backlogs.push(backlogOf(headers));
+      answer(reply, scripted && encodeNodeAnswer(scripted), this.proposalHeaders);
     });
     transport.subscribe(subjects.node(member, "read"), ({ payload, reply }) => {
       const read = decodeReadRequest(new Uint8Array(payload));

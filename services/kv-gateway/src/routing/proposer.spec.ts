@@ -1,5 +1,5 @@
 import { NewestRevision } from "./newest-revision";
-import { etcdserverpb } from "@quorate/wire";
+import { batchCostHeaders, etcdserverpb } from "@quorate/wire";
 import { Bench, memberId } from "../../testing/bench";
 import { acceptAll, refuse, responseAt, type ScriptedNode } from "../../testing/scripted-node";
 import { Proposer, type ProposerOptions } from "./proposer";
@@ -321,6 +321,25 @@ describe("Proposer", () => {
     bench.time.advance(1000);
     expect(put.seen).toEqual({ code: "too-many-requests", unknown: false });
     expect(leader.proposals).toHaveLength(1);
+  });
+
+  it("keeps batches within the leader's limit, and tells the leader while more calls wait", () => {
+    const { bench, proposer, leader } = start({ batchesInFlightMax: 1 });
+    leader.proposalHeaders = batchCostHeaders(3500);
+    for (let at = 0; at < 17; at += 1) proposer.tell(bench.put("a").call);
+    bench.time.advance(100);
+    expect(leader.proposals.map(({ commands }) => commands.length)).toEqual([10, 3, 3, 1]);
+    expect(leader.backlogs.map((client) => client !== undefined)).toEqual([true, true, true, false]);
+  });
+
+  it("calls it overload, and no timeout, if a call expires in the queue while others are answered", () => {
+    const { bench, proposer, leader } = start({ batchesInFlightMax: 1 });
+    leader.propose = ({ sequence }) => (sequence === 1 ? acceptAll(10) : undefined);
+    const puts = Array.from({ length: 22 }, (_, at) => bench.put("a", at === 20 ? 100 : 2000));
+    bench.time.advance(1);
+    for (const { call } of puts) proposer.tell(call);
+    bench.time.advance(200);
+    expect(puts[20]!.seen).toEqual({ code: "too-many-requests", unknown: false });
   });
 
   it("refuses calls that don't fit into the queue", () => {

@@ -3,6 +3,8 @@ import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
+  backlogHeaders,
+  batchCostOf,
   decodeNodeAnswer,
   encodeCommandBatch,
   encodeProposeRequest,
@@ -60,7 +62,29 @@ function build(startedIn = 2) {
     time.advance(200);
     return answer;
   };
-  return { told, propose };
+  let sequence = 1;
+  /** Has a batch applied after `ms`. @returns The limit for batches that the answer names. */
+  const limitAfter = (ms: number, from = 7n, client?: string): number | undefined => {
+    let limit: number | undefined;
+    const payload = encodeProposeRequest({
+      expectedTerm: 3 as Term,
+      gateway: from,
+      sequence: ++sequence,
+      batch: PUT,
+    });
+    const options = { timeoutMs: 1000, headers: client === undefined ? undefined : backlogHeaders(client) };
+    gateway.request(subjects.node(MEMBER, "propose"), payload, options, (result) => {
+      if (result.kind === "answer") limit = batchCostOf(result.headers);
+    });
+    time.advance(ms);
+    const { requester } = told.pop() as Extract<RaftMessage, { kind: "propose" }>;
+    requester.span!.committed();
+    requester.span!.end(undefined);
+    requester.answer(Uint8Array.of());
+    time.advance(1);
+    return limit;
+  };
+  return { told, propose, limitAfter };
 }
 
 describe("NodeServer", () => {
@@ -68,6 +92,19 @@ describe("NodeServer", () => {
     const { told, propose } = build();
     propose(PUT);
     expect(told).toMatchObject([{ kind: "propose", expectedTerm: 3, data: PUT }]);
+  });
+
+  it("asks for smaller batches only while they take long", () => {
+    const { limitAfter } = build();
+    expect(limitAfter(10)).toBeUndefined();
+    expect(Array.from({ length: 8 }, () => limitAfter(200)).at(-1)).toBeLessThan(512 * 1024);
+    expect(Array.from({ length: 60 }, () => limitAfter(10)).at(-1)).toBeUndefined();
+  });
+
+  it("divides the limit among the gateways that one client floods", () => {
+    const { limitAfter } = build();
+    const limits = [limitAfter(5, 1n, "user a"), limitAfter(5, 2n, "user ü"), limitAfter(5, 3n, "user ü")];
+    expect(limits).toEqual([undefined, undefined, 1024 * 1024]);
   });
 
   it("passes on a proposal once that the broker delivers twice", () => {
