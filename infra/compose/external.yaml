@@ -52,6 +52,8 @@ x-inner: &inner
 
 x-founding: &founding
   <<: *inner
+  # The oldest history is compacted before the store is full, unless you set another mode or a retention.
+  QUORATE_DEFAULT_AUTO_COMPACTION_MODE: space
   # Chosen once, and never given to another cluster or member on these brokers.
   QUORATE_CLUSTER_ID: ${QUORATE_CLUSTER_ID:-c1}
   QUORATE_INITIAL_CLUSTER: n1=a1,n2=a2,n3=a3,n4=a4,n5=a5

@@ -14,7 +14,7 @@ const VALUE = Buffer.alloc(64 * 1024, 120);
 const NO_SPACE = { code: 8, text: "etcdserver: mvcc: database space exceeded" };
 const CLEARED_WITHIN_MS = 15_000;
 
-/** A cluster with a small quota, and clients for all its APIs. */
+/** A cluster with a small quota and no automatic compaction, and clients for all its APIs. */
 class Bench implements AsyncDisposable {
   private constructor(
     readonly cluster: QuorateCluster,
@@ -25,7 +25,10 @@ class Bench implements AsyncDisposable {
 
   static async start(members: number, clearing: "auto" | "manual"): Promise<Bench> {
     const flags = ["--quota-backend-bytes", `${QUOTA_BYTES}`, "--alarm-clear", clearing];
-    const cluster = await QuorateCluster.start({ members, flags });
+    const cluster = await QuorateCluster.start({
+      members,
+      flags: [...flags, "--auto-compaction-retention", "0"],
+    });
     return new Bench(
       cluster,
       new EtcdClient({ address: cluster.address() }),

@@ -20,6 +20,7 @@ members:
   # Members that run. Add each one beyond the founders to the cluster first (see the chart's README).
   replicas: 3
   # Flags of `quorate member` by their names, as text: quota-backend-bytes: "4294967296"
+  # auto-compaction-mode is space, unless it or auto-compaction-retention is given.
   settings: {}
   storage:
     size: 10Gi

@@ -1,6 +1,6 @@
 // Rules that the page and `quorate doctor` share. Each returns `undefined` if all is well.
-import { sizeText } from "./amounts";
-import type { BackupFacts } from "./overview";
+import { durationText, sizeText } from "./amounts";
+import type { BackupFacts, SpaceFacts } from "./overview";
 
 /** Something that an operator should know, and the next step. */
 export interface Problem {
@@ -13,6 +13,30 @@ export interface Problem {
 /** Entries that a member may still have to apply under load. */
 const LAG_ENTRIES_MAX = 1000;
 const QUOTA_PART_MAX = 0.8;
+const DAY_SECONDS = 86_400;
+const SCHEDULED_REMEDY =
+  "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
+
+/** From which part of the quota on a store is warned of that will be full within a day, and what helps. */
+const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; remedy: string }>> = {
+  off: {
+    part: 0.1,
+    remedy:
+      "Automatic compaction is off, and no client has compacted lately. Start the members with --auto-compaction-mode space.",
+  },
+  clients: {
+    part: 0.5,
+    remedy:
+      "Automatic compaction is off, but a client compacts. Add --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.",
+  },
+  periodic: { part: 0.5, remedy: SCHEDULED_REMEDY },
+  revision: { part: 0.5, remedy: SCHEDULED_REMEDY },
+  space: {
+    part: 0.5,
+    remedy:
+      "Automatic compaction is on, and clients that write too much history are refused first. Lower --auto-compaction-retention, delete keys, or raise --quota-backend-bytes.",
+  },
+};
 
 /** @param memberId In hexadecimal. */
 export function alarmProblem(type: string, memberId: string): Problem {
@@ -88,6 +112,25 @@ export function quotaProblem(name: string, usedBytes: number, quotaBytes: number
     text: `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
     remedy: "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.",
   };
+}
+
+/** @param growingPrefix The prefix or key that gets most of the written bytes. */
+export function spaceProblem(
+  facts: SpaceFacts & { readonly usedBytes: number; readonly quotaBytes: number },
+  growingPrefix: string | undefined,
+): Problem | undefined {
+  const { usedBytes, quotaBytes, keptBytes, secondsLeft, compaction } = facts;
+  // A newer member may have another mode.
+  const { part, remedy } = SPACE_ADVICE[compaction] ?? SPACE_ADVICE.periodic;
+  const isSoon = keptBytes > part * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
+  if (quotaBytes === 0 || (!isSoon && usedBytes <= QUOTA_PART_MAX * quotaBytes)) return undefined;
+  const text = [
+    `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
+    secondsLeft !== undefined &&
+      `at this pace the store is full in ${durationText(Math.max(1, secondsLeft))}`,
+    growingPrefix !== undefined && `most written bytes go to ${growingPrefix}`,
+  ];
+  return { subject: "space", state: "warning", text: text.filter(Boolean).join("; "), remedy };
 }
 
 export function versionProblem(versions: readonly string[]): Problem | undefined {

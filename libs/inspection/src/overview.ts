@@ -14,6 +14,8 @@ export interface Overview {
 export interface OverviewDetails {
   readonly activity: Activity;
   readonly gateways: readonly GatewayFacts[];
+  /** The prefix or key that has got most of the written bytes lately, if there is one. */
+  readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
 }
@@ -67,8 +69,20 @@ export interface MachineFacts {
   readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
   /** The median time of the last syncs of the log. Missing until there were enough of them. */
   readonly syncMs?: number | undefined;
+  /** Missing from earlier builds. */
+  readonly space?: SpaceFacts | undefined;
   /** The settings that should be equal on all members. */
   readonly settings: Readonly<Record<string, string>>;
+}
+
+/** How the store of a member fills. */
+export interface SpaceFacts {
+  /** The mode of automatic compaction. Without one: "clients" if a client has compacted in the last hour, else "off". */
+  readonly compaction: "off" | "clients" | "periodic" | "revision" | "space";
+  /** The size without the history that the mode "space" may compact. */
+  readonly keptBytes: number;
+  /** The time until the store is full if it goes on growing as it did. Missing if it doesn't grow. */
+  readonly secondsLeft?: number | undefined;
 }
 
 /** One of the `settings` of a member, and its value if it is off. */
@@ -124,7 +138,7 @@ export interface BackupFacts {
 
 /** What processes tell each other for overviews, by the kind of the note. A change that isn't an addition needs a new kind. */
 export interface NoteContents {
-  readonly machine: MachineFacts;
+  readonly machine: MachineFacts & Pick<OverviewDetails, "growingPrefix">;
   readonly gateway: GatewayFacts & { readonly activity: Activity };
   readonly backups: BackupFacts;
 }

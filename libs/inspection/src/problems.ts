@@ -4,6 +4,7 @@ import {
   lagProblem,
   quotaProblem,
   silenceProblem,
+  spaceProblem,
   unstartedVoterProblem,
   versionProblem,
   type Problem,
@@ -69,9 +70,10 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
   );
 }
 
-/** Returns the problems that etcd's API doesn't show: disks, certificates, watch clients and settings. */
+/** Returns the problems that etcd's API doesn't show: space, disks, certificates, watch clients and settings. */
 export function machineProblems({ members, details, time }: Overview): Problem[] {
   return [
+    ...spaceProblems(members, details?.growingPrefix),
     ...members.flatMap(diskProblems),
     ...members.flatMap(memoryProblems),
     ...(details?.gateways ?? []).flatMap((gateway) => gatewayProblems(gateway, time)),
@@ -83,9 +85,22 @@ export function memberProblems({ name, id, state }: MemberOverview): Problem[] {
   if (state === undefined) return [silenceProblem(name, id)];
   if (state.fault !== undefined)
     return [{ subject: name, state: "error", text: state.fault, remedy: "See the log of this member." }];
-  return [lagProblem(name, state.lagEntries), quotaProblem(name, state.usedBytes, state.quotaBytes)].filter(
-    (problem) => problem !== undefined,
-  );
+  const isForecast = state.machine?.space !== undefined;
+  return [
+    lagProblem(name, state.lagEntries),
+    isForecast ? undefined : quotaProblem(name, state.usedBytes, state.quotaBytes),
+  ].filter((problem) => problem !== undefined);
+}
+
+/** All members have the same keys, so one warning is enough. */
+function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
+  return members
+    .toSorted((a, b) => Number(b.role === "leader") - Number(a.role === "leader"))
+    .flatMap(
+      ({ state }) =>
+        (state?.machine?.space && spaceProblem({ ...state, ...state.machine.space }, growingPrefix)) ?? [],
+    )
+    .slice(0, 1);
 }
 
 function diskProblems({ name, state }: MemberOverview): Problem[] {

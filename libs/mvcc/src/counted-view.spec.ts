@@ -1,6 +1,7 @@
 import { utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import { CountedView, type CountedViewOptions } from "./counted-view";
+import { liveBytesOf } from "./latest-row";
 import { range, rangeSlice } from "./range";
 import { MvccFixture, type Write } from "../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest, revision } from "../testing/requests";
@@ -135,6 +136,7 @@ describe("CountedView", () => {
             }
             if (view.keyCount !== undefined) expect(view.keyCount).toBe(keysIn(view));
             else expect(view.isCounted).toBe(false);
+            if (view.keyCount !== undefined) expect(view.liveBytes).toBe(bytesIn(view));
           }
         },
       ),
@@ -160,6 +162,13 @@ function countInParts(view: ReadView, request: RangeRequest, current: Revision, 
     key = slice.next;
   }
   return count;
+}
+
+function bytesIn(view: CountedView): number {
+  using rows = view.scan("latest", new Uint8Array(0), undefined);
+  let bytes = 0;
+  for (let row = rows.next(); row !== undefined; row = rows.next()) bytes += liveBytesOf(row.key, row.value);
+  return bytes;
 }
 
 function keysIn(view: CountedView): number {

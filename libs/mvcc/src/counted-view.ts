@@ -98,6 +98,11 @@ export class CountedView implements ReadView {
     return this.#present.total;
   }
 
+  /** The bytes of all keys and their current values; `undefined` like `keyCount`. */
+  get liveBytes(): number | undefined {
+    return this.#present.totalBytes;
+  }
+
   /** Reads about `readMax` keys now, so that later counts read fewer. */
   countAhead(readMax: number): void {
     this.#present.refine(readMax);

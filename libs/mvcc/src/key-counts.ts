@@ -49,7 +49,7 @@ export class KeyCounts {
   readonly #open: OpenKeys;
   readonly #segments: CountedSegments;
   #isRefined = false;
-  #total: number | undefined;
+  #total: Amount | undefined;
 
   constructor(open: OpenKeys, options: KeyCountsOptions) {
     this.#open = open;
@@ -63,7 +63,12 @@ export class KeyCounts {
 
   /** The number of all keys; `undefined` until `refine` has counted them. */
   get total(): number | undefined {
-    return this.#total;
+    return this.#total?.count;
+  }
+
+  /** The bytes of all keys and values; `undefined` like `total`. */
+  get totalBytes(): number | undefined {
+    return this.#total?.bytes;
   }
 
   /** @param readMax Stops after about this many read keys. 1 or more. */
@@ -103,14 +108,20 @@ export class KeyCounts {
 
   /** Must be called for each key that is created (1) or deleted (-1), or whose size changes (0). */
   change(key: Uint8Array, difference: 1 | 0 | -1, grownBytes = 0): void {
-    if (this.#total !== undefined) this.#total += difference;
+    if (this.#total !== undefined) {
+      this.#total.count += difference;
+      this.#total.bytes += grownBytes;
+    }
     const segment = this.#segments.change(key, difference, grownBytes);
     if (segment !== undefined && this.#hasGrown(segment)) this.#isRefined = false;
   }
 
   /** Like `change` for each of the keys, with one search for each segment. */
   remove({ names, liveBytes }: RemovedSpan): void {
-    if (this.#total !== undefined) this.#total -= names.length;
+    if (this.#total !== undefined) {
+      this.#total.count -= names.length;
+      for (let at = 0; at < names.length; at += 1) this.#total.bytes -= liveBytes[at]!;
+    }
     for (let at = 0; at < names.length;) {
       const key = bytesOfBinaryString(names[at]!);
       const segment = this.#segments.at(key);
@@ -127,7 +138,7 @@ export class KeyCounts {
   refine(readMax: number): void {
     const place = this.#segments.firstPlace((segment) => this.#hasGrown(segment));
     this.#isRefined = place === undefined;
-    if (place === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined)?.count;
+    if (place === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
     else this.#refine(place, readMax);
   }
 

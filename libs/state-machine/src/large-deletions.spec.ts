@@ -131,6 +131,7 @@ describe("a deletion of thousands of keys", () => {
           ),
           state.machine.read({ kind: "range", request: rangeRequest("k0512", "k2048", { countOnly: true }) }),
           state.machine.keyCount,
+          state.machine.liveBytes,
         ];
         while (!state.machine.isCounted) state.machine.countAhead(1000);
         read();

@@ -453,6 +453,11 @@ export class StateMachine {
     return this.#counted.keyCount;
   }
 
+  /** The bytes of all keys and their current values; `undefined` like `keyCount`. */
+  get liveBytes(): number | undefined {
+    return this.#counted.liveBytes;
+  }
+
   /** Reads about `readMax` uncounted keys, so that later commands needn't. */
   countAhead(readMax: number): void {
     this.#counted.countAhead(readMax);

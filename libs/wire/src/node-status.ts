@@ -14,6 +14,7 @@ import {
   termOf,
 } from "./int64";
 import { decodeMessage, quorate, type etcdserverpb } from "./protocol";
+import type { Room } from "./room";
 
 const wire = quorate.internal.v1;
 
@@ -115,6 +116,7 @@ export interface LeaderNotice {
   readonly leader: MemberId | undefined;
   /** The sender's own attributes, so that every member can list all members. */
   readonly member: NodeMember | undefined;
+  readonly room?: Room | undefined;
 }
 
 export interface NodeStatusRequest {
@@ -226,12 +228,13 @@ function expiredLeasesOf({
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member } = notice;
+  const { sender, term, leader, member, room } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
     leader: wireId(leader ?? 0n),
     member: member === undefined ? null : wireMember(member),
+    room: room ?? null,
   }).finish();
 }
 
@@ -243,6 +246,18 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
     term: termOf(message.term),
     leader: knownMember(message.leader),
     member: message.member ? memberOf(message.member) : undefined,
+    ...(message.room && { room: roomOf(message.room) }),
+  };
+}
+
+function roomOf(room: quorate.internal.v1.Room.$Properties): Room {
+  return {
+    revision: counterOf(room.revision ?? 0, "revision"),
+    quotaBytes: counterOf(room.quotaBytes ?? 0, "quota_bytes"),
+    freeBytes: counterOf(room.freeBytes ?? 0, "free_bytes"),
+    historyBytes: counterOf(room.historyBytes ?? 0, "history_bytes"),
+    keptMs: counterOf(room.keptMs ?? 0, "kept_ms"),
+    waitMs: counterOf(room.waitMs ?? 0, "wait_ms"),
   };
 }
 

@@ -35,6 +35,8 @@ import { ClusterApi } from "./api/cluster/cluster-api";
 import { ElectionApi } from "./api/recipes/election-api";
 import { InspectionApi } from "./api/inspection/inspection-api";
 import { KeepAliveStreams } from "./api/lease/keep-alive-streams";
+import { HistoryGuard } from "./api/kv/history-guard";
+import type { CallListener } from "./call/routed-call";
 import { KvApi, type ReaderPair } from "./api/kv/kv-api";
 import { LeaseApi } from "./api/lease/lease-api";
 import { LockApi } from "./api/recipes/lock-api";
@@ -156,9 +158,11 @@ export class Gateway {
     const { memory = NO_PRESSURE } = dependencies;
     const answers = (this.answers = new AnswerBudget({ bytesMax }, memory));
     this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, clock);
+    const { limitReached = () => undefined } = dependencies;
+    const history = new HistoryGuard(routing, clock, limitReached);
     const calls = new ApiCalls(
       { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
-      { clock, tracker, tracer, answers, listener: this.activity },
+      { clock, tracker, tracer, answers, listener: listenerOf(this.activity, history) },
     );
     const { users } = routing;
     const view = new AuthView(requestTimeoutMs, clock, users.linearizable, users.serializable, tracker);
@@ -174,7 +178,6 @@ export class Gateway {
       cost: options.bcryptCost,
     }));
     this.login = new Login(view, tokens, tracker);
-    const { limitReached = () => undefined } = dependencies;
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached);
     this.memoryGuard = new MemoryGuard(memory, clock, limitReached);
@@ -212,7 +215,7 @@ export class Gateway {
     const readers = { linearizable, serializable, long, stepped: routing.stepped };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps ?? TXN_OPS_MAX },
-      { calls, proposer, readers, answers, maintenance, clock },
+      { calls, proposer, history, readers, answers, maintenance, clock },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,
@@ -293,6 +296,15 @@ export class Gateway {
     this.snapshots.close();
     this.#routing.close();
   }
+}
+
+function listenerOf(activity: ActivityMeter, history: HistoryGuard): CallListener {
+  return {
+    ended: (call, outcome) => {
+      history.ended(call, outcome);
+      activity.ended(call, outcome);
+    },
+  };
 }
 
 /** Locks and elections change keys for their callers, which the audit log must show. */

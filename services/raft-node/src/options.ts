@@ -111,15 +111,20 @@ export const NODE_SETTINGS = {
     default: "auto",
   },
   autoCompactionMode: {
-    schema: oneOf("periodic", "revision"),
-    description: "What --auto-compaction-retention counts: time (periodic) or revisions (revision)",
-    default: "periodic",
+    schema: oneOf("periodic", "revision", "space").optional(),
+    description:
+      "What automatic compaction keeps: a time (periodic, the default), a number of revisions (revision), or as much as fits into the quota (space)",
   },
   autoCompactionRetention: {
-    schema: text(),
+    schema: text().optional(),
     description:
-      "How much history automatic compaction keeps. Mode periodic: a time such as 10m or 1h30m, or a number of hours. Mode revision: a number of revisions. 0: no automatic compaction",
-    default: "0",
+      "How much history automatic compaction keeps. Mode periodic: a time such as 10m or 1h30m, or a number of hours. Mode revision: a number of revisions. In both, 0 is the default: no automatic compaction. Mode space: the least time, 5m by default",
+  },
+  defaultAutoCompactionMode: {
+    schema: oneOf("none", "space"),
+    description:
+      "The mode if neither --auto-compaction-mode nor --auto-compaction-retention is given, for files that others extend",
+    default: "none",
   },
   ...DIRECT_SETTINGS,
   ...MEMORY_SETTINGS,
@@ -307,10 +312,10 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Nod
 }
 
 /** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
-export function checkNodeSettings({ autoCompactionMode, autoCompactionRetention }: NodeSettings): string[] {
-  if (parseAutoCompaction(autoCompactionMode, autoCompactionRetention) !== "invalid") return [];
+export function checkNodeSettings(settings: NodeSettings): string[] {
+  if (autoCompactionOf(settings) !== "invalid") return [];
   return [
-    autoCompactionMode === "revision"
+    settings.autoCompactionMode === "revision"
       ? "--auto-compaction-retention needs a number of revisions in this mode"
       : "--auto-compaction-retention needs a time such as 10m or 1h30m, 1s at least, or a number of hours",
   ];
@@ -318,11 +323,17 @@ export function checkNodeSettings({ autoCompactionMode, autoCompactionRetention 
 
 /** Reads the settings for size and history as etcd does, except for the default quota. */
 export function storeOptionsOf(settings: NodeSettings): Pick<NodeOptions, "autoCompaction" | "quotaBytes"> {
-  const autoCompaction = parseAutoCompaction(settings.autoCompactionMode, settings.autoCompactionRetention);
+  const autoCompaction = autoCompactionOf(settings);
   return {
     autoCompaction: autoCompaction === "invalid" ? undefined : autoCompaction,
     quotaBytes: settings.quotaBackendBytes < 0 ? Infinity : settings.quotaBackendBytes || DEFAULT_QUOTA_BYTES,
   };
+}
+
+function autoCompactionOf(settings: NodeSettings): ReturnType<typeof parseAutoCompaction> {
+  const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
+  const isSpace = retention === undefined && settings.defaultAutoCompactionMode === "space";
+  return parseAutoCompaction(mode ?? (isSpace ? "space" : "periodic"), retention);
 }
 
 const EVERY_MS_MIN = 1000;

@@ -8,6 +8,8 @@ import { ApplyFailures } from "./integrity/apply-failures";
 import type { AutoCompaction } from "./space/auto-compaction";
 import { autoCompactionTicker } from "./space/auto-compactor-actor";
 import { QuotaActor, type QuotaOptions } from "./space/quota-actor";
+import type { RevisionAge } from "./space/history-samples";
+import { Space } from "./space/space";
 import {
   Consensus,
   initialConfiguration,
@@ -69,6 +71,10 @@ export interface RaftNodeDependencies
   readonly removed: (why: string) => void;
   /** Returns this member's metrics as text, for gateways. */
   readonly metrics: () => string;
+  /** Returns the bytes of the current keys and values, or 0 while they are not counted. Default: 0. */
+  readonly liveBytes?: () => number;
+  /** See {@link RaftNode.historyAges}. Default: none. */
+  readonly historyAges?: readonly RevisionAge[];
   /** The state differs from that of the other members: this member must fence itself. Called again until it does. */
   readonly damaged: (why: string) => void;
 }
@@ -105,6 +111,7 @@ export class RaftNode {
   readonly #lessor: ActorRef<LessorMessage>;
   readonly #expiredLeases = new ExpiredLeases();
   readonly #quota: QuotaActor;
+  readonly #space: Space;
   readonly #consensus: Consensus;
   readonly #membership: MembershipTasks;
   readonly #integrity: Integrity;
@@ -148,6 +155,7 @@ export class RaftNode {
       { raft, applier, clock, tracer, position, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
     this.#quota = new QuotaActor({ ...options.quota, memberId }, { raft, condition });
+    this.#space = this.#createSpace(raft, view);
     const bulk = { transport: feedTransport, subjects, applier };
     const { snapshotWindowChunks: windowChunks, snapshotBytesPerSecondMax: bytesPerSecondMax } = options;
     this.#fetcher = new SnapshotFetcher(
@@ -178,7 +186,7 @@ export class RaftNode {
     if (membership.founded) this.#showMembership(membership);
 
     this.#largeAnswers = new LargeAnswers({ clock });
-    this.#server = this.#createServer(raft);
+    this.#server = this.#createServer(this.#space.guarding(raft));
     this.#maintenance = maintenanceServer(memberId, { transport, subjects, applier, view });
     this.#feed = new FeedServer({ clusterId, memberId }, { ...bulk, raft, view, clock, logger, tracer });
     this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
@@ -187,9 +195,9 @@ export class RaftNode {
       { intervalMs: LEASE_SCAN_MS },
       { clock, scheduler, tick: () => this.#slowTick() },
     );
-    this.#compactionTicker =
-      options.autoCompaction &&
-      autoCompactionTicker(options.autoCompaction, { raft, view, clock, scheduler, logger });
+    const { autoCompaction } = options;
+    if (autoCompaction !== undefined && autoCompaction.mode !== "space")
+      this.#compactionTicker = autoCompactionTicker(autoCompaction, { raft, view, clock, scheduler, logger });
   }
 
   start(): void {
@@ -197,6 +205,7 @@ export class RaftNode {
     this.#snapshots.open();
     this.#consensus.startTicking();
     this.#slowTicker.start();
+    this.#space.start();
     this.#compactionTicker?.start();
     const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
     const { start, position, logger } = this.dependencies;
@@ -261,6 +270,11 @@ export class RaftNode {
     this.#compactionTicker?.[Symbol.dispose]();
     this.#consensus.close();
     this.#applier.stop();
+  }
+
+  /** How old the revisions are, for the next start. */
+  get historyAges(): readonly RevisionAge[] {
+    return this.#space.historyAges;
   }
 
   /** For metrics. */
@@ -336,12 +350,18 @@ export class RaftNode {
       case "applied":
         this.#integrity.monitor.applied(report.position, report.effectHashes);
         this.#expiredLeases.applied(report.position, report.leases);
+        this.#space.applied(report);
+        break;
+      case "store-compacted":
+        this.#space.compacted(report);
         break;
       case "snapshot-installed":
         this.#integrity.monitor.opened(report.position);
         this.#applyFailures.stateReplaced();
+        this.#space.replaced(report);
         break;
       case "answers":
+        this.#space.answering();
         // The next feed report holds the events of these proposals. Their traces end when Raft handles the answers.
         if (this.dependencies.tracer.enabled) this.#feed.nextTrace = this.#consensus.traceOf(report.answers);
         break;
@@ -353,7 +373,7 @@ export class RaftNode {
   #createConsensus(): Consensus {
     return new Consensus(this.options, {
       ...this.dependencies,
-      applier: this.#applier,
+      applier: this.#space.sampling(this.#applier),
       ticked: () => this.#slowTicker.nudge(),
       lessor: this.#lessor,
       quota: this.#quota,
@@ -387,6 +407,23 @@ export class RaftNode {
     });
   }
 
+  #createSpace(raft: ActorRef<RaftMessage>, view: () => NodeView): Space {
+    const { clock, logger, liveBytes = () => 0, historyAges = [] } = this.dependencies;
+    return new Space(
+      { ...this.options.quota, autoCompaction: this.options.autoCompaction },
+      {
+        raft,
+        view,
+        clock,
+        logger,
+        liveBytes,
+        historyAges,
+        roomChanged: (room) => this.#consensus.roomChanged(room),
+      },
+      this.dependencies,
+    );
+  }
+
   #createServer(raft: ActorRef<RaftMessage>): NodeServer {
     const { feedTransport, start } = this.dependencies;
     return new NodeServer(
@@ -396,6 +433,11 @@ export class RaftNode {
         raft,
         lessor: this.#lessor,
         status: () => this.status(),
+        machine: () => ({
+          ...this.dependencies.machine(),
+          space: this.#space.facts,
+          growingPrefix: this.#space.growingPrefix,
+        }),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
@@ -411,6 +453,7 @@ export class RaftNode {
     this.#integrity.tick();
     this.#applyFailures.tick();
     this.#quota.receive({ kind: "tick" });
+    this.#space.tick();
   }
 
   /** Answers clients, unless this member stops or its log is incomplete. Status requests are answered in repair mode too. */

@@ -28,6 +28,7 @@ import { openData, type OpenData, type OpenDataDependencies } from "./startup/op
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { refuseHalfRestored } from "./startup/restore/target-directory";
+import { HistoryAgesFile } from "./space/history-ages-file";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
 
 export interface RunningNode extends MeasuredNode {
@@ -109,14 +110,20 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
   registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits, disk });
+  const ages = stack.use(
+    new HistoryAgesFile({ ...options, ...data.start.identity }, { clock: systemClock, wallClock: Date.now }),
+  );
   const node = createNode(options, environment, data, {
     ...connections,
     waits,
     metrics: () => metrics.text(),
     machine: () => machineFacts(options, meters, disk.last),
+    historyAges: ages.read(),
+    liveBytes: () => Math.max(0, meters.count("liveBytes")),
   });
   later.node = node;
   node.start();
+  ages.keep(() => node.historyAges);
   stack.defer(() => {
     node.stop();
     return markStop(options.dataDir);
@@ -167,7 +174,8 @@ function createNode(
   options: NodeOptions,
   { logger, tracer, removed, outdated, damaged }: NodeEnvironment,
   data: OpenData,
-  connections: Connections & Pick<RaftNodeDependencies, "metrics" | "machine" | "waits">,
+  connections: Connections &
+    Pick<RaftNodeDependencies, "metrics" | "machine" | "waits" | "liveBytes" | "historyAges">,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {
     ...data,

@@ -66,6 +66,15 @@ function settingsOf(values: Mapping): Readonly<Record<string, string>> {
 }
 
 describe("the values of the chart", () => {
+  it.each([
+    [{}, ["auto-compaction-mode: space"]],
+    [{ "auto-compaction-retention": "0" }, ['auto-compaction-retention: "0"']],
+    [{ "auto-compaction-mode": "revision" }, ['auto-compaction-mode: "revision"']],
+  ])("give the mode space unless they say how to compact: %j", (settings, expected) => {
+    const [file] = Object.values(settingsOf({ ...PLAIN, members: { settings } }));
+    expect(file!.match(/^auto-compaction.*/gm)).toEqual(expected);
+  });
+
   it.each(CASES)("fit the schema: %s", (_, values) => {
     expect(problemsOf(values)).toEqual([]);
   });

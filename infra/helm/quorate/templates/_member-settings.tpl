@@ -48,7 +48,12 @@ peer-transport-security:
 # Kubernetes needs about a second to stop sending requests to a pod that ends.
 shutdown-delay-ms: 1000
 {{- end }}
+{{- $hasCompaction := false }}
 {{- range $name, $value := .Values.members.settings }}
+{{- $hasCompaction = or $hasCompaction (contains "auto-compaction-" $name) }}
 {{ $name }}: {{ $value | toString | quote }}
+{{- end }}
+{{- if not $hasCompaction }}
+auto-compaction-mode: space
 {{- end }}
 {{- end -}}

@@ -105,6 +105,8 @@ export class RoutedCall<K extends CallKind = CallKind> {
   isWrite = false;
   /** True for a write without keys whose place among the other writes of its connection doesn't matter. */
   isIndependent = false;
+  /** The space in the store that is held for this write until it ends. */
+  pendingBytes = 0;
   /** Unset while the call waits in a queue. */
   attempt: Attempt | undefined;
   /** True if one large answer is better than several smaller ones. */

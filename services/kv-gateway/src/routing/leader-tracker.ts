@@ -1,10 +1,15 @@
 import { type Clock, EMPTY_BYTES, type Instant, type Timer } from "@quorate/base";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, type Subjects, tryDecode } from "@quorate/wire";
+import { decodeLeaderNotice, type Room, type Subjects, tryDecode } from "@quorate/wire";
 import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
 
 export interface KnownLeader extends LeaderAt {
   /** The time at which this gateway first learned of it. */
+  readonly since: Instant;
+}
+
+export interface KnownRoom extends Room {
+  /** The time at which the leader told it. */
   readonly since: Instant;
 }
 
@@ -20,6 +25,7 @@ export class LeaderTracker {
   readonly #startedAt: Instant;
   #leader: KnownLeader | undefined;
   #newest: KnownLeader | undefined;
+  #room: KnownRoom | undefined;
   #asking: Timer | undefined;
   #closed = false;
 
@@ -60,6 +66,11 @@ export class LeaderTracker {
     return this.#newest;
   }
 
+  /** The room in the store, if the last leader compacts in the mode "space". */
+  get room(): KnownRoom | undefined {
+    return this.#room;
+  }
+
   /** All members that ever sent a notice, in the order of their first one. */
   get members(): Iterable<MemberId> {
     return this.#view.members;
@@ -92,7 +103,10 @@ export class LeaderTracker {
   #hear(payload: Uint8Array): void {
     if (payload.length === 0) return; // a request of another gateway
     const notice = tryDecode(decodeLeaderNotice, payload);
-    if (notice !== undefined) this.learn(notice);
+    if (notice === undefined) return;
+    this.learn(notice);
+    if (notice.sender === this.#leader?.member && notice.term === this.#leader.term)
+      this.#room = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
   #changed(): void {

@@ -81,6 +81,20 @@ describe("the options of the services", () => {
     expect(fanout).toMatchObject({ streamsMax: 9, tokenTtlMs: 2000 });
   });
 
+  it.each([
+    [[], undefined],
+    [["--auto-compaction-mode=space"], { mode: "space", keptMs: 300_000 }],
+    [["--default-auto-compaction-mode=space"], { mode: "space", keptMs: 300_000 }],
+    [["--default-auto-compaction-mode=space", "--auto-compaction-retention=0"], undefined],
+    [["--default-auto-compaction-mode=space", "--auto-compaction-mode=periodic"], undefined],
+    [
+      ["--default-auto-compaction-mode=space", "--auto-compaction-retention=1s"],
+      { mode: "periodic", periodMs: 1000 },
+    ],
+  ])("%j give the automatic compaction %j", (flags, expected) => {
+    expect(servicesOf(flags).node.autoCompaction).toEqual(expected);
+  });
+
   it("are checked before a member starts anything", () => {
     expect(() => parseMemberOptions(["--auto-compaction-retention=soon"], {})).toThrow("needs a time");
   });

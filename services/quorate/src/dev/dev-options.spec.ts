@@ -42,7 +42,21 @@ describe("parseDevOptions", () => {
       "corrupt-check-time": "0",
       "scrub-interval": "90m",
     });
-    expect(parseDevOptions({}).nodeFlags).toEqual({ "ballast-bytes": "8388608" });
+    expect(parseDevOptions({}).nodeFlags).toEqual({
+      "auto-compaction-mode": "space",
+      "ballast-bytes": "8388608",
+    });
+  });
+
+  it.each(["0", "1h"])("leaves the retention %s its meaning in etcd if no mode is given", (retention) => {
+    expect(parseDevOptions({ autoCompactionRetention: retention }).nodeFlags).toEqual({
+      "auto-compaction-retention": retention,
+      "ballast-bytes": "8388608",
+    });
+  });
+
+  it("compacts nothing if alarms are cleared by hand", () => {
+    expect(parseDevOptions({ alarmClear: "manual" }).nodeFlags).not.toHaveProperty("auto-compaction-mode");
   });
 
   it("resolves relative paths for backups, but not URLs", () => {
@@ -71,7 +85,7 @@ describe("parseDevOptions", () => {
     [{ quotaBackendBytes: "2GB" }, /--quota-backend-bytes needs a whole number, not "2GB"/],
     [{ ballastBytes: "-1" }, /--ballast-bytes needs a whole number, not "-1"/],
     [{ alarmClear: "never" }, /--alarm-clear is auto or manual/],
-    [{ autoCompactionMode: "never" }, /periodic or revision, not "never"/],
+    [{ autoCompactionMode: "never" }, /periodic, revision or space, not "never"/],
     [{ autoCompactionRetention: "soon" }, /needs a time such as 10m/],
     [{ autoCompactionMode: "revision", autoCompactionRetention: "10m" }, /needs a number of revisions/],
   ])("refuses %p", (flags, text) => {

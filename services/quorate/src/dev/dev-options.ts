@@ -131,10 +131,12 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
   checkAutoCompaction(flags);
   checkInterval("--corrupt-check-time", flags.corruptCheckTime);
   checkInterval("--scrub-interval", flags.scrubInterval);
+  // A retention alone means the mode "periodic". Alarms that are cleared by hand are for trying out etcd's full store.
+  const isLikeEtcd = autoCompactionRetention !== undefined || alarmClear === "manual";
   const given = Object.entries({
     "quota-backend-bytes": quotaBackendBytes,
     "alarm-clear": alarmClear,
-    "auto-compaction-mode": autoCompactionMode,
+    "auto-compaction-mode": autoCompactionMode ?? (isLikeEtcd ? undefined : "space"),
     "auto-compaction-retention": autoCompactionRetention,
     "log-keep-entries": logKeepEntries,
     "ballast-bytes": ballastBytes,
@@ -147,8 +149,8 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
 
 function checkAutoCompaction(flags: DevFlags): void {
   const { autoCompactionMode: mode = "periodic", autoCompactionRetention: retention = "0" } = flags;
-  if (mode !== "periodic" && mode !== "revision") {
-    throw usageError(`--auto-compaction-mode is periodic or revision, not "${mode}".`);
+  if (mode !== "periodic" && mode !== "revision" && mode !== "space") {
+    throw usageError(`--auto-compaction-mode is periodic, revision or space, not "${mode}".`);
   }
   const isNumber = /^\d+$/.test(retention);
   if (!isNumber && (mode === "revision" || parseDurationMs(retention) === undefined)) {

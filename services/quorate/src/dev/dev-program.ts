@@ -36,11 +36,11 @@ export function devProgram(): Command {
     )
     .option(
       "--auto-compaction-mode <mode>",
-      "periodic or revision: what --auto-compaction-retention counts (periodic)",
+      "space, periodic or revision: what decides how much history is kept (space; periodic with a retention or --alarm-clear manual)",
     )
     .option(
       "--auto-compaction-retention <retention>",
-      "history to keep: a time such as 10m, or a number of hours or revisions; 0: all (0)",
+      "history to keep: a time such as 10m, or a number of hours or revisions; 0: all. Mode space: the least time (5m)",
     )
     .option("--data-dir <dir>", `data directory of the cluster (${DATA_DIR_DEFAULT})`)
     .option("--nats-url <url>", "use this running broker instead of a new one")

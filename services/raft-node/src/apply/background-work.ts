@@ -203,7 +203,8 @@ export class BackgroundWork {
     const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
     if (batch.size > 0) {
       batch.write({ sync: isAwaited });
-      reports.tell({ kind: "store-compacted", condition: stateMachine.condition });
+      const { condition, physicallyCompacted: freedRevision } = stateMachine;
+      reports.tell({ kind: "store-compacted", condition, freedRevision });
     }
     this.#answerWaiters();
   }

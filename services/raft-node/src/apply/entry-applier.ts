@@ -199,7 +199,7 @@ export class EntryApplier {
     this.#batch.write({ sync: isMarked });
     const writtenAt = clock.now();
     meters.committed(writtenAt - appliedAt);
-    meters.applied(entries, result, state.stateMachine.keyCount, writtenAt - startedAt);
+    meters.applied(entries, result, state.stateMachine, writtenAt - startedAt);
     this.#tellVoided(entries);
     applied(batch);
   }

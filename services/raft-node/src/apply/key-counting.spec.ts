@@ -9,6 +9,7 @@ function build(keys: number) {
   const time = new VirtualTime();
   const stateMachine = {
     left: keys,
+    liveBytes: undefined,
     get isCounted() {
       return this.left <= 0;
     },

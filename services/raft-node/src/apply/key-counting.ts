@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { StateMachine } from "@quorate/state-machine";
-import type { ThreadMeters } from "../meters/thread-meters";
+import type { CountedKeys, ThreadMeters } from "../meters/thread-meters";
 
 /**
  * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction that counts a
@@ -14,7 +14,7 @@ export class KeyCounting {
     private readonly options: { readonly stepWork: number; readonly stepPauseMs: number },
     private readonly dependencies: {
       /** Read again at each step, because a snapshot replaces the state machine. */
-      readonly state: { readonly stateMachine: Pick<StateMachine, "isCounted" | "countAhead" | "keyCount"> };
+      readonly state: { readonly stateMachine: Pick<StateMachine, "isCounted" | "countAhead"> & CountedKeys };
       readonly clock: Clock;
       readonly meters: Pick<ThreadMeters, "keysCounted">;
     },
@@ -44,7 +44,7 @@ export class KeyCounting {
     if (this.#isPaused) return;
     const { state, meters } = this.dependencies;
     state.stateMachine.countAhead(this.options.stepWork);
-    meters.keysCounted(state.stateMachine.keyCount);
+    meters.keysCounted(state.stateMachine);
     this.goOn();
   }
 }

@@ -198,6 +198,10 @@ export class Consensus implements ActorRef<RaftMessage> {
     return this.#leaderNotices.members();
   }
 
+  roomChanged(room: Parameters<LeaderNotices["roomChanged"]>[0]): void {
+    this.#leaderNotices.roomChanged(room);
+  }
+
   /** Listens to the other members. */
   connect(): void {
     this.peers.start();

@@ -4,6 +4,7 @@ import {
   decodeLeaderNotice,
   encodeLeaderNotice,
   type NodeMember,
+  type Room,
   type Subjects,
   tryDecode,
 } from "@quorate/wire";
@@ -27,6 +28,7 @@ export class LeaderNotices {
   #known: readonly NodeMember[] | undefined;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined };
   #subscription: Subscription | undefined;
+  #room: (() => Room) | undefined;
 
   constructor(
     private readonly options: LeaderNoticesOptions,
@@ -70,6 +72,12 @@ export class LeaderNotices {
     this.#publish(this.dependencies.subjects.leader);
   }
 
+  /** A leader's notices also tell the room in the store. */
+  roomChanged(room: () => Room): void {
+    this.#room = room;
+    if (this.#leadership.leader === this.options.self.id) this.repeat();
+  }
+
   /** Called after a reconnection, because notices may have been lost meanwhile. */
   repeat(): void {
     this.#publish(this.dependencies.subjects.leader);
@@ -82,6 +90,7 @@ export class LeaderNotices {
       term,
       leader,
       member: this.options.self,
+      room: leader === this.options.self.id ? this.#room?.() : undefined,
     });
     this.dependencies.transport.publish(subject, notice);
   }

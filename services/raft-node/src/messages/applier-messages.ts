@@ -1,4 +1,5 @@
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
+import type { Revision } from "@quorate/mvcc";
 import type { Entry, LogIndex, Term } from "@quorate/raft";
 import type {
   AppliedPosition,
@@ -105,6 +106,8 @@ export type ApplierReport =
 /** A step of physical compaction has freed space. */
 export interface CompactionReport {
   readonly kind: "store-compacted";
+  /** The rows up to this revision are deleted. */
+  readonly freedRevision: Revision;
   readonly condition: StoreCondition;
 }
 

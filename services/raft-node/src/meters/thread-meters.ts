@@ -1,5 +1,5 @@
 import { DISK_SECONDS, Histogram } from "@quorate/base";
-import type { ApplyResult, CommittedEntry } from "@quorate/state-machine";
+import type { ApplyResult, CommittedEntry, StateMachine } from "@quorate/state-machine";
 
 /** The numbers that the applier counts. */
 const COUNTS = [
@@ -11,9 +11,13 @@ const COUNTS = [
   "slowBatches",
   /** Not a count, but the present number of keys. -1 until they are counted. */
   "keys",
+  /** The same for the bytes of the keys and their current values. */
+  "liveBytes",
 ] as const;
 
 export type AppliedCount = (typeof COUNTS)[number];
+
+export type CountedKeys = Pick<StateMachine, "keyCount" | "liveBytes">;
 
 const HISTOGRAM_CELLS = Histogram.cellsFor(DISK_SECONDS);
 /** The median of this many syncs follows a change of the disk soon, and ignores single slow ones. */
@@ -76,11 +80,10 @@ export class ThreadMeters {
     this.commitSeconds.observe(milliseconds / 1000);
   }
 
-  /** @param keys The number of all keys, if it is known. */
   applied(
     entries: readonly CommittedEntry[],
     { counts, leases }: Pick<ApplyResult, "counts" | "leases">,
-    keys: number | undefined,
+    keys: CountedKeys,
     milliseconds: number,
   ): void {
     let transactions = 0;
@@ -95,8 +98,9 @@ export class ThreadMeters {
     this.keysCounted(keys);
   }
 
-  keysCounted(keys: number | undefined): void {
-    this.#counts[COUNTS.indexOf("keys")] = keys ?? -1;
+  keysCounted({ keyCount, liveBytes }: CountedKeys): void {
+    this.#counts[COUNTS.indexOf("keys")] = keyCount ?? -1;
+    this.#counts[COUNTS.indexOf("liveBytes")] = liveBytes ?? -1;
   }
 
   #add(name: AppliedCount, count: number): void {

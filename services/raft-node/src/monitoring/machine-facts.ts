@@ -38,6 +38,7 @@ function memoryFacts(): MemoryFacts | undefined {
 
 function retentionText(compaction: NodeOptions["autoCompaction"]): string {
   if (compaction === undefined) return NO_COMPACTION;
+  if (compaction.mode === "space") return `what fits, and ${compaction.keptMs / 1000} s at least`;
   return compaction.mode === "periodic"
     ? `${compaction.periodMs / 1000} s`
     : `${compaction.revisions} revisions`;

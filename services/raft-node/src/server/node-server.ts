@@ -1,6 +1,6 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import { BATCH_COST, BatchLimit } from "@quorate/fair";
-import type { MachineFacts } from "@quorate/inspection";
+import type { NoteContents } from "@quorate/inspection";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Tracer } from "@quorate/service";
 import {
@@ -44,7 +44,7 @@ export interface NodeServerDependencies {
   readonly tracer: Tracer;
   readonly clock: Clock;
   readonly waits: WaitHistograms;
-  readonly machine: () => MachineFacts;
+  readonly machine: () => NoteContents["machine"];
   readonly status: () => NodeStatus;
   /** See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];

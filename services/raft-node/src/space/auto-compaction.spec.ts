@@ -1,5 +1,5 @@
 import type { Revision } from "@quorate/mvcc";
-import { compactionSchedule, parseAutoCompaction, type AutoCompaction } from "./auto-compaction";
+import { compactionSchedule, parseAutoCompaction, type ScheduledCompaction } from "./auto-compaction";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -20,6 +20,11 @@ describe("parseAutoCompaction", () => {
     ["revision", "1000", { mode: "revision", revisions: 1000, everyMs: 5 * MINUTE }],
     ["revision", "10m", "invalid"],
     ["revision", "-5", "invalid"],
+    ["periodic", undefined, undefined],
+    ["space", undefined, { mode: "space", keptMs: 5 * MINUTE }],
+    ["space", "2", { mode: "space", keptMs: 2 * HOUR }],
+    ["space", "0", { mode: "space", keptMs: 0 }],
+    ["space", "-1h", "invalid"],
   ] as const)("reads mode %s with retention %p", (mode, retention, expected) => {
     expect(parseAutoCompaction(mode, retention)).toEqual(expected);
   });
@@ -28,7 +33,7 @@ describe("parseAutoCompaction", () => {
 /** One call of `look` per line: time, revision, expected target, and whether the compaction works. */
 type Look = readonly [at: number, revision: number, target: number | undefined, works?: boolean];
 
-function play(wanted: AutoCompaction, looks: readonly Look[]): void {
+function play(wanted: ScheduledCompaction, looks: readonly Look[]): void {
   const schedule = compactionSchedule(wanted, 0);
   for (const [at, revision, target, works = true] of looks) {
     expect([at, schedule.look(revision as Revision, at)]).toEqual([at, target]);
@@ -42,7 +47,7 @@ function steady(step: number, count: number, targets: Readonly<Record<number, nu
 }
 
 describe("the periodic schedule", () => {
-  const hour: AutoCompaction = { mode: "periodic", periodMs: HOUR };
+  const hour: ScheduledCompaction = { mode: "periodic", periodMs: HOUR };
 
   it.each([
     [10 * MINUTE, MINUTE],
@@ -94,7 +99,7 @@ describe("the periodic schedule", () => {
 });
 
 describe("the schedule by revisions", () => {
-  const wanted: AutoCompaction = { mode: "revision", revisions: 100, everyMs: 5 * MINUTE };
+  const wanted: ScheduledCompaction = { mode: "revision", revisions: 100, everyMs: 5 * MINUTE };
 
   it("keeps the last revisions, and does nothing without enough new ones", () => {
     play(wanted, [

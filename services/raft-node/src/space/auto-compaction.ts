@@ -1,10 +1,13 @@
 import { parseDurationMs } from "@quorate/service";
 import type { Revision } from "@quorate/mvcc";
 
-export type AutoCompactionMode = "periodic" | "revision";
+export type AutoCompactionMode = "periodic" | "revision" | "space";
 
 /** How much history the leader keeps when it compacts by itself. See etcd's `--auto-compaction-*`. */
-export type AutoCompaction =
+export type AutoCompaction = ScheduledCompaction | { readonly mode: "space"; readonly keptMs: number };
+
+/** etcd's modes, which compact by the clock. */
+export type ScheduledCompaction =
   | { readonly mode: "periodic"; readonly periodMs: number }
   | { readonly mode: "revision"; readonly revisions: number; readonly everyMs: number };
 
@@ -15,17 +18,19 @@ export const PERIOD_MS_MIN = 1000;
 export const PERIOD_MS_MAX = 10 * 365 * 24 * HOUR_MS;
 /** How often the mode "revision" checks (etcd: server/etcdserver/api/v3compactor/revision.go). */
 const REVISION_MODE_EVERY_MS = 5 * 60_000;
+/** The mode "space" keeps this much history at least, unless told otherwise. Kubernetes keeps as much. */
+const KEPT_DEFAULT = "5m";
 /** Samples per period (etcd: v3compactor/periodic.go). */
 const SAMPLES_PER_PERIOD = 10;
 
 /**
  * Parses etcd's two flags. A bare number means hours, or revisions in the mode "revision".
  *
- * @returns `undefined` if auto-compaction is off (retention 0). "invalid" if `retention` does not fit the mode.
+ * @returns `undefined` if auto-compaction is off (retention 0, except in the mode "space"). "invalid" if `retention` does not fit the mode.
  */
 export function parseAutoCompaction(
   mode: AutoCompactionMode,
-  retention: string,
+  retention = mode === "space" ? KEPT_DEFAULT : "0",
 ): AutoCompaction | "invalid" | undefined {
   const number = /^\d{1,15}$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
@@ -33,9 +38,10 @@ export function parseAutoCompaction(
     return number === 0 ? undefined : { mode, revisions: number, everyMs: REVISION_MODE_EVERY_MS };
   }
   const periodMs = number === undefined ? parseDurationMs(retention) : number * HOUR_MS;
-  if (periodMs === 0) return undefined;
+  if (periodMs === 0) return mode === "space" ? { mode, keptMs: 0 } : undefined;
   const fits = periodMs !== undefined && periodMs >= PERIOD_MS_MIN && periodMs <= PERIOD_MS_MAX;
-  return fits ? { mode, periodMs } : "invalid";
+  if (!fits) return "invalid";
+  return mode === "space" ? { mode, keptMs: Math.round(periodMs) } : { mode, periodMs };
 }
 
 /** Decides up to which revision the store is compacted. Has no clock: callers pass the time in milliseconds. */
@@ -55,7 +61,7 @@ export interface CompactionSchedule {
   succeeded(revision: Revision, now: number): void;
 }
 
-export function compactionSchedule(wanted: AutoCompaction, startedAt: number): CompactionSchedule {
+export function compactionSchedule(wanted: ScheduledCompaction, startedAt: number): CompactionSchedule {
   return wanted.mode === "periodic"
     ? new PeriodicSchedule(wanted.periodMs, startedAt)
     : new RevisionSchedule(wanted.revisions, wanted.everyMs);

@@ -4,7 +4,7 @@ import type { Role, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/service";
 import { decodeCommandBatch, encodeNodeAnswer, type NodeAnswer } from "@quorate/wire";
-import { compactionSchedule, type AutoCompaction } from "./auto-compaction";
+import { compactionSchedule, type ScheduledCompaction } from "./auto-compaction";
 import { Ticker } from "../messages/ticker";
 import { AutoCompactorActor } from "./auto-compactor-actor";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
@@ -21,7 +21,7 @@ class Bench {
   /** The answer to a proposal. `undefined`: no answer comes. */
   outcome: NodeAnswer | undefined = SUCCESS;
 
-  constructor(wanted: AutoCompaction) {
+  constructor(wanted: ScheduledCompaction) {
     const schedule = compactionSchedule(wanted, this.time.now());
     const actor = new AutoCompactorActor({
       schedule,
@@ -56,8 +56,8 @@ class Bench {
   }
 }
 
-const PERIODIC: AutoCompaction = { mode: "periodic", periodMs: 100_000 };
-const BY_REVISION: AutoCompaction = { mode: "revision", revisions: 50, everyMs: 300_000 };
+const PERIODIC: ScheduledCompaction = { mode: "periodic", periodMs: 100_000 };
+const BY_REVISION: ScheduledCompaction = { mode: "revision", revisions: 50, everyMs: 300_000 };
 
 describe("AutoCompactorActor", () => {
   it("compacts each period to the revision of one period ago, in the term that it leads", () => {

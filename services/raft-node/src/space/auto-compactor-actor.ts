@@ -1,8 +1,9 @@
 import type { Actor, ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import type { Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import { decodeNodeAnswer, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
-import { compactionSchedule, type AutoCompaction, type CompactionSchedule } from "./auto-compaction";
+import { compactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";
 
@@ -37,26 +38,34 @@ export class AutoCompactorActor implements Actor<AutoCompactorMessage> {
 
   #compact(revision: Revision): void {
     const { raft, view, schedule, clock, logger } = this.dependencies;
-    const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
-    const answer = (bytes: Uint8Array): void => {
-      const failure = failureOf(bytes);
+    proposeCompaction(raft, view().raft.term, revision, (failure) => {
       if (failure === undefined) {
         schedule.succeeded(revision, clock.now());
         logger.info("compacted automatically", { revision });
       } else logger.warn("automatic compaction failed, and will be repeated", { revision, failure });
-    };
-    raft.tell({
-      kind: "propose",
-      expectedTerm: view().raft.term,
-      data: encodeCommandBatch([{ kind: "compact", bytes }]),
-      requester: { answer, span: undefined },
     });
   }
 }
 
+/** @param done Gets `undefined` if the store is compacted. Not called if the outcome is unknown. */
+export function proposeCompaction(
+  raft: ActorRef<RaftMessage>,
+  term: Term,
+  revision: Revision,
+  done: (failure: string | undefined) => void,
+): void {
+  const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
+  raft.tell({
+    kind: "propose",
+    expectedTerm: term,
+    data: encodeCommandBatch([{ kind: "compact", bytes }]),
+    requester: { answer: (answer) => done(failureOf(answer)), span: undefined },
+  });
+}
+
 /** Takes the first sample of the revision. The ticker takes the others once it is started. */
 export function autoCompactionTicker(
-  wanted: AutoCompaction,
+  wanted: ScheduledCompaction,
   dependencies: Omit<AutoCompactorDependencies, "schedule"> & { readonly scheduler: Scheduler },
 ): Ticker {
   const { clock, scheduler } = dependencies;

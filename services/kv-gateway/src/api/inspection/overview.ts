@@ -52,7 +52,7 @@ function stateOf(status: NodeStatus, committed: number): MemberState {
     usedBytes: status.storedBytes,
     quotaBytes,
     fault: faultOf(status),
-    machine: contentsOf("machine", notes)[0],
+    machine: contentsOf("machine", notes).map(({ growingPrefix: _onlyForRoot, ...facts }) => facts)[0],
   };
 }
 
@@ -66,6 +66,7 @@ function detailsOf(notes: readonly AgedNote[]): OverviewDetails {
   return {
     activity: mergeActivity(gateways),
     gateways: gateways.map(({ activity: _, ...facts }) => facts).sort(byName),
+    growingPrefix: contentsOf("machine", notes).find((each) => each.growingPrefix)?.growingPrefix,
     backups: contentsOf("backups", notes)[0],
   };
 }

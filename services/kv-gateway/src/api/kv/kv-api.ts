@@ -3,6 +3,7 @@ import {
   isReadOnlyTxn,
   isSerializableTxn,
   readsRanges,
+  mayPut,
   validateDeleteRange,
   validatePut,
   validateRange,
@@ -25,6 +26,7 @@ import type { Abandonable, AnswerCallback, ApiMethod, CallContext } from "../../
 import type { AnswerBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { unknownOutcome, type FailureCode } from "../../call/request-failure";
+import type { HistoryGuard } from "./history-guard";
 import type { SliceOptions, SliceReader } from "./range-slices";
 import { UnaryRange } from "./unary-range";
 
@@ -46,6 +48,7 @@ export interface KvApiDependencies {
   readonly answers: AnswerBudget;
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
+  readonly history: Pick<HistoryGuard, "refusalOf">;
   readonly readers: KvReaders;
   readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
   readonly clock: Clock;
@@ -90,7 +93,7 @@ export class KvApi implements SliceReader {
       const request = decodeTxnRequest(bytes);
       const error = validateTxn(request, this.limits)?.code;
       if (error !== undefined) return error;
-      if (!isReadOnlyTxn(request)) return this.#write("txn", request, bytes, context, done);
+      if (!isReadOnlyTxn(request)) return this.#write("txn", request, bytes, context, done, mayPut(request));
       return this.#readTxn(request, bytes, context, done);
     });
 
@@ -180,14 +183,17 @@ export class KvApi implements SliceReader {
     bytes: Uint8Array,
     context: CallContext,
     done: AnswerCallback,
+    addsData = kind === "put",
   ): WriteCall | FailureCode {
-    const { calls, proposer } = this.dependencies;
+    const { calls, proposer, history } = this.dependencies;
     if (calls.isTooLarge(bytes)) return "too-large";
     const call = calls.begin(kind, bytes, context, done);
     if (request !== undefined) call.key = "compare" in request ? firstKeyOf(request) : request.key;
     call.request = request;
     call.isIndependent = kind === "compact";
-    proposer.tell(call);
+    const refusal = addsData ? history.refusalOf(call, context) : undefined;
+    if (refusal === undefined) proposer.tell(call);
+    else call.fail(refusal);
     return call;
   }
 }

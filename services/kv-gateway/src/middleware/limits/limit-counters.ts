@@ -15,6 +15,7 @@ const LIMITS = [
   "unread-answers",
   "memory",
   "waiting-requests",
+  "history",
   "user-requests",
   "connection-requests",
   "login-attempts",

@@ -116,7 +116,8 @@ function memberFindings(one: ExaminedMember, all: readonly ExaminedMember[]): Fi
   const findings = [
     ...status.errors.map((text) => warning(name, { text, remedy: "See the log of this member." })),
     lagProblem(name, lag),
-    quotaProblem(name, usedBytes, quotaBytes),
+    // The overview says more about the space, if the member gives a forecast.
+    seen?.state?.machine?.space === undefined ? quotaProblem(name, usedBytes, quotaBytes) : undefined,
   ].filter((finding) => finding !== undefined);
   if (findings.length > 0) return findings;
   return [wellFinding(name, status.leaderId === status.memberId, status)];

@@ -1,0 +1,121 @@
+import { Deque, type Clock } from "@quorate/base";
+import { durationText } from "@quorate/inspection";
+import { isHistoryToBlame } from "@quorate/wire";
+import type { CallContext } from "../../call/api-method";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { CallOutcome, RoutedCall } from "../../call/routed-call";
+import { shareOf } from "../../call/shares";
+import type { LimitListener } from "../../middleware/limits/limit-counters";
+import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
+import type { KnownRoom, LeaderTracker } from "../../routing/leader-tracker";
+import { RecentWrites, type Written } from "./recent-writes";
+
+/** This part of the space for history is kept for those who write little. */
+const RESERVE_PART = 0.15;
+/** The largest write at the edge of the reserve. Deeper in it, the limit falls steeply. */
+const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
+/** Shorter times would forget a client between two of its bursts. */
+const RECENT_MS_MIN = 10_000;
+/** The leader tells only large changes. So an answered write counts until its notice, but no longer than this. */
+const UNTOLD_MS_MAX = 1000;
+/** A write that is smaller than this part of the free space can't matter in that time. */
+const UNTOLD_PART_MIN = 2 ** -16;
+const RETRY_MS_MIN = 100;
+/** With depth 2, each resource of Kubernetes has its own prefix. */
+const PREFIX_DEPTH = 2;
+
+/**
+ * In the mode "space", refuses those who would fill the store with history that is too young to be compacted. So the alarm NOSPACE,
+ * which stops everybody, is not raised.
+ */
+export class HistoryGuard {
+  readonly #recent = new RecentWrites();
+  readonly #prefixes = new PrefixNames(PREFIX_DEPTH);
+  /** The space for the writes that the leader's figures lack: those on their way, and those in `#untold`. */
+  #pendingBytes = 0;
+  /** Answered writes, oldest first. An answer is faster than the leader's notice. */
+  readonly #untold = new Deque<{ readonly bytes: number; readonly revision: number; readonly at: number }>();
+
+  constructor(
+    private readonly routing: {
+      readonly tracker: Pick<LeaderTracker, "room">;
+      readonly newest: { readonly revision: number };
+    },
+    private readonly clock: Clock,
+    private readonly limitReached: LimitListener,
+  ) {}
+
+  /** Checks a write that may add data. {@link ended} must follow. */
+  refusalOf(call: RoutedCall, context: CallContext): RequestFailure | undefined {
+    const { room } = this.routing.tracker;
+    if (room === undefined) return undefined;
+    this.#forgetTold(room, call.startedAt);
+    const bytes = storedBytesOf(call.bytes.length);
+    const historyBytes = room.historyBytes + this.#pendingBytes;
+    const leftBytes = room.freeBytes - this.#pendingBytes - bytes;
+    // Nobody is counted until history takes half of its space.
+    if (historyBytes > leftBytes) {
+      const client = clientOf(context);
+      const prefix = this.#prefixes.of(call.key);
+      this.#recent.age(call.startedAt, Math.max(RECENT_MS_MIN, room.keptMs));
+      const depth = leftBytes / (RESERVE_PART * (room.historyBytes + room.freeBytes));
+      const isShort = depth < 1 && isHistoryToBlame(historyBytes, room.quotaBytes);
+      if (isShort && isLargeWriter(this.#recent.of(client, prefix), bytes, leftBytes, depth))
+        return this.#refusal(room, prefix);
+      this.#recent.add(client, prefix, bytes);
+    }
+    call.pendingBytes = bytes;
+    this.#pendingBytes += bytes;
+    return undefined;
+  }
+
+  ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
+    if (bytes === 0) return;
+    const { tracker, newest } = this.routing;
+    if (outcome?.kind === "ok" && bytes > UNTOLD_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
+      this.#untold.push({ bytes, revision: newest.revision, at: this.clock.now() });
+    else this.#pendingBytes -= bytes;
+  }
+
+  #forgetTold({ revision }: KnownRoom, now: number): void {
+    for (let write = this.#untold.peek(); write !== undefined; write = this.#untold.peek()) {
+      if (write.revision > revision && now - write.at < UNTOLD_MS_MAX) return;
+      this.#pendingBytes -= write.bytes;
+      this.#untold.shift();
+    }
+  }
+
+  #refusal({ keptMs, waitMs, since }: KnownRoom, prefix: string): RequestFailure {
+    this.limitReached("history");
+    const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
+    const where = prefix === NO_NAME ? "" : ` under ${prefix}`;
+    const text =
+      `quorate: this client writes too much${where}: history younger than ${durationText(keptMs / 1000)} ` +
+      `is not compacted, and would fill the store. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
+    return { ...definite("too-much-history", text), retryMs };
+  }
+}
+
+/**
+ * Decides who is refused once the reserve is reached.
+ *
+ * @param depth The part of the reserve that would be left.
+ */
+function isLargeWriter(written: Written, bytes: number, leftBytes: number, depth: number): boolean {
+  if (written.prefixBytes + bytes > leftBytes) return true;
+  // The reserve goes on shrinking if a client spreads its writes over many prefixes, or has a new connection for each.
+  const isUsualPrefix = 2 * (written.prefixBytes + bytes) * written.prefixes >= written.clientBytes;
+  if (depth < 0.8 && written.clientBytes > leftBytes && isUsualPrefix) return true;
+  return bytes > RESERVE_WRITE_BYTES * depth ** 6;
+}
+
+/** A user or the name in a certificate, else the connection. */
+function clientOf(context: CallContext): string {
+  const [client, connection] = shareOf(context);
+  return context.caller?.user || context.certifiedName ? client : connection;
+}
+
+/** A small value is stored twice until its event is compacted. */
+function storedBytesOf(requestBytes: number): number {
+  return requestBytes + Math.min(requestBytes, 1024) + 64;
+}

@@ -1,0 +1,238 @@
+import type { ActorRef, Clock } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type { Logger } from "@quorate/service";
+import { isHistoryToBlame, type Room } from "@quorate/wire";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { proposeCompaction } from "./auto-compactor-actor";
+import {
+  firstSamples,
+  historyBytesOf,
+  keptBytesOf,
+  nextRoomAt,
+  spaceCompaction,
+  withSample,
+  type HistoryFacts,
+  type HistorySample,
+  type RevisionAge,
+  type SpacePolicy,
+  type StoreSize,
+} from "./history-samples";
+import { costOfBatch, costOfBatchMax } from "./quota-cost";
+
+export interface HistoryKeeperDependencies {
+  readonly raft: ActorRef<RaftMessage>;
+  readonly view: () => NodeView;
+  /** The bytes of the current keys and values; 0 while they are not counted. */
+  readonly liveBytes: () => number;
+  /** The ages that this member knew before its start. */
+  readonly historyAges: readonly RevisionAge[];
+  /** Called on every member when the room has changed noticeably. The leader tells the gateways. */
+  readonly roomChanged: (room: () => Room) => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+type Proposal = Extract<RaftMessage, { kind: "propose" }>;
+
+/** A sample is taken after this part of the quota was written, or this part of the kept time has passed. */
+const SAMPLE_EVERY = { quotaPart: 1 / 256, keptPart: 1 / 20 };
+/** Gateways hear of a change by this part of the free space. */
+const TOLD_PART = 1 / 16;
+/** A compaction without an answer, or one that failed, is proposed again after this time. */
+const REPEAT_MS = 2000;
+/** Deleting that makes no progress for this long has failed. The next compaction starts it again. */
+const STALLED_MS = 60_000;
+const LOG_EVERY_MS = 10 * 60_000;
+/** Proposals leave this part of the quota free, or half of what is free, while history is to blame. */
+const SPARED_PART = 0.05;
+/** Proposals that are smaller than this part of the free space are not counted on their way. */
+const COUNTED_PART = 1 / 4096;
+
+/**
+ * The mode "space" of automatic compaction. Every member takes samples, so that a new leader knows how old the history is.
+ * Only the leader compacts.
+ */
+export class HistoryKeeper {
+  #samples: HistorySample[];
+  #size: StoreSize;
+  #writtenBytes: number;
+  #freedRevision: Revision;
+  #freedAt: number;
+  /** The stored bytes when it last looked. */
+  #lookedAtBytes = 0;
+  #told: { readonly room: Omit<Room, "waitMs">; readonly roomAt: number } | undefined;
+  #proposed = { revision: 0, at: -Infinity };
+  readonly #loggedAt = { success: -Infinity, failure: -Infinity };
+  /** The cost of the proposals that are not applied yet. */
+  #pending = { term: 0, bytes: 0 };
+  /** The cost of those that are answered, while the applier's report of the new size is still to come. */
+  #answeredBytes: number | undefined;
+
+  constructor(
+    private readonly policy: SpacePolicy,
+    private readonly dependencies: HistoryKeeperDependencies,
+    size: StoreSize,
+  ) {
+    const at = dependencies.clock.now();
+    this.#size = size;
+    this.#freedRevision = size.compactRevision;
+    this.#freedAt = at;
+    this.#samples = firstSamples(size, dependencies.historyAges, at);
+    this.#writtenBytes = this.#samples.at(-1)!.writtenBytes;
+  }
+
+  /** The bytes that no compaction may free now. */
+  get keptBytes(): number {
+    return keptBytesOf(this.#facts(), this.policy);
+  }
+
+  /** Oldest first, up to the present revision. */
+  get ages(): RevisionAge[] {
+    const present = this.#present();
+    const samples =
+      present.revision > this.#samples.at(-1)!.revision ? [...this.#samples, present] : this.#samples;
+    return samples.map(({ revision, at }) => ({ revision, ageMs: present.at - at }));
+  }
+
+  /** Called when the applier reports answers. {@link applied} follows. */
+  answering(): void {
+    this.#answeredBytes ??= 0;
+  }
+
+  applied(size: StoreSize): void {
+    const before = this.#size;
+    this.#size = size;
+    this.#answeredBytes = undefined;
+    this.#writtenBytes += Math.max(0, size.storedBytes - before.storedBytes);
+    if (size.compactRevision > before.compactRevision) this.#freedAt = this.dependencies.clock.now();
+    if (this.#hasChanged) this.look();
+  }
+
+  /** Called after a snapshot has replaced the state. */
+  replaced(size: StoreSize): void {
+    this.#freedRevision = size.compactRevision;
+    this.applied(size);
+  }
+
+  /** Called after each step of physical compaction. */
+  freed(storedBytes: number, freedRevision: Revision): void {
+    const isDone = freedRevision > this.#freedRevision;
+    this.#size = { ...this.#size, storedBytes };
+    this.#freedRevision = freedRevision;
+    this.#freedAt = this.dependencies.clock.now();
+    if (isDone || this.#hasChanged) this.look();
+  }
+
+  /** Must also be called regularly, because history grows old without a change of the store. */
+  look(): void {
+    this.#lookedAtBytes = this.#size.storedBytes;
+    this.#sample();
+    const facts = this.#facts();
+    this.#tell(facts);
+    const isStalled = facts.present.at - this.#freedAt > STALLED_MS;
+    const target = spaceCompaction(
+      isStalled ? { ...facts, freedRevision: facts.compactRevision } : facts,
+      this.policy,
+    );
+    if (target !== undefined) this.#compact(target, facts.present.at);
+  }
+
+  /**
+   * Gateways refuse the clients that fill the store with history. But each knows only its own writes, and those of earlier builds
+   * refuse nobody. So the leader refuses a whole proposal before history would raise the alarm.
+   *
+   * @returns The proposal to go on with; `undefined` if it must be refused.
+   */
+  admit(proposal: Proposal): Proposal | undefined {
+    const { data, requester, expectedTerm: term } = proposal;
+    const { quotaBytes } = this.policy;
+    const freeBytes = this.#freeBytes;
+    if (data.length < COUNTED_PART * freeBytes) return proposal;
+    // A proposal of an earlier term may never be answered.
+    if (term > this.#pending.term) this.#pending = { term, bytes: 0 };
+    const pending = this.#pending;
+    const comingBytes = pending.bytes + (this.#answeredBytes ?? 0);
+    const leftBytes = freeBytes - Math.min(freeBytes / 2, SPARED_PART * quotaBytes) - comingBytes;
+    const cost = costOfBatchMax(data) < leftBytes ? data.length : costOfBatch(data);
+    if (cost === 0) return proposal;
+    if (cost >= leftBytes && isHistoryToBlame(historyBytesOf(this.#facts()) + comingBytes, quotaBytes))
+      return undefined;
+    pending.bytes += cost;
+    const answer = (bytes: Uint8Array): void => {
+      pending.bytes -= cost;
+      if (this.#answeredBytes !== undefined) this.#answeredBytes += cost;
+      requester.answer(bytes);
+    };
+    return { ...proposal, requester: { ...requester, answer } };
+  }
+
+  get #freeBytes(): number {
+    return Math.max(0, this.policy.quotaBytes - this.#size.storedBytes);
+  }
+
+  get #hasChanged(): boolean {
+    const bytesMin = Math.min(SAMPLE_EVERY.quotaPart * this.policy.quotaBytes, TOLD_PART * this.#freeBytes);
+    return Math.abs(this.#size.storedBytes - this.#lookedAtBytes) > bytesMin;
+  }
+
+  #present(): HistorySample {
+    const at = this.dependencies.clock.now();
+    return { at, revision: this.#size.revision, writtenBytes: this.#writtenBytes };
+  }
+
+  #facts(): HistoryFacts {
+    return {
+      ...this.#size,
+      samples: this.#samples,
+      present: this.#present(),
+      liveBytes: this.dependencies.liveBytes(),
+      freedRevision: this.#freedRevision,
+    };
+  }
+
+  #sample(): void {
+    const { quotaBytes, keptMs } = this.policy;
+    const [last, present] = [this.#samples.at(-1)!, this.#present()];
+    const isDue =
+      present.writtenBytes - last.writtenBytes >= SAMPLE_EVERY.quotaPart * quotaBytes ||
+      present.at - last.at >= SAMPLE_EVERY.keptPart * keptMs;
+    if (isDue && present.revision > last.revision)
+      this.#samples = withSample(this.#samples, present, this.#freedRevision);
+  }
+
+  #tell(facts: HistoryFacts): void {
+    const now = facts.present.at;
+    const roomAt = Math.max(now, nextRoomAt(facts, this.policy));
+    const freeBytes = this.#freeBytes;
+    const historyBytes = Math.round(historyBytesOf(facts));
+    const told = this.#told;
+    const differs = (bytes: number, toldBytes: number): boolean =>
+      Math.abs(bytes - toldBytes) > TOLD_PART * Math.min(freeBytes, told!.room.freeBytes);
+    const isNew =
+      told === undefined ||
+      differs(freeBytes, told.room.freeBytes) ||
+      differs(historyBytes, told.room.historyBytes) ||
+      (historyBytes > freeBytes && Math.abs(roomAt - Math.max(now, told.roomAt)) > REPEAT_MS);
+    if (!isNew) return;
+    const room = { ...this.policy, revision: facts.present.revision, freeBytes, historyBytes };
+    this.#told = { room, roomAt };
+    const { roomChanged, clock } = this.dependencies;
+    roomChanged(() => ({ ...room, waitMs: Math.max(0, Math.ceil(roomAt - clock.now())) }));
+  }
+
+  #compact(revision: Revision, now: number): void {
+    const { raft, view, logger } = this.dependencies;
+    const isRunning = this.#proposed.revision > this.#size.compactRevision;
+    if (isRunning && now - this.#proposed.at < REPEAT_MS) return;
+    const { role, term } = view().raft;
+    if (role !== "leader") return;
+    this.#proposed = { revision, at: now };
+    proposeCompaction(raft, term, revision, (failure) => {
+      const outcome = failure === undefined ? "success" : "failure";
+      if (now - this.#loggedAt[outcome] < LOG_EVERY_MS) return;
+      this.#loggedAt[outcome] = now;
+      if (failure === undefined) logger.info("compacted the oldest history to make room", { revision });
+      else logger.warn("automatic compaction failed, and will be repeated", { revision, failure });
+    });
+  }
+}

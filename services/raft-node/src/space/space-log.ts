@@ -1,0 +1,54 @@
+import { hexId } from "@quorate/base";
+import { spaceProblem, type SpaceFacts } from "@quorate/inspection";
+import type { Logger } from "@quorate/service";
+import type { Alarm } from "@quorate/state-machine";
+import { ALARM_NAMES } from "@quorate/wire";
+
+/** A warning is repeated after this time, or when the store passes one of these parts of the quota. */
+const REPEAT_MS = 3_600_000;
+const PARTS = [0.5, 0.8, 0.9];
+
+const EFFECTS: Readonly<Record<Alarm["type"], string>> = {
+  "no-space": "writes that need space are refused. Delete keys and compact, or raise --quota-backend-bytes",
+  corrupt: "the data of a member are damaged. Run `quorate member recover` on its machine",
+};
+
+/** Logs every change of the alarms, and warns a few times before the store is full. */
+export class SpaceLog {
+  #alarms: readonly Alarm[] = [];
+  #warned = { level: 0, at: -Infinity };
+
+  constructor(
+    private readonly quotaBytes: number,
+    private readonly logger: Logger,
+  ) {}
+
+  /** @param alarms The active ones. Those that were active before the start count as raised. */
+  alarms(alarms: readonly Alarm[]): void {
+    const before = this.#alarms;
+    if (alarms.length === 0 && before.length === 0) return;
+    this.#alarms = alarms;
+    for (const { type, memberId } of without(before, alarms))
+      this.logger.info(`alarm ${ALARM_NAMES[type]} is cleared`, { alarmOf: hexId(memberId) });
+    for (const { type, memberId } of without(alarms, before))
+      this.logger.warn(`alarm ${ALARM_NAMES[type]} is raised: ${EFFECTS[type]}`, {
+        alarmOf: hexId(memberId),
+      });
+  }
+
+  size(usedBytes: number, facts: SpaceFacts, prefix: () => string | undefined, now: number): void {
+    const { quotaBytes } = this;
+    const level = PARTS.filter((part) => usedBytes > part * quotaBytes).length;
+    if (level <= this.#warned.level && now - this.#warned.at < REPEAT_MS) return;
+    const state = { usedBytes, quotaBytes, ...facts };
+    if (spaceProblem(state, undefined) === undefined) return;
+    const growing = prefix();
+    const { text, remedy } = spaceProblem(state, growing)!;
+    this.#warned = { level, at: now };
+    this.logger.warn(`${text}. ${remedy}`, { ...state, prefix: growing });
+  }
+}
+
+function without(alarms: readonly Alarm[], others: readonly Alarm[]): Alarm[] {
+  return alarms.filter((a) => !others.some((b) => a.type === b.type && a.memberId === b.memberId));
+}

@@ -1,0 +1,165 @@
+import type { ActorRef } from "@quorate/base";
+import type { SpaceFacts } from "@quorate/inspection";
+import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
+import { encodeNodeAnswer } from "@quorate/wire";
+import type { ApplierMessage, CompactionReport } from "../messages/applier-messages";
+import type { RaftMessage } from "../messages/raft-messages";
+import type { AutoCompaction } from "./auto-compaction";
+import { HistoryKeeper, type HistoryKeeperDependencies } from "./history-keeper";
+import type { RevisionAge, StoreSize } from "./history-samples";
+import { SpaceForecast } from "./space-forecast";
+import { SpaceLog } from "./space-log";
+import { WrittenPrefix } from "./written-prefix";
+
+interface Store {
+  readonly position: AppliedPosition;
+  readonly condition: StoreCondition;
+}
+
+/** A store can fill between two ticks. So it is also looked at after a change by this part of the quota. */
+const LOOK_EVERY_PART = 0.01;
+/** Clients count as compacting for this long after a compaction. */
+const COMPACTING_MS = 3_600_000;
+
+/** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
+export class Space {
+  readonly #keeper: HistoryKeeper | undefined;
+  readonly #forecast: SpaceForecast;
+  readonly #prefix: WrittenPrefix;
+  readonly #log: SpaceLog;
+  #storedBytes: number;
+  #lookedAtBytes = 0;
+  #compactedAt: number;
+
+  constructor(
+    private readonly options: {
+      /** Infinity: no quota. */
+      readonly quotaBytes: number;
+      readonly autoCompaction: AutoCompaction | undefined;
+    },
+    private readonly dependencies: HistoryKeeperDependencies,
+    private readonly opened: Store,
+  ) {
+    const { quotaBytes, autoCompaction } = options;
+    if (autoCompaction?.mode === "space" && Number.isFinite(quotaBytes))
+      this.#keeper = new HistoryKeeper(
+        { quotaBytes, keptMs: autoCompaction.keptMs },
+        dependencies,
+        sizeOf(opened),
+      );
+    this.#forecast = new SpaceForecast(quotaBytes);
+    this.#prefix = new WrittenPrefix(quotaBytes);
+    this.#log = new SpaceLog(quotaBytes, dependencies.logger);
+    this.#storedBytes = opened.condition.storedBytes;
+    this.#compactedAt = opened.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
+  }
+
+  get facts(): SpaceFacts {
+    return this.#factsAt(this.#keptBytes, this.dependencies.clock.now());
+  }
+
+  /** The prefix that gets most of the written bytes, if there is one. */
+  get growingPrefix(): string | undefined {
+    return this.#prefix.name;
+  }
+
+  /** What the next start needs to know. Empty in other modes than "space". */
+  get historyAges(): readonly RevisionAge[] {
+    return this.#keeper?.ages ?? [];
+  }
+
+  start(): void {
+    this.#log.alarms(this.opened.condition.alarms);
+    this.tick();
+  }
+
+  tick(): void {
+    this.#keeper?.look();
+    this.#look();
+  }
+
+  /** Called when the applier reports answers. {@link applied} follows. */
+  answering(): void {
+    this.#keeper?.answering();
+  }
+
+  applied(store: Store): void {
+    this.#keeper?.applied(sizeOf(store));
+    this.#changed(store.condition);
+  }
+
+  /** Called after a snapshot has replaced the state. */
+  replaced(store: Store): void {
+    this.#keeper?.replaced(sizeOf(store));
+    this.#changed(store.condition);
+  }
+
+  compacted({ condition, freedRevision }: CompactionReport): void {
+    this.#compactedAt = this.dependencies.clock.now();
+    this.#keeper?.freed(condition.storedBytes, freedRevision);
+    this.#changed(condition);
+  }
+
+  /** Returns the way to the applier, on which the written keys are sampled. */
+  sampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
+    return {
+      tell: (message) => {
+        if (message.kind === "apply") this.#prefix.committed(message.entries);
+        applier.tell(message);
+      },
+    };
+  }
+
+  /** Returns the way to Raft for the requests of gateways. See {@link HistoryKeeper.admit}. */
+  guarding(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
+    const keeper = this.#keeper;
+    if (keeper === undefined) return raft;
+    return {
+      tell: (message) => {
+        if (message.kind !== "propose") return raft.tell(message);
+        const admitted = keeper.admit(message);
+        if (admitted !== undefined) return raft.tell(admitted);
+        const { role, term, leader } = this.dependencies.view().raft;
+        // Raft's own refusal sends the gateway to the leader.
+        if (role !== "leader") return raft.tell(message);
+        message.requester.span?.end("overloaded");
+        const refusal = { reason: "overloaded", term, leader } as const;
+        message.requester.answer(encodeNodeAnswer({ kind: "refused", refusal }));
+      },
+    };
+  }
+
+  /** History that the mode "space" may compact doesn't fill the store. */
+  get #keptBytes(): number {
+    return this.#keeper?.keptBytes ?? this.#storedBytes;
+  }
+
+  #changed({ storedBytes, alarms }: StoreCondition): void {
+    this.#storedBytes = storedBytes;
+    if (Math.abs(storedBytes - this.#lookedAtBytes) > LOOK_EVERY_PART * this.options.quotaBytes) this.#look();
+    this.#log.alarms(alarms);
+  }
+
+  #look(): void {
+    if (!Number.isFinite(this.options.quotaBytes)) return;
+    const now = this.dependencies.clock.now();
+    const bytes = this.#keptBytes;
+    this.#lookedAtBytes = this.#storedBytes;
+    this.#forecast.note(bytes, now);
+    this.#log.size(this.#storedBytes, this.#factsAt(bytes, now), () => this.#prefix.name, now);
+  }
+
+  #factsAt(keptBytes: number, now: number): SpaceFacts {
+    const byClients = now - this.#compactedAt < COMPACTING_MS ? "clients" : "off";
+    return {
+      compaction: this.options.autoCompaction?.mode ?? byClients,
+      keptBytes: Math.round(keptBytes),
+      secondsLeft: this.#forecast.secondsLeft(keptBytes, now),
+    };
+  }
+}
+
+function sizeOf({ position, condition }: Store): StoreSize {
+  const { revision, compactRevision } = position;
+  return { revision, compactRevision, storedBytes: condition.storedBytes };
+}

@@ -1,0 +1,69 @@
+import { binaryString, bytesOfBinaryString } from "@quorate/base";
+import { keyText } from "@quorate/inspection";
+import type { RequestOp } from "@quorate/mvcc";
+import type { Entry } from "@quorate/raft";
+import type { Command } from "@quorate/state-machine";
+import { decodeCommandBatch, tryDecode } from "@quorate/wire";
+
+const KEYS_MAX = 64;
+const KEY_BYTES_MAX = 128;
+/** The bytes of the log between two samples. So the samples cover about a sixteenth of a small quota. */
+const SPACING = { quotaPart: 1 / 1024, bytesMin: 1024, bytesMax: 256 * 1024 };
+
+type Put = Extract<RequestOp, { kind: "put" }>["request"];
+
+/**
+ * Finds the prefix that gets most of the written bytes, from samples of the log. The sizes of prefixes can't tell: a key that is
+ * rewritten fills the store without growing.
+ */
+export class WrittenPrefix {
+  /** Binary strings, oldest first. */
+  readonly #keys: string[] = [];
+  readonly #spacingBytes: number;
+  #untilSample: number;
+
+  constructor(quotaBytes: number) {
+    const { quotaPart, bytesMin, bytesMax } = SPACING;
+    this.#untilSample = this.#spacingBytes = Math.min(bytesMax, Math.max(bytesMin, quotaPart * quotaBytes));
+  }
+
+  /** The longest prefix or key that has more than half of the samples, if any. */
+  get name(): string | undefined {
+    const counts = new Map<string, number>();
+    for (const key of this.#keys)
+      for (let end = 1; end <= key.length; end += 1) {
+        if (end < key.length && (end === 1 || key[end - 1] !== "/")) continue;
+        const prefix = key.slice(0, end);
+        counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
+      }
+    let longest = "";
+    for (const [prefix, count] of counts)
+      if (2 * count > this.#keys.length && prefix.length > longest.length) longest = prefix;
+    return longest === "" ? undefined : keyText(bytesOfBinaryString(longest));
+  }
+
+  committed(entries: readonly Entry[]): void {
+    for (const { type, data } of entries) {
+      if (this.#untilSample < data.length && type === "command") this.#sample(data);
+      else this.#untilSample -= data.length;
+    }
+  }
+
+  #sample(data: Uint8Array): void {
+    for (const { key, value } of (tryDecode(decodeCommandBatch, data) ?? []).flatMap(putsOf)) {
+      this.#untilSample -= key.length + value.length;
+      for (; this.#untilSample < 0; this.#untilSample += this.#spacingBytes)
+        this.#keys.push(binaryString(key.subarray(0, KEY_BYTES_MAX)));
+    }
+    this.#keys.splice(0, this.#keys.length - KEYS_MAX);
+    // Otherwise every entry without puts would be decoded from now on.
+    if (this.#untilSample < data.length) this.#untilSample += this.#spacingBytes;
+  }
+}
+
+function putsOf(command: Command | RequestOp): Put[] {
+  if (command.kind === "put") return [command.request];
+  return command.kind === "txn"
+    ? [...command.request.success, ...command.request.failure].flatMap(putsOf)
+    : [];
+}
