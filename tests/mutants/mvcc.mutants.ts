@@ -165,6 +165,22 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     suites: ["simulation", "unit:state-machine"],
   },
   {
+    name: "quota-use-not-stored",
+    breaks: "members refuse the same requests after a restart or a snapshot",
+    file: "libs/state-machine/src/quotas/quota-rows.ts",
+    find: "account.keys = next();",
+    replace: "next();",
+    suites: ["simulation", "unit:state-machine/quotas"],
+  },
+  {
+    name: "uncounted-key-counted-twice",
+    breaks: "a write while a large prefix is being counted counts once",
+    file: "libs/state-machine/src/quotas/account.ts",
+    find: "if (this.uncounted === undefined || compareBytes(key, this.uncounted) < 0)",
+    replace: "if (compareBytes(key, key) === 0)",
+    suites: ["simulation", "unit:state-machine/quotas"],
+  },
+  {
     name: "alarm-refuses-nothing",
     breaks: "no write that needs space succeeds while NOSPACE is active",
     file: "libs/state-machine/src/alarms.ts",

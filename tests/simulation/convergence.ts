@@ -12,6 +12,7 @@ import { CLUSTER_VERSION_MAX, STATE_COLUMNS } from "@quorate/state-machine";
 import type { NodeStatus } from "@quorate/wire";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { HistoryViolation } from "../checkers/violation";
+import { expectExactUse } from "./quota-setter";
 import type { SimulatedMember } from "./simulated-member";
 
 /**
@@ -51,6 +52,7 @@ export function expectAgreement(all: readonly SimulatedMember[], revisions: read
       throw new HistoryViolation(`members differ at revision ${revision}: ${hashes.join(" ")}`);
   }
   for (const member of members) expectSettled(member);
+  for (const member of members) expectExactUse(member);
 }
 
 /** Checks that no unneeded rows are left, and that the reported size is correct. */

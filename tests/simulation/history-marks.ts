@@ -29,6 +29,8 @@ export function markHistory(marks: Marks, history: ObservedHistory): void {
       marks.sometimes("a write of unknown outcome took effect");
     if (outcome.kind === "refused" && outcome.code === "no-space")
       marks.sometimes("a write was refused because of the quota");
+    if (outcome.kind === "refused" && outcome.code === "quota-exceeded")
+      marks.sometimes("a write was refused by the quota of a prefix");
   }
   if (watches.some(({ compactRevision }) => compactRevision !== undefined))
     marks.sometimes("compaction ended a watcher");

@@ -8,6 +8,7 @@ import { LeaseHolder } from "./lease-holder";
 import { LeaseRegranter } from "./lease-regranter";
 import type { Marks } from "./marks";
 import type { QuorumChecker } from "./quorum-checker";
+import { QuotaSetter } from "./quota-setter";
 import type { SeedOptions } from "./seed-options";
 import { SimulatedClient } from "./simulated-client";
 import { SimulatedDisarmer } from "./simulated-disarmer";
@@ -58,6 +59,7 @@ export class Participants {
   readonly watchClients: readonly SimulatedWatchClient[];
   readonly operator: SimulatedOperator | undefined;
   readonly disarmer: SimulatedDisarmer;
+  readonly quotaSetter: QuotaSetter;
   readonly #subjects = SUBJECTS;
   #foreignClusters = 0;
 
@@ -110,6 +112,12 @@ export class Participants {
           members: this.members,
         })
       : undefined;
+    this.quotaSetter = new QuotaSetter({
+      time,
+      prng: this.#stream("quota setter"),
+      gateway: this.gateways[0],
+      members: this.members,
+    });
     this.disarmer = new SimulatedDisarmer({
       time,
       prng: this.#stream("disarmer"),

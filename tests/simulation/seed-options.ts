@@ -24,6 +24,8 @@ export interface SeedOptions {
   readonly keepsLittle: boolean;
   /** `undefined`: far more than a run ever writes. */
   readonly quota: QuotaOptions | undefined;
+  /** True if an administrator sets and removes quotas of prefixes. */
+  readonly hasPrefixQuotas: boolean;
   /** True if a client compacts. */
   readonly compacts: boolean;
   /** Draws the options of one member, also for those that are created later. */
@@ -81,7 +83,11 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const memberOptions = (): MemberOptions => {
     const cacheBytesMax = randomPick(prng, [1, 300, 1024 * 1024]);
     const { inlineBytesMax } = limits;
-    return { ...ofMembers, cacheBytesMax, state: { scannedBytesMax: 10 * cacheBytesMax, inlineBytesMax } };
+    return {
+      ...ofMembers,
+      cacheBytesMax,
+      state: { scannedBytesMax: 10 * cacheBytesMax, inlineBytesMax, countedRows: 1 },
+    };
   };
   const drawn = memberIds.map(memberOptions);
   return {
@@ -92,6 +98,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
     losesLogs,
     keepsLittle,
     quota,
+    hasPrefixQuotas: randomChance(streamOf(seed, "prefix quotas"), 0.3),
     compacts: quota !== undefined || compaction === "client" || compaction === "both",
     memberOptions: () => drawn.shift() ?? memberOptions(),
     limits,

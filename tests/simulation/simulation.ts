@@ -120,13 +120,15 @@ export class Simulation {
   }
 
   run(): SimulationReport {
-    const { founders, watching, watchClients, disarmer } = this.#participants;
+    const { founders, watching, watchClients, disarmer, quotaSetter } = this.#participants;
     for (const member of founders) member.start();
     for (const process of watching) process.start();
     if (this.#options.quota?.alarmClearing === "manual") disarmer.start();
+    if (this.#options.hasPrefixQuotas) quotaSetter.start();
     this.#nemesis.start();
     this.#advance(FAULTS_MS);
     this.#nemesis.stop();
+    quotaSetter.stop();
     this.#recover();
     this.#outlastLateHeartbeats();
     this.#serveAgain();

@@ -109,6 +109,8 @@ export interface StateMachineOptions {
   readonly clusterVersionMax?: number;
   /** For tests, because their values are small: longer ones are large, from state format 2 on. */
   readonly inlineBytesMax?: number | undefined;
+  /** For tests, because their prefixes are small: the keys that one command counts for a quota. Equal on all members. */
+  readonly countedRows?: number;
   /** For tests of other formats. Default: {@link STATE_FORMATS}. */
   readonly formats?: StateFormats;
   /** Beyond this many deleted keys of a batch, deletions write their rows into it at once. Default: 1000. For tests. */
@@ -145,6 +147,7 @@ export class StateMachine {
   readonly #scanned: ScannedRows;
   readonly #alarms: Alarms;
   readonly #auth: Auth;
+  readonly #countedRows: number | undefined;
   #loadedQuotas: Quotas | undefined;
   #storedBytes: number;
   #position: AppliedPosition;
@@ -163,6 +166,7 @@ export class StateMachine {
     this.#view = dependencies.view;
     this.#earlyWritesAfter = options.earlyWritesAfter ?? 1000;
     this.#clusterVersionMax = options.clusterVersionMax ?? CLUSTER_VERSION_MAX;
+    this.#countedRows = options.countedRows;
     this.#inlineBytesMax = options.inlineBytesMax;
     this.#formats = options.formats ?? STATE_FORMATS;
     this.#format = loadFormat(this.#view, maxOf([...this.#formats.keys()]));
@@ -214,7 +218,7 @@ export class StateMachine {
 
   /** They are read at the first use, because a state machine that only answers one range has no use for thousands of them. */
   get #quotas(): Quotas {
-    return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision));
+    return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#countedRows));
   }
 
   /**

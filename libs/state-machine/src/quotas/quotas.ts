@@ -44,7 +44,11 @@ export class Quotas implements KeySizes {
   readonly #changedOwners = new Set<LeaseId>();
   readonly #removed = new Set<Account>();
 
-  constructor(view: StateView, compactRevision: Revision) {
+  constructor(
+    view: StateView,
+    compactRevision: Revision,
+    private readonly countedRows = COUNTED_ROWS,
+  ) {
     for (const account of [...storedAccounts(view, "prefix"), ...storedAccounts(view, "user")]) {
       this.#tableOf(account).set(account.name, account);
       this.liveDigest += liveDigestOf(account.definition);
@@ -156,7 +160,7 @@ export class Quotas implements KeySizes {
     this.#tableOf(account).set(account.name, account);
     if (account.kind === "user") return account;
     account.uncount();
-    account.count(view, COUNTED_ROWS);
+    account.count(view, this.countedRows);
     if (account.uncounted !== undefined) this.#counting.add(account);
     return account;
   }
@@ -179,7 +183,7 @@ export class Quotas implements KeySizes {
 
   /** Goes by the table, because the order of `#counting` differs after a restart. */
   #count(view: ReadView): void {
-    let left = COUNTED_ROWS;
+    let left = this.countedRows;
     for (const account of this.prefixes.from(EMPTY_BYTES)) {
       if (left <= 0 || !this.isCounting) return;
       if (!this.#counting.has(account)) continue;

@@ -121,12 +121,12 @@ function readApply(record: RecordReader): ApplyMessage {
   return { kind: "apply", raftTerm, entries: readEntries(record), answered };
 }
 
-/** A report with leases, alarms, members or work for quotas is cloned. */
+/** A report with leases, alarms, members or quotas that are being counted is cloned. */
 function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
   const { position, condition, effectHashes } = report;
   if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
     return false;
-  if (condition.isCountingQuotas === true || condition.reliefRevision !== undefined) return false;
+  if (condition.isCountingQuotas === true) return false;
   record.number(APPLIED);
   record.number(effectHashes.length);
   for (const hash of effectHashes) record.number(hash);
@@ -139,6 +139,7 @@ function writeApplied(report: Report<"applied">, record: RecordWriter): boolean 
   record.number(condition.storedBytes);
   record.number(Number(condition.isAuthEnabled));
   record.number(condition.authVersion);
+  record.number(condition.reliefRevision ?? 0);
   record.number(Number(report.isSyncing));
   return true;
 }
@@ -161,11 +162,16 @@ function readApplied(record: RecordReader): ApplierReport {
       alarms: NONE,
       isAuthEnabled: record.number() === 1,
       authVersion: record.number(),
+      ...reliefOf(record.number() as Revision),
     },
     leases: NONE,
     effectHashes,
     isSyncing: record.number() === 1,
   };
+}
+
+function reliefOf(reliefRevision: Revision): { readonly reliefRevision: Revision } | undefined {
+  return reliefRevision === 0 ? undefined : { reliefRevision };
 }
 
 function writeAnswers(answers: readonly Answer[], record: RecordWriter): boolean {

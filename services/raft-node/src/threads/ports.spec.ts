@@ -67,7 +67,7 @@ describe("messages between threads", () => {
     [
       "a position before a sync",
       fromApplier,
-      applied({ isSyncing: true, condition: { ...condition, isAuthEnabled: false } }),
+      applied({ isSyncing: true, condition: { ...condition, isAuthEnabled: false, reliefRevision: 7 } }),
     ],
     ["answers", fromApplier, answers(3)],
     ["the answer of a read", fromApplier, { kind: "read-answer", id: 1, index: 2, bytes: bytes(3) }],

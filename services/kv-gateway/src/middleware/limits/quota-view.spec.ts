@@ -1,0 +1,60 @@
+import { EMPTY_BYTES, textOf, utf8, VirtualTime } from "@quorate/base";
+import { liveDigestOf, type QuotaDefinition } from "@quorate/state-machine";
+import { quorate } from "@quorate/wire";
+import { definite } from "../../call/request-failure";
+import type { ReadCall } from "../../call/routed-call";
+import { QuotaView } from "./quota-view";
+
+const rated = (prefix: string, writeRate = 1): QuotaDefinition => ({
+  prefix: utf8(prefix),
+  user: "",
+  limits: { writeRate },
+});
+const [A, B] = [rated("a"), rated("b")];
+const ANN: QuotaDefinition = { prefix: EMPTY_BYTES, user: "ann", limits: { watchers: 2 } };
+const digestOf = (...quotas: QuotaDefinition[]): number =>
+  quotas.reduce((sum, quota) => sum + liveDigestOf(quota), 0);
+
+/** The spec plays the members. */
+class Bench {
+  readonly reads: ReadCall[] = [];
+  readonly view = new QuotaView(1000, new VirtualTime(), { tell: (call) => void this.reads.push(call) });
+
+  answer(quotas: QuotaDefinition[], next = EMPTY_BYTES): void {
+    this.reads.shift()!.succeed(quorate.api.v1.QuotaListResponse.encode({ quotas, next }).finish());
+  }
+
+  get names(): string[] {
+    return [
+      ...[...this.view.prefixes.from(EMPTY_BYTES)].map(({ prefix }) => textOf(prefix)),
+      ...this.view.users.keys(),
+    ];
+  }
+}
+
+describe("a gateway's view of quotas", () => {
+  it("reads all pages once for each digest, and again after a failure", () => {
+    const bench = new Bench();
+    bench.view.heard(0);
+    expect(bench.reads).toEqual([]);
+    bench.view.heard(digestOf(A, ANN));
+    bench.reads.shift()!.fail(definite("timeout"));
+    bench.view.heard(digestOf(A, ANN));
+    bench.answer([A], utf8("next"));
+    bench.answer([ANN]);
+    bench.view.heard(digestOf(A, ANN));
+    expect([bench.names, bench.reads]).toEqual([["a", "ann"], []]);
+    bench.view.heard(digestOf(rated("a", 2), ANN));
+    expect(bench.reads).toHaveLength(1);
+  });
+
+  it("keeps its own changes that an earlier read lacks", () => {
+    const bench = new Bench();
+    bench.view.heard(digestOf(A));
+    bench.view.changed(B);
+    bench.view.changed({ ...A, limits: {} });
+    bench.answer([A]);
+    bench.view.heard(digestOf(B));
+    expect([bench.names, bench.reads]).toEqual([["b"], []]);
+  });
+});
