@@ -176,8 +176,8 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     name: "uncounted-key-counted-twice",
     breaks: "a write while a large prefix is being counted counts once",
     file: "libs/state-machine/src/quotas/account.ts",
-    find: "if (this.uncounted === undefined || compareBytes(key, this.uncounted) < 0)",
-    replace: "if (compareBytes(key, key) === 0)",
+    find: "compareBytes(key, this.uncounted) >= 0) return;",
+    replace: "compareBytes(key, key) > 0) return;",
     suites: ["simulation", "unit:state-machine/quotas"],
   },
   {

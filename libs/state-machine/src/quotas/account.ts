@@ -32,7 +32,7 @@ export class Account {
   peakBytes = 0;
   /** How much the prefix has grown while it was above its limit of bytes. */
   overdraft = 0;
-  history = new HistoryMarks();
+  readonly history = new HistoryMarks();
   /** `bytes` and `keys` lack the keys from this one on. `undefined`: all are counted. */
   uncounted: Uint8Array | undefined;
   /** Of a user with a limit of leases. */

@@ -1,53 +1,60 @@
 import type { Revision } from "@quorate/mvcc";
 
-/** Bytes of versions that were superseded after the mark before this one, and up to `revision`. */
-export interface HistoryMark {
-  revision: Revision;
-  bytes: number;
-}
-
 /** With one more, the two smallest neighbours are joined. So a joined mark has at most an eighth of the history. */
 const MARKS_MAX = 16;
 
 /**
  * The size of a prefix's history, by revision. It tells what a compaction frees without reading a row, so the answer doesn't depend on
- * how far a member has got with deleting them. A mark counts in full until its last revision is compacted.
+ * how far a member has got with deleting them. A mark counts in full until its revision is compacted.
  */
 export class HistoryMarks {
-  /** @param marks Oldest first. */
-  constructor(public marks: HistoryMark[] = []) {}
+  /**
+   * Two numbers for each mark, oldest first: a revision, and the bytes of the versions that were superseded after the mark before it and up to
+   * that revision. With an object for each mark, a put would wait for memory when there are thousands of quotas.
+   */
+  readonly numbers: number[] = [];
 
   bytesAfter(compactRevision: Revision): number {
+    const { numbers } = this;
     let sum = 0;
-    for (const { revision, bytes } of this.marks) if (revision > compactRevision) sum += bytes;
+    for (let at = 0; at < numbers.length; at += 2) if (numbers[at]! > compactRevision) sum += numbers[at + 1]!;
     return sum;
   }
 
   /** The lowest compact revision that leaves at most `bytesMax`. */
   revisionLeaving(bytesMax: number): Revision | undefined {
-    let left = 0;
-    return this.marks.findLast(({ bytes }) => (left += bytes) > bytesMax)?.revision;
+    const { numbers } = this;
+    for (let at = numbers.length - 2, left = 0; at >= 0; at -= 2)
+      if ((left += numbers[at + 1]!) > bytesMax) return numbers[at] as Revision;
+    return undefined;
   }
 
   add(revision: Revision, bytes: number, compactRevision: Revision): void {
-    const { marks } = this;
-    const last = marks.at(-1);
-    if (last?.revision === revision) return void (last.bytes += bytes);
-    while (marks.length > 0 && marks[0]!.revision <= compactRevision) marks.shift();
-    if (marks.length === MARKS_MAX) this.#joinSmallest();
-    marks.push({ revision, bytes });
+    const { numbers } = this;
+    if (numbers.at(-2) === revision) return void (numbers[numbers.length - 1]! += bytes);
+    while (numbers.length > 0 && numbers[0]! <= compactRevision) this.#drop(0);
+    if (numbers.length === 2 * MARKS_MAX) this.#joinSmallest();
+    numbers.push(revision, bytes);
+  }
+
+  /** For a restore to `revision`. */
+  dropAfter(revision: Revision): void {
+    while ((this.numbers.at(-2) ?? 0) > revision) this.numbers.length -= 2;
   }
 
   #joinSmallest(): void {
-    const { marks } = this;
-    let [smallest, smallestBytes] = [0, Infinity];
-    for (let at = 0; at + 1 < marks.length; at += 1) {
-      const bytes = marks[at]!.bytes + marks[at + 1]!.bytes;
-      if (bytes >= smallestBytes) continue;
-      smallest = at;
-      smallestBytes = bytes;
-    }
-    marks[smallest + 1]!.bytes = smallestBytes;
-    marks.splice(smallest, 1);
+    const { numbers } = this;
+    let smallest = 0;
+    for (let at = 2; at + 2 < numbers.length; at += 2)
+      if (numbers[at + 1]! + numbers[at + 3]! < numbers[smallest + 1]! + numbers[smallest + 3]!) smallest = at;
+    numbers[smallest + 3]! += numbers[smallest + 1]!;
+    this.#drop(smallest);
+  }
+
+  #drop(mark: number): void {
+    const { numbers } = this;
+    for (let at = mark + 2; at < numbers.length; at += 1) numbers[at - 2] = numbers[at]!;
+    numbers.pop();
+    numbers.pop();
   }
 }

@@ -17,6 +17,8 @@ interface Entry<Value> extends PrefixEntry<Value> {
 /** Values by prefix, in key order. One binary search finds all prefixes of a key. */
 export class PrefixTable<Value> {
   readonly #entries: Entry<Value>[] = [];
+  /** The last search of `innermost`. A put asks twice: to be checked, and to be counted. */
+  #last: { readonly name: string; readonly entry: Entry<Value> | undefined } | undefined;
 
   get size(): number {
     return this.#entries.length;
@@ -32,7 +34,8 @@ export class PrefixTable<Value> {
   innermost(key: Uint8Array): PrefixEntry<Value> | undefined {
     const isLong = key.length > QUOTA_PREFIX_BYTES_MAX;
     const name = binaryString(isLong ? key.subarray(0, QUOTA_PREFIX_BYTES_MAX) : key);
-    return this.#innermost(name, this.#countUpTo(name));
+    if (this.#last?.name !== name) this.#last = { name, entry: this.#innermost(name, this.#countUpTo(name)) };
+    return this.#last.entry;
   }
 
   set(prefix: Uint8Array, value: Value): void {
@@ -41,6 +44,7 @@ export class PrefixTable<Value> {
     const outer = this.#innermost(name, at);
     if (outer?.name === name) return void (outer.value = value);
     const entry = { name, value, outer };
+    this.#last = undefined;
     this.#relink(at, name, outer, entry);
     this.#entries.splice(at, 0, entry);
   }
@@ -50,6 +54,7 @@ export class PrefixTable<Value> {
     const at = this.#countUpTo(name) - 1;
     const entry = this.#entries[at];
     if (entry?.name !== name) return;
+    this.#last = undefined;
     this.#entries.splice(at, 1);
     this.#relink(at, name, entry, entry.outer);
   }

@@ -8,7 +8,6 @@ import {
   type Allocator,
 } from "@quorate/base";
 import { readLease, writeLease, type LeaseId } from "@quorate/lease";
-import type { Revision } from "@quorate/mvcc";
 import type { StateView } from "../columns";
 import { Account } from "./account";
 import { QUOTA_LIMIT_NAMES, type QuotaLimitName } from "./quota";
@@ -44,18 +43,15 @@ export function ownerKey(id: LeaseId): Uint8Array {
 
 export function encodeAccount(account: Account, memory: Allocator): Uint8Array {
   const { limits, history, uncounted } = account;
-  const row = memory.take(8 * (FIXED_NUMBERS + 2 * history.marks.length) + (uncounted?.length ?? 0));
+  const row = memory.take(8 * (FIXED_NUMBERS + history.numbers.length) + (uncounted?.length ?? 0));
   let at = -8;
   for (const name of QUOTA_LIMIT_NAMES) writeUint64(row, (at += 8), limits[name] ?? 0);
   writeUint64(row, (at += 8), account.bytes);
   writeUint64(row, (at += 8), account.keys);
   writeUint64(row, (at += 8), account.peakBytes);
   writeUint64(row, (at += 8), account.overdraft);
-  writeUint64(row, (at += 8), history.marks.length);
-  for (const { revision, bytes } of history.marks) {
-    writeUint64(row, (at += 8), revision);
-    writeUint64(row, (at += 8), bytes);
-  }
+  writeUint64(row, (at += 8), history.numbers.length / 2);
+  for (const number of history.numbers) writeUint64(row, (at += 8), number);
   if (uncounted !== undefined) row.set(uncounted, at + 8);
   return row;
 }
@@ -92,7 +88,7 @@ function accountOf(kind: Account["kind"], name: Uint8Array, row: Uint8Array): Ac
   account.peakBytes = next();
   account.overdraft = next();
   for (let left = next(); left > 0; left -= 1)
-    account.history.marks.push({ revision: next() as Revision, bytes: next() });
+    account.history.numbers.push(next(), next());
   if (at + 8 < row.length) account.uncounted = copyOf(row.subarray(at + 8));
   return account;
 }

@@ -38,8 +38,9 @@ export class Quotas implements KeySizes {
   reliefRevision = 0 as Revision;
   readonly #owners = new Map<LeaseId, Account>();
   readonly #counting = new Set<Account>();
-  /** What the current entry has changed, and what the batch has. An account that is in no table was removed. */
-  readonly #changedByEntry = new Set<Account>();
+  /** A hash of the changes by the current entry; 0 without any. */
+  #entryHash = 0;
+  /** What the batch has changed. */
   readonly #changed = new Set<Account>();
   readonly #changedOwners = new Set<LeaseId>();
   readonly #removed = new Set<Account>();
@@ -94,7 +95,10 @@ export class Quotas implements KeySizes {
       account.resized(key, before, after);
       if (before > 0)
         account.history.add((at.revision + 1) as Revision, before + VERSION_BYTES, at.compactRevision);
-      this.#changedByEntry.add(account);
+      // Hashing the whole row would cost as much as the put.
+      const { bytes, keys, overdraft, history } = account;
+      this.#entryHash = mixed(mixed(mixed(this.#entryHash, bytes), keys), overdraft + history.bytesAfter(at.compactRevision));
+      this.#changed.add(account);
     }
   }
 
@@ -115,16 +119,10 @@ export class Quotas implements KeySizes {
     this.#changedOwners.add(id);
   }
 
-  /** Adds the rows that the entry has changed to its effect hash. Must be called after each entry. */
+  /** Adds what the entry has changed to its effect hash. Must be called after each entry. */
   chainChanges(effectHash: number): number {
-    if (this.#changedByEntry.size === 0) return effectHash;
-    let hash = effectHash;
-    for (const account of this.#changedByEntry) {
-      hash = crc32(accountKey(account, KEYS), hash);
-      if (!this.#removed.has(account)) hash = crc32(encodeAccount(account, ROWS), hash);
-      this.#changed.add(account);
-    }
-    this.#changedByEntry.clear();
+    const hash = (effectHash ^ this.#entryHash) >>> 0;
+    this.#entryHash = 0;
     return hash;
   }
 
@@ -170,7 +168,7 @@ export class Quotas implements KeySizes {
     account.limits = appliedLimits(limits);
     this.liveDigest += liveDigestOf(account.definition);
     if (limits.leases === undefined) for (const id of account.leases ?? []) this.leaseEnded(id);
-    this.#changedByEntry.add(account);
+    this.#rowChanged(account);
     return account;
   }
 
@@ -189,8 +187,13 @@ export class Quotas implements KeySizes {
       if (!this.#counting.has(account)) continue;
       left -= account.count(view, left);
       if (account.uncounted === undefined) this.#counting.delete(account);
-      this.#changedByEntry.add(account);
+      this.#rowChanged(account);
     }
+  }
+
+  #rowChanged(account: Account): void {
+    this.#entryHash = crc32(encodeAccount(account, ROWS), crc32(accountKey(account, KEYS), this.#entryHash));
+    this.#changed.add(account);
   }
 
   #own(id: LeaseId, account: Account): void {
@@ -204,4 +207,9 @@ export class Quotas implements KeySizes {
       account.reliefRevision(compactRevision) ?? 0,
     ) as Revision;
   }
+}
+
+/** A step of FNV-1a, with 32 bits of a number in place of a byte. */
+function mixed(hash: number, number: number): number {
+  return Math.imul(hash ^ number, 0x0100_0193) >>> 0;
 }

@@ -10,7 +10,7 @@ export function recountQuotas(store: RestoringStore, revision: Revision): void {
   for (const account of storedAccounts(store, "prefix")) {
     account.uncount();
     account.count(store, Infinity);
-    account.history.marks = account.history.marks.filter((mark) => mark.revision <= revision);
+    account.history.dropAfter(revision);
     batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
   }
   batch.write({ sync: false });
