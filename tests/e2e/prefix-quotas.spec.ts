@@ -30,7 +30,15 @@ describe("the quotas of prefixes", () => {
 
   beforeAll(async () => {
     auditLog = join(owned.use(await temporaryFolder("quotas")).path, "audit.log");
-    cluster = owned.use(await MemberCluster.plan({ members: 1, flags: ["--max-txn-ops", "3000"] }));
+    const flags = [
+      "--max-txn-ops",
+      "3000",
+      "--auto-compaction-mode",
+      "space",
+      "--auto-compaction-retention",
+      "1s",
+    ];
+    cluster = owned.use(await MemberCluster.plan({ members: 1, flags }));
     http = new HttpCaller(cluster.planOf("m1").address);
     await start();
   });
@@ -39,8 +47,7 @@ describe("the quotas of prefixes", () => {
   it("refuses with one text over gRPC, HTTP and NATS", async () => {
     const { address, natsUrl } = cluster.planOf("m1");
     await using nats = await NatsCaller.connect(natsUrl);
-    const request = { prefix: base64("/\u00e4/"), limits: { bytes: 10 } };
-    const { body } = await nats.json(`quorate.${cluster.name}.maintenance.quotaset`, request);
+    const { json: body } = await set("/\u00e4/", { bytes: 10 });
     expect(body).toMatchObject({ quota: { limits: { bytes: "10", history_bytes: "16384" } } });
     expect((await put("/\u00e4/1")).status).toBe(200);
 
@@ -93,6 +100,14 @@ describe("the quotas of prefixes", () => {
     });
     expect(list.json).toMatchObject({ quotas: [{ use: { keys: "9000", bytes: "99000" } }] });
     expect((await put("/big/more")).text).toContain("has a limit of 9000 keys and uses 9000");
+  });
+
+  it("refuses a loop that rewrites one key, until the mode space has compacted its history", async () => {
+    await set("/loop/", { history_bytes: 1000 });
+    const rewrite = (): Promise<HttpAnswer> => put("/loop/key", "v".repeat(1000));
+    await eventually("a refusal", WITHIN, async () => (await rewrite()).text.includes("bytes of history"));
+    expect((await put("/other")).status).toBe(200);
+    await eventually("room", WITHIN, async () => (await rewrite()).status === 200);
   });
 
   it("is removed under load: each write is refused whole, or done", async () => {

@@ -17,7 +17,8 @@ export class HistoryMarks {
   bytesAfter(compactRevision: Revision): number {
     const { numbers } = this;
     let sum = 0;
-    for (let at = 0; at < numbers.length; at += 2) if (numbers[at]! > compactRevision) sum += numbers[at + 1]!;
+    for (let at = 0; at < numbers.length; at += 2)
+      if (numbers[at]! > compactRevision) sum += numbers[at + 1]!;
     return sum;
   }
 
@@ -46,7 +47,8 @@ export class HistoryMarks {
     const { numbers } = this;
     let smallest = 0;
     for (let at = 2; at + 2 < numbers.length; at += 2)
-      if (numbers[at + 1]! + numbers[at + 3]! < numbers[smallest + 1]! + numbers[smallest + 3]!) smallest = at;
+      if (numbers[at + 1]! + numbers[at + 3]! < numbers[smallest + 1]! + numbers[smallest + 3]!)
+        smallest = at;
     numbers[smallest + 3]! += numbers[smallest + 1]!;
     this.#drop(smallest);
   }

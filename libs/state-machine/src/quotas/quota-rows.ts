@@ -87,8 +87,7 @@ function accountOf(kind: Account["kind"], name: Uint8Array, row: Uint8Array): Ac
   account.keys = next();
   account.peakBytes = next();
   account.overdraft = next();
-  for (let left = next(); left > 0; left -= 1)
-    account.history.numbers.push(next(), next());
+  for (let left = next(); left > 0; left -= 1) account.history.numbers.push(next(), next());
   if (at + 8 < row.length) account.uncounted = copyOf(row.subarray(at + 8));
   return account;
 }

@@ -97,7 +97,10 @@ export class Quotas implements KeySizes {
         account.history.add((at.revision + 1) as Revision, before + VERSION_BYTES, at.compactRevision);
       // Hashing the whole row would cost as much as the put.
       const { bytes, keys, overdraft, history } = account;
-      this.#entryHash = mixed(mixed(mixed(this.#entryHash, bytes), keys), overdraft + history.bytesAfter(at.compactRevision));
+      this.#entryHash = mixed(
+        mixed(mixed(this.#entryHash, bytes), keys),
+        overdraft + history.bytesAfter(at.compactRevision),
+      );
       this.#changed.add(account);
     }
   }

@@ -18,6 +18,8 @@ export interface StoreSize {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly storedBytes: number;
+  /** See `StoreCondition`. */
+  readonly reliefRevision?: Revision | undefined;
 }
 
 export interface SpacePolicy {
@@ -36,6 +38,8 @@ export interface HistoryFacts {
   readonly compactRevision: Revision;
   /** The revision up to which compaction has deleted the rows. */
   readonly freedRevision: Revision;
+  /** See `StoreCondition`. */
+  readonly reliefRevision?: Revision | undefined;
 }
 
 /** Compaction begins at this part of the quota, which is below the warning at four fifths. */
@@ -46,22 +50,22 @@ const STEP = 0.05;
 const LEAD = { ms: 1000, partMax: 0.15 };
 const SAMPLES_MAX = 1024;
 
-/** Returns the revision to compact to now, if any: the oldest one that is likely to free enough. */
+/** Returns the revision to compact to now, if any: the oldest one that is likely to free enough, also for the quotas of prefixes. */
 export function spaceCompaction(
   facts: HistoryFacts,
   { quotaBytes, keptMs }: SpacePolicy,
 ): Revision | undefined {
-  const { samples, present, storedBytes, compactRevision, freedRevision } = facts;
+  const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = facts;
   // Nobody knows how much a compaction frees until it is done.
   if (freedRevision < compactRevision) return undefined;
   const leadBytes = Math.min(writtenSince(facts, present.at - LEAD.ms), LEAD.partMax * quotaBytes);
   const excessBytes = storedBytes + leadBytes - COMPACTED_FROM * quotaBytes;
-  if (!(excessBytes > 0)) return undefined;
+  if (!(excessBytes > 0) && reliefRevision === undefined) return undefined;
   const oldEnough = samples.findLast(({ at }) => at <= present.at - keptMs);
   if (oldEnough === undefined) return undefined;
   const wantedBytes = writtenUpTo(facts, compactRevision) + excessBytes + STEP * quotaBytes;
-  const wanted = Math.ceil(interpolate(facts, "writtenBytes", wantedBytes, "revision"));
-  const target = Math.min(wanted, oldEnough.revision) as Revision;
+  const wanted = excessBytes > 0 ? Math.ceil(interpolate(facts, "writtenBytes", wantedBytes, "revision")) : 0;
+  const target = Math.min(Math.max(wanted, reliefRevision ?? 0), oldEnough.revision) as Revision;
   return target > Math.max(1, compactRevision) ? target : undefined;
 }
 

@@ -37,6 +37,7 @@ class Bench {
   room: Room | undefined;
   alarms: Alarm[] = [];
   liveBytes = 0;
+  reliefRevision: number | undefined;
   compactRevision = -1;
   /** By revision, from 1. */
   readonly writes: { readonly at: number; readonly bytes: number }[] = [{ at: 0, bytes: 0 }];
@@ -59,11 +60,11 @@ class Bench {
   }
 
   get store(): { position: AppliedPosition; condition: StoreCondition } {
-    const { compactRevision, alarms, writes } = this;
+    const { compactRevision, alarms, writes, reliefRevision } = this;
     const storedBytes = writes.slice(Math.max(0, compactRevision)).reduce((sum, { bytes }) => sum + bytes, 0);
     return {
       position: { revision: writes.length, compactRevision } as AppliedPosition,
-      condition: { storedBytes, alarms } as unknown as StoreCondition,
+      condition: { storedBytes, alarms, reliefRevision } as unknown as StoreCondition,
     };
   }
 
@@ -115,6 +116,16 @@ describe("the mode space", () => {
       expect(bench.store.condition.storedBytes).toBeLessThanOrEqual(0.75 * QUOTA_BYTES);
     }
     expect(bench.lines).toEqual([]);
+  });
+
+  it("compacts for a prefix whose quota is short of history, once that is old enough", () => {
+    const bench = new Bench(SPACE);
+    bench.run(20, 10);
+    bench.reliefRevision = 15;
+    bench.run(39, 10);
+    expect(bench.compactRevision).toBe(-1);
+    bench.run(60, 10);
+    expect(bench.compactRevision).toBe(15);
   });
 
   it("never compacts younger history, and tells gateways how long they must wait", () => {

@@ -161,5 +161,10 @@ export class Space {
 
 function sizeOf({ position, condition }: Store): StoreSize {
   const { revision, compactRevision } = position;
-  return { revision, compactRevision, storedBytes: condition.storedBytes };
+  return {
+    revision,
+    compactRevision,
+    storedBytes: condition.storedBytes,
+    reliefRevision: condition.reliefRevision,
+  };
 }
