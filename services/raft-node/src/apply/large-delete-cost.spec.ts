@@ -50,7 +50,11 @@ const root = mkdtempSync(join(tmpdir(), "quorate-delete-cost-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 /** Returns the work for each key that the commands delete. */
-async function workOf(commands: readonly Command[], isCached: boolean): Promise<typeof mockWork> {
+async function workOf(
+  commands: readonly Command[],
+  isCached: boolean,
+  keyAt = (at: number): string => `k${at}`,
+): Promise<typeof mockWork> {
   const directory = mkdtempSync(join(root, "state-"));
   await using view = await RocksKeyValueStore.open<StateColumn>({
     directory,
@@ -68,7 +72,7 @@ async function workOf(commands: readonly Command[], isCached: boolean): Promise<
     { kind: "lease-grant", request: { id: ID, ttlSeconds: 9 } },
     ...Array.from({ length: KEYS }, (_none, at): Command => ({
       kind: "put",
-      request: putRequest(`k${at}`, "v", { lease: ID }),
+      request: putRequest(keyAt(at), "v", { lease: ID }),
     })),
   ]);
   // The counts and the kept ranges must follow the deletion.
@@ -88,6 +92,11 @@ describe.each([
     const { arrays, comparisons } = await workOf([command], true);
     expect(arrays).toBeLessThan(0.1);
     expect(comparisons).toBeLessThan(0.5);
+  });
+
+  it("also finds the keys that the engine can't return as text", async () => {
+    const keyAt = (at: number): string => (at % 1500 === 0 ? `k${at}\u00e9` : `k${at}`);
+    expect((await workOf([command], true, keyAt)).arrays).toBeGreaterThan(0.1);
   });
 
   it("reads each other row once", async () => {
