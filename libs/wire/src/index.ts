@@ -77,4 +77,4 @@ export * from "./snapshot-chunks";
 export * from "./subjects";
 export * from "./watch-responses";
 export * from "./watch-stream";
-export { isHistoryToBlame, type Room } from "./room";
+export { isHistoryToBlame, reserveBytesOf, type Room } from "./room";

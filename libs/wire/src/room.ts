@@ -14,6 +14,16 @@ export interface Room {
 
 const HISTORY_PART_MIN = 0.05;
 
+const RESERVE_PART = 0.15;
+
+/** The space that is kept for those who write little. Gateways guard all of it, and the leader its second half. */
+export function reserveBytesOf({
+  historyBytes,
+  freeBytes,
+}: Pick<Room, "historyBytes" | "freeBytes">): number {
+  return RESERVE_PART * (historyBytes + freeBytes);
+}
+
 /** False if the current keys fill the store. Waiting doesn't help then, so the alarm NOSPACE is the right answer. */
 export function isHistoryToBlame(historyBytes: number, quotaBytes: number): boolean {
   return historyBytes >= HISTORY_PART_MIN * quotaBytes;

@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Logger } from "@quorate/service";
-import { isHistoryToBlame, type Room } from "@quorate/wire";
+import { isHistoryToBlame, reserveBytesOf, type Room } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { proposeCompaction } from "./auto-compactor-actor";
 import {
@@ -43,8 +43,8 @@ const REPEAT_MS = 2000;
 /** Deleting that makes no progress for this long has failed. The next compaction starts it again. */
 const STALLED_MS = 60_000;
 const LOG_EVERY_MS = 10 * 60_000;
-/** Proposals leave this part of the quota free, or half of what is free, while history is to blame. */
-const SPARED_PART = 0.05;
+/** The second half of the reserve is for proposals that take at most this part of the free space. */
+const SMALL_PART = 1 / 64;
 /** Proposals that are smaller than this part of the free space are not counted on their way. */
 const COUNTED_PART = 1 / 4096;
 
@@ -152,11 +152,16 @@ export class HistoryKeeper {
     if (term > this.#pending.term) this.#pending = { term, bytes: 0 };
     const pending = this.#pending;
     const comingBytes = pending.bytes + (this.#answeredBytes ?? 0);
-    const leftBytes = freeBytes - Math.min(freeBytes / 2, SPARED_PART * quotaBytes) - comingBytes;
-    const cost = costOfBatchMax(data) < leftBytes ? data.length : costOfBatch(data);
+    const leftBytes = freeBytes - comingBytes;
+    // While the store is half empty, the exact cost doesn't matter.
+    const isFar = leftBytes - costOfBatchMax(data) > quotaBytes / 2;
+    const cost = isFar ? data.length : costOfBatch(data);
     if (cost === 0) return proposal;
-    if (cost >= leftBytes && isHistoryToBlame(historyBytesOf(this.#facts()) + comingBytes, quotaBytes))
-      return undefined;
+    if (!isFar && cost > SMALL_PART * leftBytes) {
+      const historyBytes = historyBytesOf(this.#facts());
+      const isShort = leftBytes - cost < reserveBytesOf({ historyBytes, freeBytes }) / 2;
+      if (isShort && isHistoryToBlame(historyBytes + comingBytes, quotaBytes)) return undefined;
+    }
     pending.bytes += cost;
     const answer = (bytes: Uint8Array): void => {
       pending.bytes -= cost;

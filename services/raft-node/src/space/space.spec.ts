@@ -192,6 +192,12 @@ describe("the mode space", () => {
     expect(bench.admits(100_000)).toBe(true);
   });
 
+  it("keeps the end of the store for small proposals", () => {
+    const bench = new Bench(SPACE);
+    bench.run(46, 20_000);
+    expect([10_000, 500].map((bytes) => bench.admits(bytes))).toEqual([false, true]);
+  });
+
   it("lets a proposal reach the quota if current keys fill the store", () => {
     const bench = new Bench(SPACE);
     bench.liveBytes = 790_000;

@@ -129,6 +129,15 @@ describe("HistoryGuard", () => {
     expect(bench.write({})).toBeUndefined();
   });
 
+  it.each([0.08, 0.01])("takes small writes if other gateways have left only %d of the quota", (part) => {
+    const bench = new Bench();
+    for (let count = 0; count < 100; count += 1) bench.send({});
+    bench.room.freeBytes = part * QUOTA_BYTES;
+    bench.room.historyBytes = (1 - part) * QUOTA_BYTES;
+    expect(bench.write({})).toBeDefined();
+    expect(bench.write({ port: 2, bytes: SMALL })).toBeUndefined();
+  });
+
   it("forgets writes that are older than the kept history", () => {
     const bench = new Bench();
     bench.flood(() => ({}));

@@ -1,6 +1,6 @@
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
-import { isHistoryToBlame } from "@quorate/wire";
+import { isHistoryToBlame, reserveBytesOf } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
@@ -10,10 +10,10 @@ import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
 import type { KnownRoom, LeaderTracker } from "../../routing/leader-tracker";
 import { RecentWrites, type Written } from "./recent-writes";
 
-/** This part of the space for history is kept for those who write little. */
-const RESERVE_PART = 0.15;
 /** The largest write at the edge of the reserve. Deeper in it, the limit falls steeply. */
 const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
+/** The limit never falls below this size, unless that is more than this part of the free space. */
+const TINY = { bytes: 1024, partMax: 1 / 256 };
 /** Shorter times would forget a client between two of its bursts. */
 const RECENT_MS_MIN = 10_000;
 /** The leader tells only large changes. So an answered write counts until its notice, but no longer than this. */
@@ -52,13 +52,16 @@ export class HistoryGuard {
     this.#forgetTold(room, call.startedAt);
     const bytes = storedBytesOf(call.bytes.length);
     const historyBytes = room.historyBytes + this.#pendingBytes;
-    const leftBytes = room.freeBytes - this.#pendingBytes - bytes;
+    const reserveBytes = reserveBytesOf(room);
+    // The leader refuses pending writes that would take the second half of the reserve.
+    const leftBytes =
+      Math.max(room.freeBytes - this.#pendingBytes, Math.min(room.freeBytes, reserveBytes / 2)) - bytes;
     // Nobody is counted until history takes half of its space.
     if (historyBytes > leftBytes) {
       const client = clientOf(context);
       const prefix = this.#prefixes.of(call.key);
       this.#recent.age(call.startedAt, Math.max(RECENT_MS_MIN, room.keptMs));
-      const depth = leftBytes / (RESERVE_PART * (room.historyBytes + room.freeBytes));
+      const depth = leftBytes / reserveBytes;
       const isShort = depth < 1 && isHistoryToBlame(historyBytes, room.quotaBytes);
       if (isShort && isLargeWriter(this.#recent.of(client, prefix), bytes, leftBytes, depth))
         return this.#refusal(room, prefix);
@@ -106,7 +109,7 @@ function isLargeWriter(written: Written, bytes: number, leftBytes: number, depth
   // The reserve goes on shrinking if a client spreads its writes over many prefixes, or has a new connection for each.
   const isUsualPrefix = 2 * (written.prefixBytes + bytes) * written.prefixes >= written.clientBytes;
   if (depth < 0.8 && written.clientBytes > leftBytes && isUsualPrefix) return true;
-  return bytes > RESERVE_WRITE_BYTES * depth ** 6;
+  return bytes > Math.max(RESERVE_WRITE_BYTES * depth ** 6, Math.min(TINY.bytes, TINY.partMax * leftBytes));
 }
 
 /** A user or the name in a certificate, else the connection. */
