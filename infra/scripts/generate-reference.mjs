@@ -269,7 +269,7 @@ function nodeMetrics() {
   const traffic = new PeerTraffic();
   traffic.of(peer);
   const meters = new ThreadMeters();
-  meters.keysCounted(1);
+  meters.keysCounted({ keyCount: 1, liveBytes: 1 });
   const clock = new VirtualTime();
   const roundTrips = new RoundTrips(
     { memberId: self, everyMs: 10, answerMs: 1 },
