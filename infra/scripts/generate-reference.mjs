@@ -25,6 +25,7 @@ import { GatewayMetrics } from "../../services/kv-gateway/dist/monitoring/gatewa
 import {
   registerCertificateMetrics,
   registerNamedMetrics,
+  registerQuotaMetrics,
 } from "../../services/kv-gateway/dist/monitoring/inspection-metrics.js";
 import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
 import { parseGatewayOptions } from "../../services/kv-gateway/dist/options.js";
@@ -249,6 +250,10 @@ async function gatewayMetrics() {
   registerAuditMetrics(registry, { counters: { entries: 0, lost: 0 }, isBehind: false });
   registerCertificateMetrics(registry, { expiries: [{ flag: "--cert-file", expiresAt: 1 }] });
   registerNamedMetrics(registry, gateway.activity, { rows: [{ name: "a/", depth: 1, keys: 1, bytes: 1 }] });
+  registerQuotaMetrics(registry, registry, {
+    fullest: [{ kind: "prefix", name: "a/", resource: "keys", limit: 1, used: 1 }],
+    fullestParts: new Map([["keys", 1]]),
+  });
   const metrics = new GatewayMetrics({ homeMember, answerMs: 10_000 }, gateway, registry);
   const meters = new CallMeters({ registry, clock: systemClock });
   meters.ofRpc("etcdserverpb.KV/Put");

@@ -131,6 +131,12 @@ function suite(): void {
     expect(labels).toMatchObject({ instance: "m2", flag: "--cert-file" });
   });
 
+  it("warns of a quota that is used up", async () => {
+    await raises("QuorateQuotaNearlyUsed", { resource: "keys" }, () =>
+      scene.quorate("quota", "set", "jobs/", "--keys", "1"),
+    );
+  });
+
   it("warns of a slow disk", async () => {
     await raises("QuorateDiskSlow", { instance: "m2" }, () => stallSyncs(scene.diskOf("m2"), { eachMs: 80 }));
     release(scene.diskOf("m2"));

@@ -61,6 +61,15 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/operating/alerts.md#quoratenearlyfull"
           summary: "{{ $labels.instance }} has used four fifths of its quota."
           description: Compact the history, delete, or raise --quota-backend-bytes on all members.
+      - alert: QuorateQuotaNearlyUsed
+        # A client may well use all of its rate.
+        expr: max by (resource) (quorate_quota_fullest_ratio{resource!~".*-rate"}) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/operating/alerts.md#quoratequotanearlyused"
+          summary: "A prefix or user has used {{ $value | humanizePercentage }} of its quota on {{ $labels.resource }}."
+          description: "`quorate doctor` names it."
       - alert: QuorateDiskFull
         expr: quorate_disk_free_bytes < clamp_max(0.1 * quorate_disk_size_bytes, 16 * 2 ^ 30)
         for: 1m

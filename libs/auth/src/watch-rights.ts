@@ -22,6 +22,13 @@ export class WatchRights {
   /** @param identify Returns who sends the stream, or why its token is refused now. Called only while authentication is on. */
   constructor(private readonly identify: (access: AccessControl) => Caller | AccessErrorCode) {}
 
+  /** Returns the user whose watchers these are. `undefined`: authentication is off, or the login doesn't hold. */
+  userUnder(access: AccessControl): string | undefined {
+    if (!access.state.isEnabled) return undefined;
+    const caller = this.#watcher ?? this.identify(access);
+    return typeof caller === "string" ? undefined : caller.user;
+  }
+
   /** Returns why the sender may not begin to watch all of these ranges. `access` must be as fresh as a linearizable read. */
   refusalOfNew(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;

@@ -28,7 +28,7 @@ const CODES = [
  * - `NOT_FOUND`: there is no such lease or member. A put with this lease wrote nothing.
  * - `OUT_OF_RANGE`: the revision was compacted or doesn't exist yet, or a TTL is too long. Read the current state.
  * - `FAILED_PRECONDITION`: the cluster's state forbids it, such as a lease id that is taken or a learner that lags.
- * - `RESOURCE_EXHAUSTED`: the store is full, the answer would be too large (use `limit` or `list`), or too many calls are pending.
+ * - `RESOURCE_EXHAUSTED`: a quota refuses it (`QuotaError`), the store is full, the answer would be too large (use `limit` or `list`), or too many calls are pending.
  * - `UNAVAILABLE`: there is no connection, gateway or leader. Reads were repeated until their timeout.
  * - `DEADLINE_EXCEEDED`: no answer came in time.
  * - `CANCELLED`: the signal was aborted, or the client was closed.

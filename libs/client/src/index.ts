@@ -137,6 +137,14 @@ export {
   type WatchOptions,
 } from "./watch/watch";
 export { ClusterInspection, type UsageOptions } from "./admin/cluster-inspection";
+export { QuotaError, quotaErrorOf } from "./calls/quota-error";
+export {
+  ClusterQuotas,
+  type Quota,
+  type QuotaLimits,
+  type QuotaOwner,
+  type QuotaUse,
+} from "./admin/cluster-quotas";
 export type {
   Activity,
   BackupFacts,
@@ -148,7 +156,11 @@ export type {
   NamedLoad,
   Overview,
   OverviewDetails,
+  QuotaGauge,
+  QuotaLimitName,
   Second,
+  Setbacks,
+  Slowed,
   SlowRequest,
   Usage,
   UsageEntry,

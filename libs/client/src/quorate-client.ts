@@ -17,6 +17,7 @@ import { Bucket } from "./bucket/bucket";
 import type { Schema } from "./bucket/schema";
 import { CallSender } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
+import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
 import { writeIf, type ConditionalWrite } from "./kv/conditional-write";
 import {
@@ -152,6 +153,11 @@ export class QuorateClient implements AsyncDisposable {
   readonly inspection = new ClusterInspection({
     ask: ({ service, method }, request, options, decode) =>
       this.#ask(this.#subjects.api(service, method), request, options, false, decode),
+  });
+  /** Manages the quotas of prefixes and users. */
+  readonly quotas = new ClusterQuotas({
+    send: (method, request, options, isWrite, decode) =>
+      this.#ask(this.#subjects.api("maintenance", method), request, options, isWrite, decode),
   });
   /** Manages users, roles and permissions. */
   readonly auth = new ClusterAuth({

@@ -29,11 +29,15 @@ export class RateLimit {
   /** Takes the tokens if there are enough. @returns What {@link waitMs} would have returned before. */
   take(key: string, now: Instant, cost = 1): number {
     const waitMs = this.waitMs(key, now, cost);
-    if (waitMs > 0) return waitMs;
+    if (waitMs === 0) this.charge(key, now, cost);
+    return waitMs;
+  }
+
+  /** Takes the tokens even if that leaves a debt. */
+  charge(key: string, now: Instant, cost: number): void {
     const fullAt = Math.max(now, this.#fullAt.get(key) ?? now) + cost * this.#tokenMs;
     this.#fullAt.delete(key);
     this.#fullAt.set(key, fullAt);
     if (this.#fullAt.size > KEYS_MAX) this.#fullAt.delete(this.#fullAt.keys().next().value!);
-    return 0;
   }
 }

@@ -54,6 +54,22 @@ export function slowTable({ slow }: Activity, rowsMax: number): TextTable {
   };
 }
 
+export function slowedTable({ slowed = [] }: Activity, rowsMax: number): TextTable {
+  const rate = (count: number): string => numberText(count / RANKED_SECONDS);
+  return {
+    head: ["Slowed down", "Over quota/s", "Overload/s", "Delayed/s", "Mean delay"],
+    rows: slowed
+      .slice(0, rowsMax)
+      .map(({ kind, name, overQuota, overloaded, delayed, waitedMs }) => [
+        shortened(`${kind} ${name}`, 60),
+        rate(overQuota),
+        rate(overloaded),
+        rate(delayed),
+        delayed === 0 ? "" : `${numberText(waitedMs / delayed)} ms`,
+      ]),
+  };
+}
+
 function longestWait(waits: Waits): string {
   const [[step, ms] = ["network", 0]] = Object.entries(waits).sort(([, a], [, b]) => b - a);
   return `${WAITS[step as Wait]} (${numberText(ms)} ms)`;

@@ -60,6 +60,25 @@ export interface SlowRequest {
   readonly waits: Waits;
 }
 
+/** A request that waits this long in a gateway's queue counts as delayed. */
+export const DELAYED_MS = 20;
+
+/** How often requests were delayed or refused. */
+export interface Setbacks {
+  readonly delayed: number;
+  /** The sum of the times that the delayed requests waited. */
+  readonly waitedMs: number;
+  /** Refused with "too many requests". */
+  readonly overloaded: number;
+  readonly overQuota: number;
+}
+
+/** The setbacks of one client, user or prefix in the last ten seconds. */
+export interface Slowed extends Setbacks {
+  readonly kind: "client" | "user" | "prefix";
+  readonly name: string;
+}
+
 /** The recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
@@ -69,6 +88,8 @@ export interface Activity {
   readonly seconds: readonly Second[];
   /** The slowest request of a second, newest first. */
   readonly slow: readonly SlowRequest[];
+  /** The most refused come first, then the longest delayed. Missing from earlier builds. */
+  readonly slowed?: readonly Slowed[] | undefined;
 }
 
 /** A busy gateway reports every second, so older rankings are those of a gateway that has ended. */
@@ -91,6 +112,7 @@ export function mergeActivity(
     rankings: byRanking((ranking) => busiest(current.flatMap(({ activity }) => activity.rankings[ranking]))),
     seconds: mergeSeconds(aged(({ seconds }) => seconds)),
     slow: aged(({ slow }) => slow).slice(0, ROWS_MAX),
+    slowed: mostSlowed(current.flatMap(({ activity }) => activity.slowed ?? [])),
   };
 }
 
@@ -104,6 +126,27 @@ export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
     .map(([name, same]) => ({ ...same[0], name, ...totalOf(same) }))
     .sort((a, b) => b.requests - a.requests)
     .slice(0, ROWS_MAX);
+}
+
+/** Adds up the setbacks with the same kind and name, and returns the worst. */
+export function mostSlowed(all: readonly Slowed[]): Slowed[] {
+  return [...Map.groupBy(all, ({ kind, name }) => `${kind} ${name}`).values()]
+    .map((same) => ({ ...same[0]!, ...totalSetbacks(same) }))
+    .sort(bySetbacks)
+    .slice(0, ROWS_MAX);
+}
+
+export function bySetbacks(a: Setbacks, b: Setbacks): number {
+  return b.overloaded + b.overQuota - (a.overloaded + a.overQuota) || b.waitedMs - a.waitedMs;
+}
+
+export function totalSetbacks(all: readonly Setbacks[]): Setbacks {
+  return {
+    delayed: sum(all, "delayed"),
+    waitedMs: sum(all, "waitedMs"),
+    overloaded: sum(all, "overloaded"),
+    overQuota: sum(all, "overQuota"),
+  };
 }
 
 export function totalOf(loads: readonly Load[]): Load {

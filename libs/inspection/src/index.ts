@@ -5,4 +5,5 @@ export * from "./amounts";
 export * from "./key-text";
 export * from "./overview";
 export * from "./problems";
+export * from "./quotas";
 export * from "./usage";

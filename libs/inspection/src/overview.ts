@@ -1,4 +1,5 @@
 import type { Activity } from "./activity";
+import type { QuotaGauge } from "./quotas";
 
 /** The state of a whole cluster, as one gateway finds it. It needs no majority. Times are milliseconds since 1970. */
 export interface Overview {
@@ -18,6 +19,8 @@ export interface OverviewDetails {
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
+  /** The limits of prefixes and users that are used most, fullest first. Missing from earlier builds. */
+  readonly quotas?: readonly QuotaGauge[] | undefined;
 }
 
 /** A member in an overview. */

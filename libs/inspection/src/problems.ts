@@ -11,6 +11,7 @@ import {
 } from "./advice";
 import { durationText, numberText, sizeText } from "./amounts";
 import { type GatewayFacts, type MemberOverview, type Overview, type MemoryFacts } from "./overview";
+import { fullQuotaProblems } from "./quotas";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;
@@ -55,6 +56,7 @@ export function problemsOf(overview: Overview): Problem[] {
     ...members.filter(({ isUnstarted }) => !(blocked && isUnstarted)).flatMap(memberProblems),
     ...machineProblems(overview),
     versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
+    ...fullQuotaProblems(details?.quotas ?? []),
     details?.backups && backupProblem(details.backups),
   ]
     .filter((problem) => problem !== undefined)

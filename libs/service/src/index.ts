@@ -27,7 +27,7 @@ export {
   socketPathOf,
   withPort,
 } from "./options/listen-url";
-export { integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
+export { bytesOfSize, integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
 export {
   BROKER_OPTIONS,
   checkProbeOptions,

@@ -141,6 +141,11 @@ export class WatchHub {
     return Array.from(this.#streams.get(id)?.watchers.values() ?? [], ({ spec }) => spec.range);
   }
 
+  /** The number of commands that the stream has carried out. */
+  commandsOf(id: StreamId): number {
+    return this.#streams.get(id)?.commands ?? 0;
+  }
+
   /** True if the stream has an unsynced watcher. */
   isBehind(id: StreamId): boolean {
     const stream = this.#streams.get(id);

@@ -88,7 +88,8 @@ const API_METHODS: Readonly<Record<ApiService, { readonly client: readonly strin
     lock: { client: ["*"], by: "gateway" },
     election: { client: ["*"], by: "gateway" },
     cluster: { client: ["memberlist"], by: "gateway" },
-    maintenance: { client: ["status"], by: "gateway" },
+    // As with `auth`, the cluster itself lets only root change quotas.
+    maintenance: { client: ["status", "quotaset", "quotaremove", "quotalist"], by: "gateway" },
     watch: { client: ["create"], by: "fanout" },
     backup: { client: [], by: "backup" },
   };
@@ -235,7 +236,7 @@ export interface BrokerUserOptions {
 export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerUserOptions {
   const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, of);
   const subjects = new Subjects(cluster);
-  // The permissions of earlier builds lack this subject. Without it tokens only end earlier.
+  // The permissions of earlier builds lack this subject. Without it tokens end earlier, and each process counts quotas alone.
   const isNeeded = (subject: string): boolean => subject !== subjects.tokenUses;
   const isNode = of.roles.includes("node");
   return {

@@ -63,6 +63,7 @@ export {
 export * from "./quota-texts";
 export * from "./quotas";
 export * from "./range-pages";
+export * from "./quota-refusal";
 export { encodeReadResults, RangeResult } from "./read-results";
 export {
   deletionParts,

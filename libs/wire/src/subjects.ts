@@ -67,7 +67,7 @@ export class Subjects {
   readonly watchOpen: string;
   /** Backup agents announce themselves to each other here. */
   readonly agents: string;
-  /** Gateways and fan-outs tell each other here which tokens are in use. */
+  /** Gateways and fan-outs tell each other here which tokens are in use, and what counts against quotas. */
   readonly tokenUses: string;
   /** Gateways publish the entries of their audit logs here. */
   readonly auditEntry: string;

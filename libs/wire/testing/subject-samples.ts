@@ -59,6 +59,9 @@ const METHODS: Readonly<Record<ApiService, readonly (readonly [string, readonly 
   ],
   maintenance: [
     ["status", EVERYBODY],
+    ["quotaset", EVERYBODY],
+    ["quotaremove", EVERYBODY],
+    ["quotalist", EVERYBODY],
     ["alarm", ["admin"]],
     ["moveleader", ["admin"]],
   ],

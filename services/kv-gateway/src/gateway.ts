@@ -16,6 +16,7 @@ import { HealthService } from "./api/health-api";
 import { ActivityMeter } from "./middleware/metrics/activity-meter";
 import type { LimitListener } from "./middleware/limits/limit-counters";
 import { LoginAttempts } from "./middleware/limits/login-attempts";
+import { QuotaGuard } from "./middleware/limits/quota-guard";
 import { QuotaView } from "./middleware/limits/quota-view";
 import { RequestRates } from "./middleware/limits/request-rates";
 import { ApiCalls } from "./api/api-calls";
@@ -34,6 +35,7 @@ import { AnswerBudget } from "./api/answer-budget";
 import { ClusterApi } from "./api/cluster/cluster-api";
 import { ElectionApi } from "./api/recipes/election-api";
 import { InspectionApi } from "./api/inspection/inspection-api";
+import { QuotaSampler } from "./api/inspection/quota-sampler";
 import { KeepAliveStreams } from "./api/lease/keep-alive-streams";
 import { HistoryGuard } from "./api/kv/history-guard";
 import type { CallListener } from "./call/routed-call";
@@ -131,6 +133,8 @@ export class Gateway {
   readonly quotas: QuotaApi;
   /** The quotas with rates and limits of watchers. */
   readonly liveQuotas: QuotaView;
+  readonly quotaGuard: QuotaGuard;
+  readonly quotaSampler: QuotaSampler;
   readonly watch: WatchApi;
   readonly lock: LockApi;
   readonly election: ElectionApi;
@@ -169,6 +173,13 @@ export class Gateway {
     this.users = view;
     const liveQuotas = (this.liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable));
     view.onQuotaDigest = (digest) => liveQuotas.heard(digest);
+    const guard = (this.quotaGuard = new QuotaGuard(options.gateway.toString(16), {
+      ...dependencies,
+      view: liveQuotas,
+      access: () => view.access,
+      watchersByUser: () => this.watch.watchersByUser(),
+    }));
+    this.quotaSampler = new QuotaSampler((...call) => this.quotas.list(...call), guard, clock);
     const tokens = (this.#tokens = newTokenProvider(options, {
       now: wallClock,
       cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
@@ -179,7 +190,10 @@ export class Gateway {
     }));
     this.login = new Login(view, tokens, tracker);
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
-    this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached);
+    this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached, {
+      quotas: guard.rates,
+      activity: this.activity,
+    });
     this.memoryGuard = new MemoryGuard(memory, clock, limitReached);
     const attempts = new LoginAttempts(clock);
     const members = new ClusterVersionWait(queries, tracker, clock);
@@ -203,6 +217,7 @@ export class Gateway {
       directory,
       maintenance,
       users: view,
+      quotas: this.quotaSampler,
       login,
       clock,
       wallClock,
@@ -215,7 +230,7 @@ export class Gateway {
     const readers = { linearizable, serializable, long, stepped: routing.stepped };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps ?? TXN_OPS_MAX },
-      { calls, proposer, history, readers, answers, maintenance, clock },
+      { calls, proposer, history, readers, answers, maintenance, clock, rates: guard.rates },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,
@@ -233,7 +248,7 @@ export class Gateway {
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarms = new AlarmApi(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
-    this.watch = newWatchApi(options, dependencies, routing);
+    this.watch = newWatchApi(options, dependencies, routing, guard);
 
     const store = new RecipeStore({ ...recipeServices(this, audit), clock });
     this.recipeCalls = new RecipeCalls(RECIPE_CALLS_MAX, calls, store, clock);
@@ -250,6 +265,7 @@ export class Gateway {
   /** Begins to follow changes of users and roles, and the uses of tokens. */
   start(): void {
     this.users.start();
+    this.quotaGuard.start();
     this.#tokenUses = this.#tokens.shareUses?.();
   }
 
@@ -289,6 +305,7 @@ export class Gateway {
   /** Answers all waiting calls with the error of a stopped server, and closes everything. Idempotent. */
   close(): void {
     this.users.close();
+    this.quotaGuard.close();
     this.#tokenUses?.unsubscribe();
     this.#passwords.close();
     this.recipeCalls.close();
@@ -327,6 +344,7 @@ function newWatchApi(
   options: GatewayOptions,
   dependencies: GatewayDependencies,
   { tracker, queries, answerAs, newest }: Routing,
+  { watchers: quotas }: QuotaGuard,
 ): WatchApi {
   return new WatchApi(
     {
@@ -341,6 +359,6 @@ function newWatchApi(
       streamWatchersMax: options.watchStreamWatchersMax,
       largeAnswerBytesMax: options.largeAnswerBytesMax,
     },
-    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs, newest },
+    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs, newest, quotas },
   );
 }

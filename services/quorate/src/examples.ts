@@ -55,6 +55,12 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   doctor: ["quorate doctor"],
   top: ["quorate top", "quorate top --once --limit 20"],
   usage: ["quorate usage", "quorate usage /registry/ --sort-by growth"],
+  "quota set": [
+    "quorate quota set jobs/ --bytes 10MiB --keys 1000 --write-rate 1MiB/s",
+    "quorate quota set --user worker --request-rate 500 --watchers 100 --user root:CHANGE-ME",
+  ],
+  "quota list": ["quorate quota list", "quorate quota list jobs/ -w json"],
+  "quota remove": ["quorate quota remove jobs/", "quorate quota remove --user worker"],
   audit: ["quorate audit --key jobs/1", "quorate audit --denied --since 2h"],
   "takeover check": ["quorate takeover check --config-file /etc/etcd/etcd.yaml"],
   "takeover prepare": [

@@ -17,6 +17,7 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   doctor: async () => (await import("./admin/doctor/doctor-command.js")).doctorCommand(),
   top: async () => (await import("./admin/inspect/top-command.js")).topCommand(),
   usage: async () => (await import("./admin/inspect/usage-command.js")).usageCommand(),
+  quota: async () => (await import("./admin/quotas/quota-command.js")).quotaCommand(),
   audit: async () => (await import("./admin/audit/audit-command.js")).auditCommand(),
   backup: async () => (await import("./admin/backup/backup-command.js")).backupCommand(),
 };

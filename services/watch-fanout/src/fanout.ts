@@ -6,7 +6,7 @@ import {
   traceContextOf,
   type Tracer,
 } from "@quorate/service";
-import { tokenOf, type TokenProvider } from "@quorate/tokens";
+import { tokenOf, WatcherQuotas, type TokenProvider } from "@quorate/tokens";
 import {
   hasWildcard,
   headerOf,
@@ -93,6 +93,7 @@ export class Fanout {
   readonly #history: HistoryReader;
   readonly #revision: RevisionReader;
   readonly #json: JsonRequests;
+  readonly #quotas: WatcherQuotas;
   readonly #candidate: PublisherCandidate | undefined;
   #subscriptions: Subscription[] = [];
   #service: ServiceHandle | undefined;
@@ -103,6 +104,8 @@ export class Fanout {
     private readonly dependencies: FanoutDependencies,
   ) {
     const { feedTransport, transport, subjects, clock, scheduler, logger, tracer, tokens } = dependencies;
+    const held = (): Map<string, number> => this.#actor.watchersByUser();
+    this.#quotas = new WatcherQuotas(options.source.toString(16), { transport, subjects, clock, held });
     this.#actor = new FanoutActor(
       {
         ...options,
@@ -117,6 +120,7 @@ export class Fanout {
         logger,
         tracer,
         tokens,
+        quotas: this.#quotas,
         subjects,
         publish: (subject, payload, headers) =>
           void transport.publish(subject, payload, { headers, lasting: true }),
@@ -202,6 +206,7 @@ export class Fanout {
       this.#subscriptions.push(
         transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus),
       );
+    this.#quotas.start();
     this.#tick();
     this.#service = await transport.serve({
       name: SERVICE_NAME.fanout,
@@ -223,6 +228,7 @@ export class Fanout {
   async stop(): Promise<void> {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#ticker?.cancel();
+    this.#quotas.close();
     this.#follower.close();
     this.#history.close();
     this.#revision.close();

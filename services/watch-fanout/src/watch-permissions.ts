@@ -119,6 +119,10 @@ export class WatchPermissions {
     return [typeof caller === "object" ? `user ${caller.user}` : "nats", connection];
   }
 
+  userOf(application: Application): string | undefined {
+    return this.#rightsOf(application).userUnder(this.#access);
+  }
+
   #rightsOf(application: Application): WatchRights {
     const { token } = application;
     const rights =

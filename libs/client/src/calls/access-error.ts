@@ -1,4 +1,5 @@
 import { QuorateError, type Outcome, type QuorateErrorCode } from "../errors";
+import { quotaErrorOf } from "./quota-error";
 
 /**
  * - `permission-denied`: the user may not do this
@@ -34,7 +35,7 @@ export class RefusalError extends QuorateError {
 
 type RefusalReason = "auth-not-enabled" | "too-many-operations";
 
-/** etcd tells these errors apart only by their texts, because they share their status codes with others. No other file reads a text. */
+/** etcd tells these errors apart only by their texts, because they share their status codes with others. Only refusals by quotas are read elsewhere. */
 const ACCESS_REASONS: readonly (readonly [text: string, reason: AccessErrorReason])[] = [
   ["etcdserver: permission denied", "permission-denied"],
   ["authentication failed, ", "wrong-password"],
@@ -100,6 +101,9 @@ export function callError(
   options?: ErrorOptions,
 ): QuorateError {
   if (outcome === "definite") {
+    // First, because the name of a prefix may hold the text of another error.
+    const overQuota = code === "RESOURCE_EXHAUSTED" ? quotaErrorOf(message) : undefined;
+    if (overQuota !== undefined) return overQuota;
     const access = accessReasonOf(message);
     if (access !== undefined) return new AccessError(access, code, message, options);
     const refusal = failureOf(message);

@@ -28,6 +28,7 @@ import {
 import type { QuorateError } from "../errors";
 import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
 import { attemptResultOf } from "./transport-failure";
 
@@ -68,6 +69,8 @@ export interface WatchConnectionDependencies {
 }
 
 const BACK_OFF_MS = { first: 25, max: 1000 };
+/** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
+const OVER_QUOTA_ATTEMPTS = 15;
 const ACK_DELIVERIES = 32;
 
 /**
@@ -86,6 +89,8 @@ export class WatchConnection {
   #hasRenewed = false;
   /** True if the stream will be reopened when the consumer has made room. */
   #reopensWithRoom = false;
+  /** True if a fan-out may hold all watchers in an earlier stream. */
+  #mayBeCounted = false;
   #missed = 0;
   #attempts = 0;
   /** True after the near fan-out has not served the stream, until another one has been asked. */
@@ -215,6 +220,7 @@ export class WatchConnection {
     transport.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#isRefused(result, session)) return;
+      this.#mayBeCounted ||= result.kind === "no-answer";
       const source = sourceOf(result);
       if (source === undefined || !this.#subscriber.bind(source, stream)) {
         if (this.#subscriber.source === undefined) return this.#reopen();
@@ -246,7 +252,9 @@ export class WatchConnection {
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
     const error = callError(failure.code, failure.message, "definite");
-    if (!(error instanceof AccessError)) return false;
+    const isOverQuota =
+      error instanceof QuotaError && (!this.#mayBeCounted || this.#attempts >= OVER_QUOTA_ATTEMPTS);
+    if (!(error instanceof AccessError) && !isOverQuota) return false;
     if (login !== undefined && !this.#hasRenewed && needsLogin(error)) {
       this.#hasRenewed = true;
       this.#closeStream();
@@ -359,6 +367,7 @@ export class WatchConnection {
     if (received.kind === "broken") return this.#reopen();
     this.#missed = 0;
     this.#attempts = 0;
+    this.#mayBeCounted ||= !this.#subscriber.hasUnsentCommands;
     this.#asksOthers = false;
     this.#hasRenewed = false;
     const { items, delivery } = received;

@@ -1,5 +1,6 @@
 import { successorOf } from "@quorate/base";
 import type { Bytes } from "../values/bytes";
+import { QuotaError } from "../calls/quota-error";
 import { QuorateError } from "../errors";
 import { rangeOf, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
@@ -42,7 +43,7 @@ export async function* rangePages(
       page = await call(rest, { ...options, limit, revision: at });
     } catch (error) {
       const isTooLarge = error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED" && limit > 1;
-      if (!isTooLarge) throw error;
+      if (!isTooLarge || error instanceof QuotaError) throw error;
       limit = Math.ceil(limit / 8);
       continue;
     }

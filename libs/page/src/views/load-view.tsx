@@ -4,6 +4,7 @@ import {
   RANKINGS,
   rankingTable,
   ROWS_MAX,
+  slowedTable,
   slowTable,
   type OverviewDetails,
 } from "@quorate/inspection";
@@ -41,6 +42,12 @@ export function LoadView({ details }: { readonly details: OverviewDetails | unde
           />
         </Card>
       </div>
+      <Card title="Slowed down">
+        <Table
+          {...slowedTable(activity, ROWS_MAX)}
+          empty="Nobody was delayed or refused in the last ten seconds."
+        />
+      </Card>
       <Card title="Slow requests">
         <Table {...slowTable(activity, ROWS_MAX)} empty="No request of the last five minutes took 100 ms." />
       </Card>

@@ -4,12 +4,15 @@ import {
   growthText,
   historyText,
   numberText,
+  quotaTable,
+  ROWS_MAX,
   shareText,
   shortened,
   sizeText,
   USAGE_ORDERS,
   usageTree,
   type Overview,
+  type QuotaGauge,
   type UsageTreeOptions,
 } from "@quorate/inspection";
 import type { VNode } from "preact";
@@ -34,6 +37,7 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
           <p>{backupText(overview)}</p>
         </Card>
       </div>
+      {overview.details?.quotas && <Quotas gauges={overview.details.quotas} />}
       <Prefixes />
       <Leases />
     </>
@@ -60,6 +64,25 @@ function Space({ overview }: { readonly overview: Overview }): VNode {
           </p>
         );
       })}
+    </Card>
+  );
+}
+
+function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
+  const { head, rows } = quotaTable(gauges, ROWS_MAX);
+  const withBars = rows.map((cells, at) => [
+    ...cells.slice(0, -1),
+    <>
+      <progress aria-hidden value={gauges[at]!.used} max={gauges[at]!.limit} /> {cells.at(-1)}
+    </>,
+  ]);
+  return (
+    <Card title="Fullest quotas">
+      <Table
+        head={head}
+        rows={withBars}
+        empty="No prefix or user has a quota. Set one with quorate quota set."
+      />
     </Card>
   );
 }

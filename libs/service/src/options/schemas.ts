@@ -18,15 +18,18 @@ function rangeOf(min: number, max: number): string {
   return min > Number.MIN_SAFE_INTEGER ? ` of at least ${min}` : "";
 }
 
-const SIZE = /^(\d{1,16}(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
+const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
 
-/** A number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. */
+/** Reads a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. NaN: it is neither. */
+export function bytesOfSize(given: string): number {
+  const [, count, unit = " ", binary] = SIZE.exec(given) ?? [];
+  return Math.floor(Number(count) * (binary ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase()));
+}
+
+/** See {@link bytesOfSize}. */
 export function size(min: number): z.ZodType<number> {
   return fromText(
-    (text) => {
-      const [, count, unit = " ", binary] = SIZE.exec(text) ?? [];
-      return Math.floor(Number(count) * (binary ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase()));
-    },
+    bytesOfSize,
     (value) => Number.isSafeInteger(value) && value >= min,
     `a size such as 512MiB or 2GiB, at least ${min / 2 ** 20}MiB`,
   );

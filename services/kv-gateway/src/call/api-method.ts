@@ -54,6 +54,8 @@ export interface WatchableRanges {
   knows(version: number | undefined): boolean;
   /** Waits until the gateway knows this version, or the current one. @returns A function that ends the wait. */
   whenCurrent(version: number | undefined, done: () => void): () => void;
+  /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
+  user(): string | undefined;
   /** Returns why the caller may not begin to watch the range. Must follow {@link whenCurrent}. */
   refusalOfNew(range: KeyRange): FailureCode | undefined;
   /** Returns why the caller may no longer watch the range. */

@@ -1,12 +1,13 @@
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { ActivityMeter } from "../middleware/metrics/activity-meter";
 import type { Certificates } from "./certificates";
+import type { QuotaSampler } from "../api/inspection/quota-sampler";
 import type { UsageSampler } from "../api/inspection/usage-sampler";
 
 /** Adds the metrics by prefix and by user. */
 export function registerNamedMetrics(
   registry: MetricRegistry,
-  activity: Pick<ActivityMeter, "totals">,
+  activity: Pick<ActivityMeter, "totals" | "slowed">,
   sampler: Pick<UsageSampler, "rows">,
 ): void {
   for (const [label, ranking] of [
@@ -29,6 +30,25 @@ export function registerNamedMetrics(
       `Bytes of requests and their answers, by ${label}.`,
       () => activity.totals(ranking).map(({ name, bytes }) => ({ labels: { [label]: name }, value: bytes })),
     );
+    registry.observe(
+      "counter",
+      `quorate_${label}_refused_total`,
+      `Requests that were refused by a quota or under overload, by ${label}.`,
+      () =>
+        activity.slowed.totals(label).flatMap(({ name, overQuota, overloaded }) => [
+          { labels: { [label]: name, by: "quota" }, value: overQuota },
+          { labels: { [label]: name, by: "overload" }, value: overloaded },
+        ]),
+    );
+    registry.observe(
+      "counter",
+      `quorate_${label}_delay_seconds_total`,
+      `Time in the gateway's queue of the requests that waited there for 20 ms or more, by ${label}.`,
+      () =>
+        activity.slowed
+          .totals(label)
+          .map(({ name, waitedMs }) => ({ labels: { [label]: name }, value: waitedMs / 1000 })),
+    );
   }
   const sizes = (field: "keys" | "bytes") => (): Sample[] =>
     sampler.rows.map((row) => ({ labels: { prefix: row.name, depth: `${row.depth}` }, value: row[field] }));
@@ -43,6 +63,37 @@ export function registerNamedMetrics(
     "quorate_prefix_size_bytes",
     "Size of the keys and current values in each of the largest prefixes.",
     sizes("bytes"),
+  );
+}
+
+/** @param named Gets the metrics that name prefixes and users. */
+export function registerQuotaMetrics(
+  registry: MetricRegistry,
+  named: MetricRegistry,
+  sampler: Pick<QuotaSampler, "fullest" | "fullestParts">,
+): void {
+  const samples = (field: "used" | "limit") => (): Sample[] =>
+    sampler.fullest.map(({ kind, name, resource, [field]: value }) => ({
+      labels: { kind, name, resource },
+      value,
+    }));
+  named.observe(
+    "gauge",
+    "quorate_quota_used",
+    "Use of the 100 fullest limits of prefixes and users.",
+    samples("used"),
+  );
+  named.observe(
+    "gauge",
+    "quorate_quota_limit",
+    "The limits that quorate_quota_used shows.",
+    samples("limit"),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_quota_fullest_ratio",
+    "The greatest part of its limit that any prefix or user uses.",
+    () => Array.from(sampler.fullestParts, ([resource, value]) => ({ labels: { resource }, value })),
   );
 }
 

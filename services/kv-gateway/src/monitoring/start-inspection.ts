@@ -6,7 +6,7 @@ import { MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { withoutCertificates } from "./open-addresses";
 import type { Gateway } from "../gateway";
-import { registerCertificateMetrics, registerNamedMetrics } from "./inspection-metrics";
+import { registerCertificateMetrics, registerNamedMetrics, registerQuotaMetrics } from "./inspection-metrics";
 import type { GatewayProcessOptions } from "../options";
 import type { MemberId } from "../routing/leader-view";
 import { Certificates, type CertificateFiles } from "./certificates";
@@ -60,12 +60,15 @@ export async function startInspection(
   const sampler = new UsageSampler(options.prefixDepth, gateway.inspection, clock);
   const namedMetrics = new MetricRegistry();
   registerNamedMetrics(namedMetrics, gateway.activity, sampler);
+  gateway.quotaSampler.start();
+  registerQuotaMetrics(registry, namedMetrics, gateway.quotaSampler);
   registerCertificateMetrics(registry, certificates);
   return {
     namedMetrics,
     [Symbol.dispose]: () => {
       reporter.close();
       sampler.close();
+      gateway.quotaSampler.close();
     },
   };
 }

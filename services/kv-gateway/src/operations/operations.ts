@@ -129,12 +129,12 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 
   "quorate.api.v1.Quotas/QuotaSet": {
     permission: "root",
-    call: ({ quotas }) => quotas.set,
+    call: ({ quotas, quotaGuard }) => quotaGuard.announcing("set", quotas.set),
     subject: "maintenance.quotaset",
   },
   "quorate.api.v1.Quotas/QuotaRemove": {
     permission: "root",
-    call: ({ quotas }) => quotas.remove,
+    call: ({ quotas, quotaGuard }) => quotaGuard.announcing("remove", quotas.remove),
     subject: "maintenance.quotaremove",
   },
   "quorate.api.v1.Quotas/QuotaList": {

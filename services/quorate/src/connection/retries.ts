@@ -1,5 +1,5 @@
 import { pause } from "@quorate/base";
-import { QuorateError, type CallOptions } from "@quorate/client";
+import { QuorateError, QuotaError, type CallOptions } from "@quorate/client";
 
 /** Time limit for each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
@@ -29,6 +29,13 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
     try {
       return await call({ timeoutMs: CALL_TIMEOUT_MS });
     } catch (error) {
+      if (error instanceof QuotaError) {
+        // A rate only slows the work down. No wait helps against other limits.
+        if (error.retryMs === undefined) throw error;
+        attempt -= 1;
+        await pause(error.retryMs);
+        continue;
+      }
       if (!(error instanceof QuorateError) || !TEMPORARY.includes(error.code) || attempt === ATTEMPTS)
         throw error;
       await pause(PAUSE_MS);

@@ -3,6 +3,7 @@ import {
   AccessError,
   accessReasonOf,
   QuorateError,
+  quotaErrorOf,
   type LoginSession,
   type RequestLogin,
   type WatchListener,
@@ -125,6 +126,8 @@ export class EndpointWatch implements WatchStream {
 
   #fail(reason: string): void {
     const message = `the watch was refused: ${reason}`;
+    const overQuota = quotaErrorOf(message);
+    if (overQuota !== undefined) return this.#end(overQuota);
     const access = accessReasonOf(reason);
     if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite"));
     if (this.#session === undefined || this.#hasRenewed || access === "permission-denied")

@@ -29,6 +29,7 @@ import {
   type OpenMessage,
   type SubscriberStreamsDependencies,
   type SubscriberStreamsOptions,
+  type WatchersCountedMessage,
 } from "./subscriber-streams";
 
 export type FanoutMessage =
@@ -42,6 +43,7 @@ export type FanoutMessage =
   | ControlMessage
   /** Only begins a turn, in which the hub replays more events. */
   | { readonly kind: "replay" }
+  | WatchersCountedMessage
   /** Time to drop subscribers that were silent for too long. */
   | { readonly kind: "tick" };
 
@@ -155,6 +157,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#streams.size;
   }
 
+  watchersByUser(): Map<string, number> {
+    return this.#streams.watchersByUser();
+  }
+
   /** Called before the process ends. Plain clients then ask another fan-out at once. */
   stop(): void {
     this.#streams.endJson("the fan-out stops: ask again, from next_revision on");
@@ -210,6 +216,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
         return this.#streams.receiveJson(message);
       case "replay":
         this.#isReplayTold = false;
+        return;
+      case "watchers-counted":
         return;
       case "tick":
         return this.#streams.tick();

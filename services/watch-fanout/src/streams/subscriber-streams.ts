@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import type { Logger, TraceContext } from "@quorate/service";
+import type { WatcherQuotas } from "@quorate/tokens";
 import type { Headers } from "@quorate/transport";
 import type { SourceId, StreamId, WatchCommand, WatchDelivery, WatchHub } from "@quorate/watch";
 import {
@@ -37,6 +38,11 @@ export interface ControlMessage {
   readonly trace: TraceContext | undefined;
 }
 
+/** Watchers were opened between two turns. The turn of this message sends their first deliveries. */
+export interface WatchersCountedMessage {
+  readonly kind: "watchers-counted";
+}
+
 export interface SubscriberStreamsOptions {
   /** Random 64 bits per start. */
   readonly source: SourceId;
@@ -50,9 +56,11 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly permissions: WatchPermissions;
+  readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
   readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void;
   /** Sends a message in one piece. @returns False if it is larger than the broker allows. */
   readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
+  readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
   /** `undefined` while no node is followed. */
   readonly hub: () => WatchHub | undefined;
@@ -68,6 +76,8 @@ interface Stream {
   /** `undefined`: the subscriber is a gateway, which checks its clients itself. */
   application: Application | undefined;
   heardAt: number;
+  /** True while new watchers wait for the quota of their user. */
+  isAdmitting?: boolean;
 }
 
 interface CommandRequest {
@@ -129,6 +139,19 @@ export class SubscriberStreams {
     return this.#waiting.newest;
   }
 
+  /** Counts the watchers of applications. Gateways count those of their clients. */
+  watchersByUser(): Map<string, number> {
+    const { permissions, hub } = this.dependencies;
+    const counts = new Map<string, number>();
+    const count = (id: StreamId, application: Application | undefined): void => {
+      const user = application && permissions.userOf(application);
+      if (user !== undefined) counts.set(user, (counts.get(user) ?? 0) + (hub()?.rangesOf(id).length ?? 0));
+    };
+    for (const [id, { application }] of this.#streams) count(id, application);
+    for (const [id, application] of this.#json.applications()) count(id, application);
+    return counts;
+  }
+
   leaderAnswered(requested: number, revision: Revision): void {
     this.#waiting.answered(requested, revision);
   }
@@ -156,9 +179,10 @@ export class SubscriberStreams {
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
     if (application === undefined) return this.#serve(message);
     this.#afterLeader(open.stream, (revision) => {
-      const forbidden = this.dependencies.permissions.refusalOfNew(application, rangesOf(open.commands));
-      if (forbidden === undefined) this.#serve(message, revision);
-      else this.dependencies.refuse(reply, forbidden);
+      this.#admit(open.stream, application, rangesOf(open.commands), (forbidden) => {
+        if (forbidden === undefined) this.#serve(message, revision);
+        else this.dependencies.refuse(reply, forbidden);
+      });
     });
   }
 
@@ -167,9 +191,10 @@ export class SubscriberStreams {
     if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
     if (this.#isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
     this.#afterLeader(undefined, (revision) => {
-      const forbidden = this.dependencies.permissions.refusalOfNew(application, [request.spec.range]);
-      if (forbidden === undefined) this.#serveJson(message, revision);
-      else this.#json.refuse(message, forbidden);
+      this.#admit(undefined, application, [request.spec.range], (forbidden) => {
+        if (forbidden === undefined) this.#serveJson(message, revision);
+        else this.#json.refuse(message, forbidden);
+      });
     });
   }
 
@@ -291,15 +316,41 @@ export class SubscriberStreams {
 
   /** A new watch of an application waits for the leader: the application may have written anywhere, and its user may have changed. */
   #command(request: CommandRequest, stream: Stream): void {
-    const { id, commands } = request;
+    const { id, first, commands } = request;
     const ranges = stream.application === undefined ? [] : rangesOf(commands);
     if (ranges.length === 0) return this.#carryOut(request);
     this.#afterLeader(id, (revision) => {
-      if (this.#streams.get(id) !== stream) return;
-      // The subscriber opens the stream again, and is told why it may not.
-      if (this.dependencies.permissions.refusalOfNew(stream.application!, ranges) !== undefined)
-        this.close(id);
-      else this.#carryOut(request, revision);
+      // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only once.
+      if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
+      const carriedOut = this.dependencies.hub()?.commandsOf(id) ?? 0;
+      const fresh = rangesOf(commands.slice(Math.max(0, carriedOut + 1 - first)));
+      stream.isAdmitting = true;
+      this.#admit(id, stream.application!, fresh, (forbidden) => {
+        stream.isAdmitting = false;
+        if (this.#streams.get(id) !== stream) return;
+        // The subscriber opens the stream again, and is told why it may not.
+        if (forbidden !== undefined) this.close(id);
+        else this.#carryOut(request, revision);
+      });
+    });
+  }
+
+  /** Checks the permissions for new watchers, and the user's quota. Users may change while the quota is asked, so they are checked twice. */
+  #admit(
+    id: StreamId | undefined,
+    application: Application,
+    ranges: readonly KeyRange[],
+    done: (refusal: Refusal | undefined) => void,
+  ): void {
+    const { permissions, quotas, guard, tell } = this.dependencies;
+    const forbidden = permissions.refusalOfNew(application, ranges);
+    const user =
+      forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
+    if (user === undefined || ranges.length === 0) return done(forbidden);
+    quotas!.claim(user, ranges.length, (text) => {
+      const overQuota = text === undefined ? undefined : { code: GrpcCode.RESOURCE_EXHAUSTED, text };
+      guard(id, () => done(permissions.refusalOfNew(application, ranges) ?? overQuota));
+      tell({ kind: "watchers-counted" });
     });
   }
 

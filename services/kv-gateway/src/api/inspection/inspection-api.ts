@@ -12,6 +12,7 @@ import type { CallOutcome } from "../../call/routed-call";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { isReadable } from "../api-calls";
 import { newestOf, overviewOf } from "./overview";
+import type { QuotaSampler } from "./quota-sampler";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
@@ -19,6 +20,7 @@ export interface InspectionApiDependencies {
   readonly directory: MemberDirectory;
   readonly maintenance: Pick<MaintenanceApi, "ask">;
   readonly users: Pick<AuthView, "access">;
+  readonly quotas: Pick<QuotaSampler, "fullest">;
   readonly login: Pick<Login, "of">;
   readonly clock: Clock;
   readonly wallClock: () => number;
@@ -91,12 +93,13 @@ export class InspectionApi {
   }
 
   async #survey(): Promise<Overview> {
-    const { directory, wallClock } = this.dependencies;
+    const { directory, wallClock, quotas } = this.dependencies;
     const known = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
     const statuses = await this.#ask([...known]);
     this.#members = newestOf(statuses)?.members ?? this.#members;
     const ofNew = await this.#ask(this.#members.map(({ id }) => id).filter((id) => !known.has(id)));
-    return overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
+    const overview = overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
+    return { ...overview, details: { ...overview.details, quotas: quotas.fullest } };
   }
 
   async #ask(members: readonly MemberId[]): Promise<NodeStatus[]> {

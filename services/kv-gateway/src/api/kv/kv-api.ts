@@ -8,6 +8,7 @@ import {
   validatePut,
   validateRange,
   validateTxn,
+  type RequestOp,
   type Revision,
   type TxnRequest,
   type TxnLimits,
@@ -21,6 +22,7 @@ import {
   type BatchCall,
 } from "@quorate/wire";
 import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
+import type { RateQuotas } from "../../middleware/limits/rate-quotas";
 import { partOf, type ApiCalls } from "../api-calls";
 import type { Abandonable, AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
@@ -52,6 +54,7 @@ export interface KvApiDependencies {
   readonly readers: KvReaders;
   readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
   readonly clock: Clock;
+  readonly rates?: Pick<RateQuotas, "isOn" | "refusalOfWrite">;
 }
 
 /**
@@ -185,17 +188,25 @@ export class KvApi implements SliceReader {
     done: AnswerCallback,
     addsData = kind === "put",
   ): WriteCall | FailureCode {
-    const { calls, proposer, history } = this.dependencies;
+    const { calls, proposer, history, rates } = this.dependencies;
     if (calls.isTooLarge(bytes)) return "too-large";
     const call = calls.begin(kind, bytes, context, done);
     if (request !== undefined) call.key = "compare" in request ? firstKeyOf(request) : request.key;
     call.request = request;
     call.isIndependent = kind === "compact";
-    const refusal = addsData ? history.refusalOf(call, context) : undefined;
+    const refusal =
+      (addsData ? history.refusalOf(call, context) : undefined) ??
+      (rates?.isOn === true ? rates.refusalOfWrite(puttingOf(request), context.caller) : undefined);
     if (refusal === undefined) proposer.tell(call);
-    else call.fail(refusal);
+    else Object.assign(call, { isWrite: true }).fail(refusal);
     return call;
   }
+}
+
+/** Returns the request as an operation, if it may put something. */
+function puttingOf(request: KeyRequest | undefined): RequestOp {
+  if (request !== undefined && "compare" in request) return { kind: "txn", request };
+  return request !== undefined && "value" in request ? { kind: "put", request } : { kind: "none" };
 }
 
 function readerOf(lane: ReaderPair, serializable: boolean): ActorRef<ReadCall> {

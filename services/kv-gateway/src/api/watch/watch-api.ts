@@ -1,6 +1,7 @@
 import { WatchConnection } from "@quorate/client";
 import type { Clock, Prng, Scheduler, Timer } from "@quorate/base";
 import { parseTraceContext, type Tracer } from "@quorate/service";
+import type { WatcherQuotas } from "@quorate/tokens";
 import type { Transport } from "@quorate/transport";
 import type { SeenRevision, StreamId } from "@quorate/watch";
 import type { AnswerAs, Subjects } from "@quorate/wire";
@@ -46,6 +47,7 @@ export interface WatchApiDependencies {
   /** Returns the member that answer headers name. */
   readonly answerAs: () => AnswerAs;
   readonly newest: SeenRevision;
+  readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
 }
 
 const HEARTBEAT_MS = 1000;
@@ -83,6 +85,15 @@ export class WatchApi {
     let count = 0;
     for (const stream of this.#streams) count += stream.watcherCount;
     return count;
+  }
+
+  watchersByUser(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const stream of this.#streams) {
+      const user = stream.watcherCount > 0 ? stream.user : undefined;
+      if (user !== undefined) counts.set(user, (counts.get(user) ?? 0) + stream.watcherCount);
+    }
+    return counts;
   }
 
   /** The lag of the slowest client, and the number of watchers whose clients lag. */
@@ -134,6 +145,7 @@ export class WatchApi {
         newest,
         answers: this.#answers,
         watchable,
+        quotas: this.dependencies.quotas,
         connect: (consumer) => this.#connect(share, consumer),
         ...(tracer.enabled
           ? {

@@ -2,6 +2,7 @@ import { assertNever, Deque, type Clock, type Timer, messageOf } from "@quorate/
 import type { WatchConnection } from "@quorate/client";
 import { isEmptyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type Span } from "@quorate/service";
+import type { WatcherQuotas } from "@quorate/tokens";
 import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
 import {
   encodeBeforeEvent,
@@ -67,6 +68,7 @@ export interface WatchStreamDependencies {
   readonly ended: () => void;
   /** `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
+  readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim"> | undefined;
 }
 
 type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
@@ -178,6 +180,10 @@ export class WatchStream {
     return this.#byId.size;
   }
 
+  get user(): string | undefined {
+    return this.dependencies.watchable?.user();
+  }
+
   /** Revisions by which the client is behind because it doesn't read; 0 if nothing waits. */
   get lagRevisions(): number {
     const newest = Math.max(this.#connection.revision, this.dependencies.newest.revision);
@@ -186,9 +192,31 @@ export class WatchStream {
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
-    const wait = request.kind === "create" ? this.#untilCurrent(undefined) : undefined;
-    this.#requests.add(() => this.#handle(request), wait);
+    let overQuota: string | undefined;
+    const wait = request.kind === "create" ? this.#untilCounted((reason) => (overQuota = reason)) : undefined;
+    this.#requests.add(() => this.#handle(request, overQuota), wait);
     if (this.#requests.size >= WAITING_REQUESTS_MAX) this.#setBusy(true);
+  }
+
+  /** Waits for the current users, and then for room in the user's quota of watchers. */
+  #untilCounted(refused: (reason: string) => void): Wait | undefined {
+    const { watchable, quotas } = this.dependencies;
+    if (watchable === undefined) return undefined;
+    return (done) => {
+      let endClaim: (() => void) | undefined;
+      const endWait = watchable.whenCurrent(undefined, () => {
+        const user = quotas?.isOn === true ? watchable.user() : undefined;
+        if (user === undefined) return done();
+        endClaim = quotas!.claim(user, 1, (refusal) => {
+          if (refusal !== undefined) refused(refusal);
+          done();
+        });
+      });
+      return () => {
+        endWait();
+        endClaim?.();
+      };
+    };
   }
 
   #untilCurrent(authVersion: number | undefined): Wait | undefined {
@@ -202,15 +230,15 @@ export class WatchStream {
     this.dependencies.sink.busy?.(isBusy);
   }
 
-  #handle(request: WatchRequest): void {
-    this.#carryOut(request);
+  #handle(request: WatchRequest, overQuota: string | undefined): void {
+    this.#carryOut(request, overQuota);
     if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
   }
 
-  #carryOut(request: WatchRequest): void {
+  #carryOut(request: WatchRequest, overQuota: string | undefined): void {
     switch (request.kind) {
       case "create":
-        return this.#create(request);
+        return this.#create(request, overQuota);
       case "cancel":
         return this.#cancel(request.watchId);
       case "progress":
@@ -256,8 +284,8 @@ export class WatchStream {
     this.dependencies.sink.fail(failure);
   }
 
-  #create(request: CreateRequest): void {
-    const reason = this.#refusal(request);
+  #create(request: CreateRequest, overQuota: string | undefined): void {
+    const reason = this.#refusal(request) ?? overQuota;
     if (reason !== undefined) {
       this.#creates.push({ kind: "refused", reason });
       this.#connection.open();

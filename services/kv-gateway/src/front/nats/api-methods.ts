@@ -53,7 +53,7 @@ export function natsMethods(
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
     const method = kv.methodOf(kind);
     const audited = audit?.method(batchOperation(kind), method) ?? method;
-    return rates.method(BATCH, limited(audited, messageBytesMax));
+    return rates.method(batchOperation(kind), limited(audited, messageBytesMax));
   };
   const batch = checkedMethod(
     BATCH,

@@ -8,6 +8,7 @@ const READS: ReadonlySet<string> = new Set([
   "cluster.memberlist",
   "election.leader",
   "maintenance.status",
+  "maintenance.quotalist",
 ]);
 
 /** How to get a smaller answer, for the methods that have a way. */

@@ -49,6 +49,7 @@ export class Login {
     return {
       knows: (version) => this.view.knows(version),
       whenCurrent: (version, done) => this.view.whenCurrent(version, done),
+      user: () => this.view.access && rights.userUnder(this.view.access),
       refusalOfNew: (range) => {
         const code =
           this.view.access === undefined ? "no-leader" : rights.refusalOfNew(this.view.access, [range]);

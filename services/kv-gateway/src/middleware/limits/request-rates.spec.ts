@@ -1,4 +1,6 @@
 import { VirtualTime } from "@quorate/base";
+import { etcdserverpb } from "@quorate/wire";
+import { definite } from "../../call/request-failure";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { RequestRates } from "./request-rates";
@@ -45,6 +47,34 @@ describe("RequestRates", () => {
     const put = rates(0, 1).method(PUT, answer);
     expect([ask(put, contextOf("ann", 1)), ask(put, contextOf("bob", 1))]).toEqual([0, 1000]);
     expect([ask(put, contextOf("ann", 2)), reached]).toEqual([0, ["connection-requests"]]);
+  });
+
+  it("refuse nothing by a quota that frees room, renews a lease or changes a quota", () => {
+    const refused = jest.fn();
+    const quotas = { refusalOfRequest: () => definite("quota-exceeded") };
+    const flags = { userRequestRate: 0, connectionRequestRate: 0 };
+    const limits = new RequestRates(flags, new VirtualTime(), () => undefined, {
+      quotas,
+      activity: { refused },
+    });
+    const passes = (name: string, success: etcdserverpb.RequestOp.$Properties[] = []): boolean => {
+      const done = jest.fn<void, [CallOutcome]>();
+      limits.method(name, answer)(
+        etcdserverpb.TxnRequest.encode({ success }).finish(),
+        contextOf("ann", 1),
+        done,
+      );
+      return done.mock.calls[0]![0].kind === "ok";
+    };
+    const free = ["KV/DeleteRange", "Lease/LeaseRevoke", "Lease/LeaseKeepAlive"].map(
+      (name) => `etcdserverpb.${name}`,
+    );
+    expect([...free, "quorate.api.v1.Quotas/QuotaRemove", PUT].filter((name) => !passes(name))).toEqual([
+      PUT,
+    ]);
+    const txns = [[{ requestDeleteRange: {} }], [{ requestDeleteRange: {} }, { requestPut: {} }], []];
+    expect(txns.map((success) => passes("etcdserverpb.KV/Txn", success))).toEqual([true, false, false]);
+    expect(refused).toHaveBeenCalledTimes(3);
   });
 
   it("leave alone what isn't limited", () => {

@@ -1,9 +1,13 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
+import type { TxnRequest } from "@quorate/mvcc";
+import { decodeTxnRequest, tryDecode } from "@quorate/wire";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
 import { type StreamMethod, ENDED } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
+import type { ActivityMeter } from "../metrics/activity-meter";
+import type { RateQuotas } from "./rate-quotas";
 
 export interface RequestRatesOptions {
   /** Requests per second of each user. 0: no limit. */
@@ -12,12 +16,24 @@ export interface RequestRatesOptions {
   readonly connectionRequestRate: number;
 }
 
+export interface RequestRatesDependencies {
+  readonly quotas: Pick<RateQuotas, "refusalOfRequest">;
+  readonly activity: Pick<ActivityMeter, "refused">;
+}
+
 /** Without an answer to these, clients would lose their leases or take the gateway for dead. */
 const UNLIMITED = new Set(["etcdserverpb.Lease/LeaseKeepAlive", "grpc.health.v1.Health/Check"]);
+/** No quota refuses these: they free room, or change the quota. */
+const OUTSIDE_QUOTAS = new Set([
+  ...["etcdserverpb.KV/DeleteRange", "etcdserverpb.KV/Compact", "etcdserverpb.Lease/LeaseRevoke"],
+  ...["v3lockpb.Lock/Unlock", "v3electionpb.Election/Resign"],
+  ...["quorate.api.v1.Quotas/QuotaSet", "quorate.api.v1.Quotas/QuotaRemove"],
+]);
+const TXN = "etcdserverpb.KV/Txn";
 /** The only stream that is one large request. Others go on for long, and clients give up a watch that is refused. */
 const LIMITED_STREAM = "etcdserverpb.KV/RangeStream";
 
-/** Refuses the requests of users and connections that send too many. As many as in one second may come at once. */
+/** Refuses the requests of users and connections that send too many, by flags or by quotas. As many as in one second may come at once. */
 export class RequestRates {
   readonly #ofUsers: RateLimit | undefined;
   readonly #ofConnections: RateLimit | undefined;
@@ -26,6 +42,7 @@ export class RequestRates {
     { userRequestRate, connectionRequestRate }: RequestRatesOptions,
     private readonly clock: Clock,
     private readonly limitReached: LimitListener,
+    private readonly dependencies?: RequestRatesDependencies,
   ) {
     this.#ofUsers = limitOf(userRequestRate);
     this.#ofConnections = limitOf(connectionRequestRate);
@@ -33,19 +50,24 @@ export class RequestRates {
 
   /** @param name `etcdserverpb.KV/Range` */
   method(name: string, method: ApiMethod): ApiMethod {
-    if (!this.#isOn || UNLIMITED.has(name)) return method;
+    const hasQuotas = this.dependencies !== undefined && !OUTSIDE_QUOTAS.has(name);
+    if (UNLIMITED.has(name) || (!this.#isOn && !hasQuotas)) return method;
     return (request, context, done) => {
-      const failure = this.#refusalOf(context);
+      const failure =
+        this.#refusalOf(context) ??
+        (hasQuotas ? this.#overQuota(context, name === TXN ? request : undefined) : undefined);
       if (failure === undefined) return method(request, context, done);
+      this.dependencies?.activity.refused(context, failure);
       return void done({ kind: "failed", failure });
     };
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (!this.#isOn || name !== LIMITED_STREAM) return method;
+    if (name !== LIMITED_STREAM) return method;
     return (context, sink) => {
-      const failure = this.#refusalOf(context);
+      const failure = this.#refusalOf(context) ?? this.#overQuota(context);
       if (failure === undefined) return method(context, sink);
+      this.dependencies?.activity.refused(context, failure);
       sink.end(failure);
       return ENDED;
     };
@@ -55,7 +77,16 @@ export class RequestRates {
     return this.#ofUsers !== undefined || this.#ofConnections !== undefined;
   }
 
+  /** @param txn The request, if it is a transaction. */
+  #overQuota({ caller }: CallContext, txn?: Uint8Array): RequestFailure | undefined {
+    const failure = caller && this.dependencies?.quotas.refusalOfRequest(caller.user);
+    return failure === undefined || (txn !== undefined && isDelete(tryDecode(decodeTxnRequest, txn)))
+      ? undefined
+      : failure;
+  }
+
   #refusalOf({ caller, client }: CallContext): RequestFailure | undefined {
+    if (!this.#isOn) return undefined;
     const now = this.clock.now();
     const connectionMs = client === undefined ? 0 : (this.#ofConnections?.take(client.address, now) ?? 0);
     if (connectionMs > 0) {
@@ -67,6 +98,15 @@ export class RequestRates {
     this.limitReached("user-requests");
     return tooManyRequests(userMs);
   }
+}
+
+/** A delete with a condition, as Kubernetes and locks send it. It may read the key if the condition fails. */
+function isDelete(txn: TxnRequest | undefined): boolean {
+  if (txn === undefined || txn.success.length === 0) return false;
+  return (
+    txn.success.every(({ kind }) => kind === "delete-range") &&
+    txn.failure.every(({ kind }) => kind === "delete-range" || kind === "range")
+  );
 }
 
 function limitOf(perSecond: number): RateLimit | undefined {

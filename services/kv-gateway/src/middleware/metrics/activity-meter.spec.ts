@@ -1,6 +1,7 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { mergeActivity, totalOf } from "@quorate/inspection";
+import { mergeActivity, totalOf, totalSetbacks } from "@quorate/inspection";
 import { waitHeaders } from "@quorate/wire";
+import { definite } from "../../call/request-failure";
 import { RoutedCall } from "../../call/routed-call";
 import { ActivityMeter } from "./activity-meter";
 import { PrefixNames } from "./prefix-names";
@@ -39,6 +40,31 @@ describe("ActivityMeter", () => {
     });
     clock.advance(290_000);
     expect(meter.report().seconds).toEqual([]);
+  });
+
+  it("tells who was delayed or refused, with a bounded number of names", () => {
+    const { clock, meter, begin, put } = build();
+    put("quick/1", "host:1");
+    const waiting = begin("slow/1", "host:2");
+    clock.advance(300);
+    waiting.attempt = { sentAt: clock.now(), trace: undefined, answerHeaders: undefined };
+    waiting.succeed(utf8(""));
+    begin("full/1", "host:2").fail(definite("quota-exceeded"));
+    begin("full/1", "host:2").fail(definite("too-many-requests"));
+    clock.advance(1000);
+    const activity = meter.report();
+    expect(
+      mergeActivity([activity, activity].map((each) => ({ activity: each, ageSeconds: 0 }))).slowed,
+    ).toEqual([
+      { kind: "client", name: "host:2", delayed: 2, waitedMs: 600, overloaded: 2, overQuota: 2 },
+      { kind: "prefix", name: "full/", delayed: 0, waitedMs: 0, overloaded: 2, overQuota: 2 },
+      { kind: "prefix", name: "slow/", delayed: 2, waitedMs: 600, overloaded: 0, overQuota: 0 },
+    ]);
+    for (let at = 0; at < 2000; at += 1) begin(`${at}/1`, "host:3").fail(definite("quota-exceeded"));
+    const totals = meter.slowed.totals("prefix");
+    expect([totals.length, totalSetbacks(totals).overQuota]).toEqual([101, 2001]);
+    clock.advance(11_000);
+    expect(meter.report().slowed).toEqual([]);
   });
 
   it("tells a recent key of each connection", () => {

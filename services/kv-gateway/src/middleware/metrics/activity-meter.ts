@@ -2,6 +2,7 @@ import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
 import {
   busiest,
   byRanking,
+  DELAYED_MS,
   KEPT_SECONDS,
   keyText,
   RANKED_SECONDS,
@@ -15,14 +16,22 @@ import {
   type SlowRequest,
 } from "@quorate/inspection";
 import { memberWaitsOf } from "@quorate/wire";
+import type { CallContext } from "../../call/api-method";
+import type { RequestFailure } from "../../call/request-failure";
 import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";
 import { NamedTotals, NAMES_MAX } from "./named-totals";
 import { NO_NAME, PREFIX_BYTES_MAX, PrefixNames } from "./prefix-names";
 import { RequestDurations } from "./request-durations";
+import { SlowedClients, type Refusal } from "./slowed-clients";
 import { Tally } from "./tally";
 
 /** etcd's default for `--warning-apply-duration`. */
 const SLOW_MS = 100;
+
+const REFUSALS: Partial<Record<RequestFailure["code"], Refusal>> = {
+  "too-many-requests": "overloaded",
+  "quota-exceeded": "overQuota",
+};
 
 /** `at` is a whole second of the clock. */
 type Dated<T> = Omit<T, "secondsAgo"> & { readonly at: number };
@@ -47,6 +56,7 @@ export class ActivityMeter implements CallListener {
   readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };
   /** By etcd's types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
+  readonly slowed = new SlowedClients();
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals() };
   readonly #prefixes: PrefixNames;
   #open = new OpenSecond(-Infinity);
@@ -96,6 +106,17 @@ export class ActivityMeter implements CallListener {
     const sentAt = call.attempt?.sentAt ?? now;
     this.waits.queue.observe((sentAt - startedAt) / 1000);
     this.waits.member.observe((now - sentAt) / 1000);
+    const waitedMs = sentAt - startedAt >= DELAYED_MS ? sentAt - startedAt : 0;
+    const refusal = outcome?.kind === "failed" ? REFUSALS[outcome.failure.code] : undefined;
+    if (waitedMs === 0 && refusal === undefined) return;
+    const names = { client: address, user: userOf(call), prefix: this.#prefixes.of(call.key) };
+    this.slowed.add(second.at, names, waitedMs, refusal);
+  }
+
+  /** Counts a request that a limit has refused before it became a call. */
+  refused(context: CallContext, { code }: RequestFailure): void {
+    const names = { client: context.client?.address ?? NO_NAME, user: userOf(context), prefix: NO_NAME };
+    this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[code]);
   }
 
   /** Returns the seconds that have ended. */
@@ -114,6 +135,7 @@ export class ActivityMeter implements CallListener {
       rankings: byRanking((ranking) => busiest(ranked.flatMap(({ rankings }) => rankings[ranking]))),
       seconds: aged(this.#seconds, KEPT_SECONDS),
       slow: aged(this.#slow, KEPT_SECONDS),
+      slowed: this.slowed.recent(now),
     };
   }
 
@@ -174,7 +196,7 @@ function operationOf({ kind }: RoutedCall): string {
   return kind === "slice" ? "range" : kind;
 }
 
-function userOf({ caller }: RoutedCall): string {
+function userOf({ caller }: RoutedCall | CallContext): string {
   return caller?.user || NO_NAME;
 }
 

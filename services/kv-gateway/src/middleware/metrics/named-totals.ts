@@ -3,7 +3,7 @@ import { totalOf, type Load, type NamedLoad } from "@quorate/inspection";
 /** Each name is some series in Prometheus. */
 export const NAMES_MAX = 100;
 /** A name without requests for this long makes room for another one. */
-const UNUSED_SECONDS = 3600;
+export const UNUSED_SECONDS = 3600;
 
 /** The totals since the start for a limited number of names. All others share the name `(other)`. */
 export class NamedTotals {
@@ -33,4 +33,4 @@ export class NamedTotals {
   }
 }
 
-const OTHER = "(other)";
+export const OTHER = "(other)";

@@ -1,12 +1,13 @@
 import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type Member, type QuorateClient } from "@quorate/client";
-import { machineProblems, problemsOf, type Overview } from "@quorate/inspection";
+import { fullQuotaProblems, machineProblems, problemsOf, type Overview } from "@quorate/inspection";
 import type { Command } from "commander";
 import { checkClocks, failure, type Finding } from "@quorate/member";
 import { AgentConnection } from "../backup/agent-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
+import { readGauges } from "../quotas/quota-output";
 import { clusterAdvice, NO_LEADER } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient, type ReachedCluster } from "../../connection/connection";
@@ -63,6 +64,9 @@ async function examine(
     checkServedCertificates(urls, Date.now()),
   ]);
   const others = [...clocks, ...certificates, ...(overview ? machineProblems(overview) : [])];
+  // The overview has the watchers, and the list has the newest sizes.
+  const watchers = overview?.details?.quotas?.filter(({ resource }) => resource === "watchers") ?? [];
+  const quotas = fullQuotaProblems([...(await readGauges(client)), ...watchers]);
   const security = securityFindings({
     hasUsers: await hasUsers(client),
     gateways: overview?.details?.gateways,
@@ -72,7 +76,7 @@ async function examine(
       .map(({ name }) => name),
     lastBackup: backups !== undefined && "last" in backups ? backups.last : undefined,
   });
-  return [...diagnose({ members, alarms, backups, shape, others }), ...security];
+  return [...diagnose({ members, alarms, backups, shape, others: [...others, ...quotas] }), ...security];
 }
 
 /** etcd 3.4 doesn't tell, and newer ones tell only root. */

@@ -1,5 +1,6 @@
 import {
   QuorateError,
+  QuotaError,
   type KeyRange,
   type KeyValue,
   type QuorateClient,
@@ -71,7 +72,7 @@ async function pageOf(
   try {
     return await client.range(range, options);
   } catch (error) {
-    if (!(error instanceof QuorateError)) throw error;
+    if (!(error instanceof QuorateError) || error instanceof QuotaError) throw error;
     if (error.code === "RESOURCE_EXHAUSTED" && options.limit > 1) return undefined;
     if (error.code !== "OUT_OF_RANGE") throw error;
     const why =

@@ -6,6 +6,8 @@ import {
   problemsOf,
   RANKINGS,
   rankingTable,
+  quotaTable,
+  slowedTable,
   slowTable,
   verdictOf,
   type Activity,
@@ -71,6 +73,7 @@ function topLines(overview: Overview, activity: Activity, rowsMax: number): stri
     ...problemsOf(overview).map(({ subject, text }) => `${subject}: ${text}.`),
     loadText(activity),
     ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax))),
+    ...aligned([slowedTable(activity, rowsMax), quotaTable(overview.details?.quotas ?? [], rowsMax)]),
     ...aligned([slowTable(activity, rowsMax)]),
   ].map(printable);
 }

@@ -5,11 +5,13 @@ import {
   keyOfText,
   keyText,
   numberText,
+  quotaTable,
   shareText,
   shortened,
   sizeText,
   USAGE_ORDERS,
   usageTree,
+  type QuotaGauge,
   type UsageRow,
   type UsageTreeOptions,
 } from "@quorate/inspection";
@@ -19,6 +21,7 @@ import { wordBytes } from "../../terminal/word-bytes";
 import { withClient } from "../../connection/connection";
 import { table, textLine } from "../../output/output-format";
 import { tellTerminal, withProgress } from "../../terminal/progress-line";
+import { readGauges } from "../quotas/quota-output";
 import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
 
 interface UsageFlags extends OutputFlags {
@@ -59,7 +62,15 @@ export function usageCommand(): Command {
             client.inspection.usage(keyOfText(name), wait).catch(explainLack),
           ),
         );
-        if (isJson) return void process.stdout.write(textLine(JSON.stringify({ usedBytes, rows })));
+        const { name } = rows[0]!;
+        // The quota of an outer prefix limits this one too.
+        const quotas = (await readGauges(client))
+          .filter(
+            (quota) =>
+              quota.kind === "prefix" && (quota.name.startsWith(name) || name.startsWith(quota.name)),
+          )
+          .slice(0, options.entriesMax);
+        if (isJson) return void process.stdout.write(textLine(JSON.stringify({ usedBytes, rows, quotas })));
         process.stdout.write(renderUsage(rows));
         const notes = [
           ...restNotes(rows),
@@ -67,6 +78,7 @@ export function usageCommand(): Command {
           historyText(await client.inspection.overview()),
         ];
         for (const note of notes) process.stdout.write(textLine(note));
+        if (quotas.length > 0) process.stdout.write(renderGauges(quotas));
       });
     });
 }
@@ -79,6 +91,14 @@ function restNotes([total, ...parts]: readonly UsageRow[]): string[] {
   return rest > 0
     ? [`Other parts hold ${numberText(rest)} of these keys. A higher --limit shows more of them.`]
     : [];
+}
+
+function renderGauges(quotas: readonly QuotaGauge[]): Uint8Array {
+  const { head, rows } = quotaTable(quotas, quotas.length);
+  return table(
+    head.map((title) => title.toUpperCase()),
+    rows,
+  );
 }
 
 function renderUsage(rows: readonly UsageRow[]): Uint8Array {

@@ -1,0 +1,140 @@
+import { copyOf, EMPTY_BYTES } from "@quorate/base";
+import { decodeMessage, quorate, saturatingNumber } from "@quorate/wire";
+import type { CallOptions } from "../calls/pending-call";
+import { invalidArgument } from "../errors";
+import { bytesOf, described, type Bytes } from "../values/bytes";
+import type { SendAuth } from "./cluster-auth";
+
+const { QuotaSetRequest, QuotaSetResponse, QuotaRemoveRequest, QuotaListRequest, QuotaListResponse } =
+  quorate.api.v1;
+
+/** Whose quota it is. */
+export type QuotaOwner = { readonly prefix: Bytes } | { readonly user: string };
+
+/** Each limit is a whole number from 1 to 2^50. What is missing is not limited. */
+export interface QuotaLimits {
+  /** For a prefix: the bytes of its keys and their current values. */
+  readonly bytes?: number | undefined;
+  /** For a prefix: the number of its keys. */
+  readonly keys?: number | undefined;
+  /** For a prefix: the bytes of overwritten and deleted versions. Default: four times `bytes`. */
+  readonly historyBytes?: number | undefined;
+  /** The bytes of keys and values that are put in a second. */
+  readonly writeRate?: number | undefined;
+  /** For a user: requests in a second. */
+  readonly requestRate?: number | undefined;
+  /** For a user: leases that have not ended. */
+  readonly leases?: number | undefined;
+  /** For a user: open watchers. */
+  readonly watchers?: number | undefined;
+}
+
+/** A prefix has the first three, and a user has `leases`. `inspection.overview` tells the use of rates and watchers. */
+export interface QuotaUse {
+  readonly bytes?: number;
+  readonly keys?: number;
+  readonly historyBytes?: number;
+  readonly leases?: number;
+}
+
+/** The quota of a prefix or of a user. */
+export interface Quota {
+  readonly prefix: Uint8Array | undefined;
+  readonly user: string | undefined;
+  readonly limits: QuotaLimits;
+  readonly use: QuotaUse;
+  /** True while the cluster counts the keys of a large prefix. Until then `use` is too low. */
+  readonly isCounting: boolean;
+}
+
+const LIMITS = {
+  prefix: ["bytes", "keys", "historyBytes", "writeRate"],
+  user: ["writeRate", "requestRate", "leases", "watchers"],
+} as const satisfies Record<string, readonly (keyof QuotaLimits)[]>;
+const LIMIT_MAX = 2 ** 50;
+
+/** Manages the quotas of prefixes and users. It ignores the client's namespace. */
+export class ClusterQuotas {
+  readonly #send: SendAuth;
+
+  constructor(dependencies: { readonly send: SendAuth }) {
+    this.#send = dependencies.send;
+  }
+
+  /** Sets a quota, in place of the one that the prefix or user had. Only for root. */
+  async set(owner: QuotaOwner, limits: QuotaLimits, options: CallOptions = {}): Promise<Quota> {
+    const named = fieldsOf(owner);
+    checkLimits("user" in named ? "user" : "prefix", limits);
+    const given = Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined));
+    const request = QuotaSetRequest.encode({ ...named, limits: given }).finish();
+    return this.#send("quotaset", request, options, true, (payload) =>
+      quotaOf(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}),
+    );
+  }
+
+  /** Only for root. @throws {QuorateError} NOT_FOUND: there is no such quota. */
+  async remove(owner: QuotaOwner, options: CallOptions = {}): Promise<void> {
+    const request = QuotaRemoveRequest.encode(fieldsOf(owner)).finish();
+    return this.#send("quotaremove", request, options, true, () => undefined);
+  }
+
+  /**
+   * Returns quotas with their use: prefixes in key order, then users. Other users than root get their own, and those of prefixes that they
+   * may read.
+   *
+   * @param of Only the quota of this user, or those of this prefix and of the prefixes inside it.
+   */
+  async list(of?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
+    const named = of === undefined ? {} : fieldsOf(of);
+    const quotas: Quota[] = [];
+    let from: Uint8Array = EMPTY_BYTES;
+    do {
+      const request = QuotaListRequest.encode({ ...named, from }).finish();
+      from = await this.#send("quotalist", request, options, false, (payload) => {
+        const page = decodeMessage("QuotaListResponse", QuotaListResponse, payload);
+        quotas.push(...page.quotas.map(quotaOf));
+        return copyOf(page.next);
+      });
+    } while (from.length > 0);
+    return quotas;
+  }
+}
+
+function fieldsOf(owner: QuotaOwner): { readonly prefix: Uint8Array } | { readonly user: string } {
+  const { prefix, user } = (owner ?? {}) as { readonly prefix?: Bytes; readonly user?: string };
+  if (prefix === undefined && typeof user === "string" && user !== "") return { user };
+  const bytes = prefix === undefined || user !== undefined ? EMPTY_BYTES : bytesOf(prefix, "prefix");
+  if (bytes.length > 0) return { prefix: bytes };
+  throw invalidArgument(
+    "A quota belongs to { prefix } or to { user }: give one of them, and not an empty one",
+  );
+}
+
+/** A typo would silently leave a limit out, and a fraction would be sent as another number. */
+function checkLimits(kind: keyof typeof LIMITS, limits: QuotaLimits): void {
+  const names: readonly string[] = LIMITS[kind];
+  const given = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
+  if (given.length === 0) throw invalidArgument(`A quota needs a limit. A ${kind} has: ${names.join(", ")}`);
+  for (const [name, limit] of given) {
+    if (!names.includes(name))
+      throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${names.join(", ")}`);
+    if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
+      throw invalidArgument(
+        `The limit ${name} must be a whole number from 1 to 2^50, not ${described(limit)}`,
+      );
+  }
+}
+
+function quotaOf({ prefix, user, limits, use }: quorate.api.v1.Quota.$Properties): Quota {
+  const used = user ? (["leases"] as const) : (["bytes", "keys", "historyBytes"] as const);
+  const limited = LIMITS[user ? "user" : "prefix"].map(
+    (name) => [name, saturatingNumber(limits?.[name] ?? 0)] as const,
+  );
+  return {
+    prefix: user ? undefined : copyOf(prefix ?? EMPTY_BYTES),
+    user: user || undefined,
+    limits: Object.fromEntries(limited.filter(([, limit]) => limit > 0)),
+    use: Object.fromEntries(used.map((name) => [name, saturatingNumber(use?.[name] ?? 0)])),
+    isCounting: use?.counting === true,
+  };
+}

@@ -1,0 +1,37 @@
+import { quotaRefusalOf } from "@quorate/wire";
+import { QuorateError } from "../errors";
+
+/** A quota refuses the call. Nothing was changed, and the library doesn't repeat the call. */
+export class QuotaError extends QuorateError {
+  /** The whole prefix, with the client's namespace. `undefined`: the quota is that of `user`. */
+  readonly prefix: Uint8Array | undefined;
+  readonly user: string | undefined;
+  /** Which limit is reached. */
+  readonly resource: "bytes" | "keys" | "historyBytes" | "writeRate" | "requestRate" | "leases" | "watchers";
+  readonly limit: number;
+  readonly used: number;
+  /** For a rate: the milliseconds after which the call may succeed. Waiting doesn't help against other limits. */
+  readonly retryMs: number | undefined;
+
+  constructor(
+    message: string,
+    refusal: Pick<QuotaError, "prefix" | "user" | "resource" | "limit" | "used" | "retryMs">,
+  ) {
+    super("RESOURCE_EXHAUSTED", message, "definite");
+    this.prefix = refusal.prefix;
+    this.user = refusal.user;
+    this.resource = refusal.resource;
+    this.limit = refusal.limit;
+    this.used = refusal.used;
+    this.retryMs = refusal.retryMs;
+  }
+}
+
+/** Returns `undefined` if the text is that of another error. */
+export function quotaErrorOf(message: string): QuotaError | undefined {
+  const refusal = quotaRefusalOf(message);
+  if (refusal === undefined) return undefined;
+  const { prefix, user, name: resource, limit, use: used, retryMs } = refusal;
+  const owner = user === "" ? { prefix, user: undefined } : { prefix: undefined, user };
+  return new QuotaError(message, { ...owner, resource, limit, used, retryMs });
+}

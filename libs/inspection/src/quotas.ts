@@ -1,0 +1,94 @@
+// Use against limit, as commands, the page and the metrics show it.
+import type { TextTable } from "./activity-rows";
+import type { Problem } from "./advice";
+import { numberText, shareText, shortened, sizeText } from "./amounts";
+
+/** The limits of a quota, by their names in flags and metrics, with their fields in the API. */
+export const QUOTA_LIMITS = {
+  bytes: "bytes",
+  keys: "keys",
+  "history-bytes": "historyBytes",
+  "write-rate": "writeRate",
+  "request-rate": "requestRate",
+  leases: "leases",
+  watchers: "watchers",
+} as const;
+export type QuotaLimitName = keyof typeof QUOTA_LIMITS;
+export const QUOTA_LIMIT_NAMES = Object.keys(QUOTA_LIMITS) as QuotaLimitName[];
+
+type Amounts = { readonly [field in (typeof QUOTA_LIMITS)[QuotaLimitName]]?: number | undefined };
+
+/** One limit of a prefix or a user, and its use. */
+export interface QuotaGauge {
+  readonly kind: "prefix" | "user";
+  /** In a prefix, `%` and bytes that can't be printed are written as `%` and two hexadecimal digits. */
+  readonly name: string;
+  readonly resource: QuotaLimitName;
+  readonly limit: number;
+  readonly used: number;
+}
+
+const NEARLY_USED_PART = 0.8;
+const PROBLEMS_MAX = 5;
+
+/** What helps when a limit is reached. Rates are left out: a client may well use all of its rate. */
+const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
+  bytes: "Delete keys",
+  keys: "Delete keys",
+  "history-bytes": "Compact",
+  leases: "Revoke leases",
+  watchers: "Close watches",
+};
+
+/** Returns a gauge for each limit whose use is known. */
+export function gaugesOf(
+  { kind, name }: Pick<QuotaGauge, "kind" | "name">,
+  limits: Amounts,
+  use: Amounts,
+): QuotaGauge[] {
+  const gauges: QuotaGauge[] = [];
+  for (const resource of QUOTA_LIMIT_NAMES) {
+    const [limit, used] = [limits[QUOTA_LIMITS[resource]], use[QUOTA_LIMITS[resource]]];
+    if (limit !== undefined && used !== undefined) gauges.push({ kind, name, resource, limit, used });
+  }
+  return gauges;
+}
+
+export function fullestFirst(gauges: readonly QuotaGauge[]): QuotaGauge[] {
+  return gauges.toSorted((a, b) => b.used / b.limit - a.used / a.limit);
+}
+
+export function quotaAmountText(resource: QuotaLimitName, amount: number): string {
+  const isSize = resource.endsWith("bytes") || resource === "write-rate";
+  return `${isSize ? sizeText(amount) : numberText(amount)}${resource.endsWith("rate") ? "/s" : ""}`;
+}
+
+export function quotaTable(gauges: readonly QuotaGauge[], rowsMax: number): TextTable {
+  return {
+    head: ["Quota", "On", "Used", "Limit", "Share"],
+    rows: gauges
+      .slice(0, rowsMax)
+      .map(({ kind, name, resource, limit, used }) => [
+        shortened(`${kind} ${name}`, 60),
+        resource,
+        quotaAmountText(resource, used),
+        quotaAmountText(resource, limit),
+        shareText(used, limit),
+      ]),
+  };
+}
+
+/** Names the first few quotas that are nearly used up. @param gauges The fullest come first. */
+export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
+  return gauges
+    .filter(({ resource, limit, used }) => resource in REMEDIES && used > limit * NEARLY_USED_PART)
+    .slice(0, PROBLEMS_MAX)
+    .map(({ kind, name, resource, limit, used }) => ({
+      subject: "quota",
+      state: "warning",
+      text:
+        `${kind} ${shortened(name)} uses ${shareText(used, limit)} of its quota on ${resource}: ` +
+        `${quotaAmountText(resource, used)} of ${quotaAmountText(resource, limit)}`,
+      remedy: `${REMEDIES[resource]!}, or raise --${resource} with quorate quota set.`,
+    }));
+}

@@ -1,0 +1,51 @@
+import { bytesOfBinaryString, EMPTY_BYTES, textOf } from "@quorate/base";
+import type { QuotaLimitName, QuotaSubject } from "@quorate/state-machine";
+import { quotaSubjectText } from "./quota-texts";
+
+/** What a refusal by a quota tells. It travels as the text of the error, which every protocol passes on. */
+export interface QuotaRefusal extends QuotaSubject {
+  readonly name: QuotaLimitName;
+  readonly limit: number;
+  readonly use: number;
+  /** For a rate: when the request may be repeated. */
+  readonly retryMs?: number | undefined;
+}
+
+const UNITS: Readonly<Record<QuotaLimitName, string>> = {
+  bytes: "bytes",
+  keys: "keys",
+  historyBytes: "bytes of history",
+  writeRate: "written bytes a second",
+  requestRate: "requests a second",
+  leases: "leases",
+  watchers: "watchers",
+};
+const TEXT =
+  /quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
+
+/** The text of a refusal by a rate or by the limit of watchers. `quotaErrorText` has those that members decide. */
+export function quotaRefusalText(refusal: QuotaRefusal): string {
+  const { name, limit, use, retryMs } = refusal;
+  const advice = retryMs === undefined ? "Close watches, or raise the quota" : `Try again in ${retryMs} ms`;
+  return `quorate: quota exceeded: ${quotaSubjectText(refusal)} has a limit of ${limit} ${UNITS[name]} and uses ${use}. ${advice}`;
+}
+
+/** Reads the text of any refusal by a quota. @returns `undefined` for that of another error. */
+export function quotaRefusalOf(text: string): QuotaRefusal | undefined {
+  const [, kind, spelled = "", limit, unit, use, retryMs] = TEXT.exec(text) ?? [];
+  const name = (Object.keys(UNITS) as QuotaLimitName[]).find((each) => UNITS[each] === unit);
+  if (name === undefined) return undefined;
+  const bytes = bytesOfBinaryString(
+    spelled.replace(/\\x([0-9a-f]{2})/g, (_, digits: string) =>
+      String.fromCharCode(Number.parseInt(digits, 16)),
+    ),
+  );
+  return {
+    prefix: kind === "prefix" ? bytes : EMPTY_BYTES,
+    user: kind === "user" ? textOf(bytes) : "",
+    name,
+    limit: Number(limit),
+    use: Number(use),
+    retryMs: retryMs === undefined ? undefined : Number(retryMs),
+  };
+}

@@ -1,0 +1,37 @@
+import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { quorate } from "@quorate/wire";
+import type { ApiMethod } from "../../call/api-method";
+import type { QuotaGuard } from "../../middleware/limits/quota-guard";
+import { QuotaSampler } from "./quota-sampler";
+
+const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
+
+describe("QuotaSampler", () => {
+  it("keeps the 100 fullest of 10,000 quotas, and reads about one page a second", () => {
+    const clock = new VirtualTime();
+    let pages = 0;
+    const list: ApiMethod = (request, _context, done) => {
+      pages += 1;
+      const { from } = QuotaListRequest.decode(request);
+      const first = from.length === 0 ? 0 : Number(textOf(from));
+      const quotas = Array.from({ length: 1000 }, (_, at) => ({
+        prefix: utf8(`${first + at}/`),
+        limits: { keys: 10_000 },
+        use: { keys: first + at },
+      }));
+      const next = utf8(first < 9000 ? `${first + 1000}` : "");
+      return void done({ kind: "ok", bytes: QuotaListResponse.encode({ quotas, next }).finish() });
+    };
+    const sampler = new QuotaSampler(list, { changes: 0, watchers: { isOn: false } } as QuotaGuard, clock);
+    sampler.start();
+    clock.advance(20_000);
+    expect([sampler.fullest.length, pages, [...sampler.fullestParts]]).toEqual([100, 20, [["keys", 0.9999]]]);
+    expect(sampler.fullest[0]).toEqual({
+      kind: "prefix",
+      name: "9999/",
+      resource: "keys",
+      limit: 10_000,
+      used: 9999,
+    });
+  });
+});

@@ -1,0 +1,97 @@
+import { SYSTEM } from "@quorate/auth";
+import { copyOf, EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
+import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
+import { decodeMessage, quorate, quotaDefinitionOf, saturatingNumber, tryDecode } from "@quorate/wire";
+import type { ApiMethod } from "../../call/api-method";
+import type { QuotaGuard } from "../../middleware/limits/quota-guard";
+import { NAMES_MAX } from "../../middleware/metrics/named-totals";
+
+const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
+
+/** The pause after a sample, for each page of quotas. So many quotas cost the members no more than a few. */
+const PAGE_PAUSE_MS = 1000;
+/** Without quotas and without news of one, only one pause in so many ends with a sample. */
+const IDLE_PAUSES = 30;
+const CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM };
+
+/** Reads the use of all quotas again and again, for overviews and metrics. */
+export class QuotaSampler {
+  /** The fullest limits of the last sample. */
+  fullest: readonly QuotaGauge[] = [];
+  /** The greatest part of a limit that is used, for each kind of limit. */
+  fullestParts: ReadonlyMap<string, number> = new Map();
+  #idlePauses = 0;
+  #changes = 0;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  /** @param list Answers QuotaList. */
+  constructor(
+    private readonly list: ApiMethod,
+    private readonly guard: Pick<QuotaGuard, "rates" | "watchers" | "changes">,
+    private readonly clock: Clock,
+  ) {}
+
+  start(): void {
+    this.#pause(1);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #pause(pages: number): void {
+    this.#timer = this.clock.setTimer(pages * PAGE_PAUSE_MS, () => {
+      this.#idlePauses -= 1;
+      if (this.#idlePauses > 0 && this.#changes === this.guard.changes) return this.#pause(1);
+      this.#changes = this.guard.changes;
+      this.#read(EMPTY_BYTES, [], 1);
+    });
+  }
+
+  /** After a failure the last sample stays. */
+  #read(from: Uint8Array, gauges: QuotaGauge[], pages: number): void {
+    this.#idlePauses = 0;
+    this.list(QuotaListRequest.encode({ from, serializable: true }).finish(), CONTEXT, (outcome) => {
+      if (this.#isClosed) return;
+      const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
+      if (page === undefined) return this.#pause(pages);
+      gauges.push(...this.#gaugesOf(page.quotas));
+      if (page.next.length > 0) return this.#read(copyOf(page.next), gauges, pages + 1);
+      const sorted = fullestFirst(gauges);
+      this.fullest = sorted.slice(0, NAMES_MAX);
+      this.fullestParts = new Map(
+        sorted.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
+      );
+      if (gauges.length === 0) this.#idlePauses = IDLE_PAUSES;
+      this.#pause(pages);
+    });
+  }
+
+  #gaugesOf(quotas: readonly quorate.api.v1.Quota.$Properties[]): QuotaGauge[] {
+    const { rates, watchers } = this.guard;
+    const watchersByUser = watchers.isOn ? watchers.used() : undefined;
+    return quotas.flatMap(({ use, ...told }) => {
+      const quota = quotaDefinitionOf(told);
+      const { prefix, user, limits } = quota;
+      return gaugesOf(
+        user === "" ? { kind: "prefix", name: keyText(prefix) } : { kind: "user", name: user },
+        limits,
+        {
+          bytes: saturatingNumber(use?.bytes ?? 0),
+          keys: saturatingNumber(use?.keys ?? 0),
+          historyBytes: saturatingNumber(use?.historyBytes ?? 0),
+          leases: saturatingNumber(use?.leases ?? 0),
+          writeRate: limits.writeRate && rates.useOf(quota, "writeRate"),
+          requestRate: limits.requestRate && rates.useOf(quota, "requestRate"),
+          watchers: watchersByUser?.get(user) ?? 0,
+        },
+      );
+    });
+  }
+}
+
+function decodePage(bytes: Uint8Array): quorate.api.v1.QuotaListResponse {
+  return decodeMessage("QuotaListResponse", QuotaListResponse, bytes);
+}

@@ -1,0 +1,109 @@
+import type { AccessControl } from "@quorate/auth";
+import { copyOf, EMPTY_BYTES, type Clock } from "@quorate/base";
+import { WatcherQuotas } from "@quorate/tokens";
+import type { Subscription, Transport } from "@quorate/transport";
+import { decodeMessage, quorate, quotaDefinitionOf, tryDecode, type Subjects } from "@quorate/wire";
+import type { ApiMethod } from "../../call/api-method";
+import type { QuotaView } from "./quota-view";
+import { RateQuotas } from "./rate-quotas";
+
+const { TokenUses: Message } = quorate.internal.v1;
+const { Quota, QuotaRemoveRequest, QuotaSetResponse } = quorate.api.v1;
+
+export interface QuotaGuardDependencies {
+  readonly transport: Pick<Transport, "publish" | "subscribe">;
+  readonly subjects: Subjects;
+  readonly clock: Clock;
+  readonly view: QuotaView;
+  readonly access: () => AccessControl | undefined;
+  readonly watchersByUser: () => ReadonlyMap<string, number>;
+}
+
+/** Enforces the quotas that the replicated state can't decide, rates and watchers, together with the other gateways. */
+export class QuotaGuard {
+  readonly rates: RateQuotas;
+  readonly watchers: WatcherQuotas;
+  /** Grows with each change of a quota that this gateway makes or hears of. */
+  changes = 0;
+  /** `undefined`: the quotas have changed. */
+  #watcherLimits: Map<string, number> | undefined;
+  #subscription: Subscription | undefined;
+
+  /** @param id Random, and new at each start. */
+  constructor(
+    private readonly id: string,
+    private readonly dependencies: QuotaGuardDependencies,
+  ) {
+    const { view, watchersByUser: held } = dependencies;
+    this.rates = new RateQuotas({
+      ...dependencies,
+      share: (uses) => this.#tell({ rates: { sender: id, uses } }),
+    });
+    const limits = (): Map<string, number> => (this.#watcherLimits ??= watcherLimitsOf(view));
+    this.watchers = new WatcherQuotas(id, { ...dependencies, held, limits });
+    view.onChange(() => {
+      this.#watcherLimits = undefined;
+      this.watchers.limitsChanged();
+    });
+  }
+
+  start(): void {
+    const { transport, subjects } = this.dependencies;
+    this.#subscription = transport.subscribe(subjects.tokenUses, ({ payload }) =>
+      tryDecode((bytes) => this.#heard(bytes), payload),
+    );
+    this.watchers.start();
+  }
+
+  close(): void {
+    this.#subscription?.unsubscribe();
+    this.rates.close();
+    this.watchers.close();
+  }
+
+  /** Makes the other gateways follow a QuotaSet or QuotaRemove at once. One that misses this learns of it within seconds. */
+  announcing(change: "set" | "remove", method: ApiMethod): ApiMethod {
+    return (request, context, done) =>
+      method(request, context, (outcome) => {
+        if (outcome.kind === "ok") {
+          const quota =
+            change === "set"
+              ? QuotaSetResponse.decode(outcome.bytes).quota
+              : QuotaRemoveRequest.decode(request);
+          this.changes += 1;
+          this.#tell({ changedQuota: { sender: this.id, quota: Quota.encode(quota ?? {}).finish() } });
+        }
+        done(outcome);
+      });
+  }
+
+  #heard(payload: Uint8Array): void {
+    const { rates, changedQuota } = decodeMessage("TokenUses", Message, payload);
+    if (changedQuota?.quota != null && changedQuota.sender !== this.id) {
+      this.changes += 1;
+      this.dependencies.view.changed(
+        quotaDefinitionOf(decodeMessage("Quota", Quota, copyOf(changedQuota.quota))),
+      );
+    }
+    if (rates?.sender === this.id) return;
+    for (const { prefix, user, isRequests, amount } of rates?.uses ?? [])
+      this.rates.heard({
+        prefix: prefix ?? EMPTY_BYTES,
+        user: user ?? "",
+        isRequests: isRequests === true,
+        amount: amount ?? 0,
+      });
+  }
+
+  #tell(message: quorate.internal.v1.TokenUses.$Properties): void {
+    const { transport, subjects } = this.dependencies;
+    transport.publish(subjects.tokenUses, Message.encode(message).finish());
+  }
+}
+
+function watcherLimitsOf({ users }: QuotaView): Map<string, number> {
+  const limits = new Map<string, number>();
+  for (const [user, quota] of users)
+    if (quota.limits.watchers !== undefined) limits.set(user, quota.limits.watchers);
+  return limits;
+}

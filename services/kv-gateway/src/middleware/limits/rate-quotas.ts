@@ -1,0 +1,208 @@
+import type { AccessControl, Caller } from "@quorate/auth";
+import { binaryString, type Clock, type Timer } from "@quorate/base";
+import { RateLimit } from "@quorate/fair";
+import type { PutRequest, RequestOp } from "@quorate/mvcc";
+import type { QuotaDefinition, QuotaSubject } from "@quorate/state-machine";
+import { quotaRefusalText } from "@quorate/wire";
+import { definite, type RequestFailure } from "../../call/request-failure";
+import type { QuotaView } from "./quota-view";
+
+type RateName = "writeRate" | "requestRate";
+
+/** Bytes or requests that a gateway has admitted. */
+export interface RateUse extends QuotaSubject {
+  readonly isRequests: boolean;
+  readonly amount: number;
+}
+
+export interface RateQuotasDependencies {
+  readonly clock: Clock;
+  readonly view: Pick<QuotaView, "prefixes" | "users">;
+  readonly access: () => Pick<AccessControl, "refusalOfWrite"> | undefined;
+  /** Tells the other gateways. */
+  readonly share: (uses: RateUse[]) => void;
+}
+
+type Costs = Map<Rate, number>;
+
+/** Uses within this time share a message. */
+const COLLECT_MS = 20;
+/** A rate without use for this long is forgotten, once its debt is paid. */
+const IDLE_MS = 10_000;
+
+/**
+ * Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also takes from its buckets what the others
+ * have admitted. So a rate holds for the cluster: what several admit at the same moment is a debt that all wait for.
+ */
+export class RateQuotas {
+  /** The rates in use. */
+  readonly #rates = new Map<string, Rate>();
+  readonly #untold: Costs = new Map();
+  #timer: Timer | undefined;
+  #sweptAt = 0;
+
+  constructor(private readonly dependencies: RateQuotasDependencies) {}
+
+  get isOn(): boolean {
+    const { prefixes, users } = this.dependencies.view;
+    return prefixes.size > 0 || users.size > 0;
+  }
+
+  /** Counts a request of the user, unless it is refused. */
+  refusalOfRequest(user: string): RequestFailure | undefined {
+    const rate = this.#rateOf(this.dependencies.view.users.get(user), "requestRate");
+    return rate && this.#take(new Map([[rate, 1]]));
+  }
+
+  /** Counts the puts of a write, unless it is refused. A refused write counts for none of its quotas. */
+  refusalOfWrite(write: RequestOp, caller: Caller | undefined): RequestFailure | undefined {
+    const costs: Costs = new Map();
+    this.#addCosts(costs, write, caller);
+    return costs.size === 0 ? undefined : this.#take(costs);
+  }
+
+  /** Counts what another gateway has admitted. */
+  heard({ prefix, user, isRequests, amount }: RateUse): void {
+    const { view, clock } = this.dependencies;
+    const quota = user === "" ? view.prefixes.get(prefix) : view.users.get(user);
+    this.#rateOf(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());
+  }
+
+  /** Returns what the cluster has admitted in the last whole second. */
+  useOf(subject: QuotaSubject, name: RateName): number {
+    return this.#rates.get(idOf(subject, name))?.lastSecond(this.dependencies.clock.now()) ?? 0;
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Another limit begins with a full bucket. */
+  #rateOf(quota: QuotaDefinition | undefined, name: RateName): Rate | undefined {
+    const limit = quota?.limits[name];
+    if (quota === undefined || limit === undefined) return undefined;
+    const id = idOf(quota, name);
+    const known = this.#rates.get(id);
+    if (known?.limit === limit) return known;
+    const now = this.dependencies.clock.now();
+    this.#sweep(now);
+    const rate = new Rate(quota, name, limit, now);
+    this.#rates.set(id, rate);
+    return rate;
+  }
+
+  #sweep(now: number): void {
+    if (now - this.#sweptAt < IDLE_MS) return;
+    this.#sweptAt = now;
+    for (const [id, rate] of this.#rates) if (rate.isIdle(now)) this.#rates.delete(id);
+  }
+
+  /** The gateway can't know which branch of a transaction will run, so the costlier one counts. */
+  #addCosts(costs: Costs, operation: RequestOp, caller: Caller | undefined): void {
+    if (operation.kind === "put") return this.#addPut(costs, operation.request, caller);
+    if (operation.kind !== "txn") return;
+    const [success, failure]: [Costs, Costs] = [new Map<Rate, number>(), new Map<Rate, number>()];
+    for (const inner of operation.request.success) this.#addCosts(success, inner, caller);
+    for (const inner of operation.request.failure) this.#addCosts(failure, inner, caller);
+    for (const [rate, cost] of success) add(costs, rate, Math.max(cost, failure.get(rate) ?? 0));
+    for (const [rate, cost] of failure) if (!success.has(rate)) add(costs, rate, cost);
+  }
+
+  #addPut(costs: Costs, { key, value }: PutRequest, caller: Caller | undefined): void {
+    const { view, access } = this.dependencies;
+    const bytes = key.length + value.length;
+    add(costs, this.#rateOf(caller && view.users.get(caller.user), "writeRate"), bytes);
+    let entry = view.prefixes.size === 0 ? undefined : view.prefixes.innermost(key);
+    // A member will refuse a put without permission. It must not use up the rate of those who may write here.
+    if (entry === undefined || access()?.refusalOfWrite(caller, { key, rangeEnd: undefined })) return;
+    for (; entry !== undefined; entry = entry.outer)
+      add(costs, this.#rateOf(entry.value, "writeRate"), bytes);
+  }
+
+  #take(costs: Costs): RequestFailure | undefined {
+    const { clock } = this.dependencies;
+    const now = clock.now();
+    let slowest: Rate | undefined;
+    for (const rate of costs.keys()) if (rate.waitMs(now) > (slowest?.waitMs(now) ?? 0)) slowest = rate;
+    if (slowest !== undefined) return slowest.refusal(now);
+    for (const [rate, cost] of costs) {
+      rate.charge(cost, now);
+      add(this.#untold, rate, cost);
+    }
+    this.#timer ??= clock.setTimer(COLLECT_MS, () => this.#share());
+    return undefined;
+  }
+
+  #share(): void {
+    this.#timer = undefined;
+    const uses = Array.from(this.#untold, ([{ subject, name }, amount]) => {
+      return { prefix: subject.prefix, user: subject.user, isRequests: name === "requestRate", amount };
+    });
+    this.#untold.clear();
+    this.dependencies.share(uses);
+  }
+}
+
+function idOf({ prefix, user }: QuotaSubject, name: RateName): string {
+  return user === "" ? `prefix ${binaryString(prefix)}` : `${name} ${user}`;
+}
+
+function add(costs: Costs, rate: Rate | undefined, cost: number): void {
+  if (rate !== undefined) costs.set(rate, (costs.get(rate) ?? 0) + cost);
+}
+
+/** One rate of one prefix or user. Its bucket holds one second. */
+class Rate {
+  readonly #bucket: RateLimit;
+  #second = 0;
+  #current = 0;
+  #previous = 0;
+
+  constructor(
+    readonly subject: QuotaSubject,
+    readonly name: RateName,
+    readonly limit: number,
+    private usedAt: number,
+  ) {
+    this.#bucket = new RateLimit({ burst: limit, perSecond: limit });
+  }
+
+  /** One token admits any size. Otherwise small writes would keep a large one out for ever. */
+  waitMs(now: number): number {
+    return this.#bucket.waitMs("", now);
+  }
+
+  isIdle(now: number): boolean {
+    return now - this.usedAt >= IDLE_MS && this.#bucket.waitMs("", now, this.limit) === 0;
+  }
+
+  charge(amount: number, now: number): void {
+    this.#bucket.charge("", now, amount);
+    this.#moveTo(now);
+    this.#current += amount;
+    this.usedAt = now;
+  }
+
+  lastSecond(now: number): number {
+    this.#moveTo(now);
+    return this.#previous;
+  }
+
+  /** The use is what the bucket lacks: all of it, and the debt. */
+  refusal(now: number): RequestFailure {
+    const { subject, name, limit } = this;
+    const waitMs = this.waitMs(now);
+    const use = Math.max(limit, limit - 1 + Math.round((waitMs * limit) / 1000));
+    const retryMs = Math.ceil(waitMs);
+    const text = quotaRefusalText({ prefix: subject.prefix, user: subject.user, name, limit, use, retryMs });
+    return { ...definite("quota-exceeded", text), retryMs };
+  }
+
+  #moveTo(now: number): void {
+    const second = Math.floor(now / 1000);
+    if (second === this.#second) return;
+    this.#previous = second === this.#second + 1 ? this.#current : 0;
+    this.#current = 0;
+    this.#second = second;
+  }
+}

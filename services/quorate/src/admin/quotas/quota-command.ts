@@ -1,0 +1,65 @@
+import type { QuotaOwner } from "@quorate/client";
+import { QUOTA_LIMIT_NAMES } from "@quorate/inspection";
+import { Command } from "commander";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { printCall } from "../../connection/printed-call";
+import { renderCounts } from "../../output/output-format";
+import { usageError } from "../../terminal/command-error";
+import { wordBytes } from "../../terminal/word-bytes";
+import { explainLack } from "../inspect/inspection-flags";
+import { LIMIT_FLAGS, limitsOf, ownerAndLogin, type LimitFlags } from "./quota-flags";
+import { renderQuotas } from "./quota-output";
+
+type Action = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFlags) => Promise<void>;
+
+/** `quorate quota set`, `list` and `remove`. */
+export function quotaCommand(): Command {
+  const set = ownerCommand("set", (given, flags) => {
+    const owner = needed(given);
+    const limits = limitsOf(owner, flags);
+    return printCall(
+      flags,
+      async ({ quotas }) => [await quotas.set(owner, limits).catch(explainLack)],
+      renderQuotas,
+    );
+  }).description("set the quota of a prefix or a user, in place of all limits that it had");
+  for (const name of QUOTA_LIMIT_NAMES) {
+    const { of, value, help } = LIMIT_FLAGS[name];
+    set.option(`--${name} <${value}>`, `for a ${of.join(" or ")}: ${help}`);
+  }
+  const list = ownerCommand("list", (owner, flags) =>
+    printCall(flags, ({ quotas }) => quotas.list(owner).catch(explainLack), renderQuotas),
+  ).description("show quotas and their use: all, those within a prefix, or that of a user");
+  const remove = ownerCommand("remove", (given, flags) => {
+    const owner = needed(given);
+    return printCall(
+      flags,
+      ({ quotas }) => quotas.remove(owner).catch(explainLack),
+      (_, format) => renderCounts("Quota removed", { removed: 1 }, format),
+    );
+  }).description("remove the quota of a prefix or a user");
+  return new Command("quota")
+    .description("limit what a prefix or a user may take")
+    .addCommand(set)
+    .addCommand(list)
+    .addCommand(remove);
+}
+
+/** Makes a command that takes a prefix or a user. */
+function ownerCommand(name: string, act: Action): Command {
+  const command = clusterCommand(name).argument("[prefix]", "", wordBytes);
+  const users: string[] = [];
+  command.options.find(({ long }) => long === "--user")!.description =
+    "NAME in place of a prefix: whose quota it is. NAME:PASSWORD, also as a second --user: who logs in (env QUORATE_USER)";
+  command.on("option:user", (user: string) => users.push(user));
+  return command.action((prefix: Uint8Array | undefined) => {
+    const { owner, login } = ownerAndLogin(prefix, users);
+    // The advice after a failure reads the flags of the command, too.
+    return act(owner, command.setOptionValue("user", login).opts());
+  });
+}
+
+function needed(owner: QuotaOwner | undefined): QuotaOwner {
+  if (owner === undefined) throw usageError("Say whose quota it is: give a prefix, or --user NAME.");
+  return owner;
+}

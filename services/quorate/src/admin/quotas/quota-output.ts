@@ -1,0 +1,109 @@
+import { QuorateError, type QuorateClient, type Quota, type QuotaOwner } from "@quorate/client";
+import {
+  fullestFirst,
+  gaugesOf,
+  keyText,
+  QUOTA_LIMIT_NAMES,
+  QUOTA_LIMITS,
+  quotaAmountText,
+  shareText,
+  type QuotaGauge,
+} from "@quorate/inspection";
+import {
+  fieldLines,
+  jsonLine,
+  table,
+  textLines,
+  type Field,
+  type OutputFormat,
+} from "../../output/output-format";
+
+/** Returns the limits that the user may see, fullest first. etcd and earlier builds have none. */
+export async function readGauges(client: QuorateClient, of?: QuotaOwner): Promise<QuotaGauge[]> {
+  try {
+    const quotas = await client.quotas.list(of);
+    return fullestFirst(quotas.flatMap((quota) => gaugesOf(ownerOf(quota), quota.limits, quota.use)));
+  } catch (error) {
+    if (error instanceof QuorateError && WITHOUT_QUOTAS.includes(error.code)) return [];
+    throw error;
+  }
+}
+
+const WITHOUT_QUOTAS: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
+
+export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Uint8Array {
+  switch (format) {
+    case "json":
+      return jsonLine({
+        quotas: quotas.map((quota) => ({
+          [ownerOf(quota).kind]: ownerOf(quota).name,
+          limits: { ...quota.limits },
+          use: { ...quota.use },
+          isCounting: quota.isCounting,
+        })),
+      });
+    case "fields":
+      return fieldLines(quotas.flatMap(fieldsOf));
+    case "table":
+      return table(
+        ["QUOTA", "ON", "USED", "LIMIT", "SHARE"],
+        quotas.flatMap((quota) =>
+          limitRows(quota).map(({ resource, used, limit, share }) => [
+            titleOf(quota),
+            resource,
+            used,
+            limit,
+            share,
+          ]),
+        ),
+      );
+    case "simple":
+      return textLines(quotas.map(lineOf));
+  }
+}
+
+function lineOf(quota: Quota): string {
+  const parts = limitRows(quota).map(({ resource, used, limit, share }) =>
+    used === "" ? `${resource} ${limit}` : `${resource} ${used} of ${limit} (${share})`,
+  );
+  return `${titleOf(quota)}: ${parts.join(", ")}`;
+}
+
+function titleOf(quota: Quota): string {
+  const { kind, name } = ownerOf(quota);
+  return `${kind} ${name}${quota.isCounting ? " (still counting)" : ""}`;
+}
+
+function ownerOf({ prefix, user }: Quota): Pick<QuotaGauge, "kind" | "name"> {
+  return prefix === undefined
+    ? { kind: "user", name: user ?? "" }
+    : { kind: "prefix", name: keyText(prefix) };
+}
+
+/** The use of rates and watchers is empty: members don't know it. */
+function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit" | "share", string>[] {
+  return QUOTA_LIMIT_NAMES.flatMap((resource) => {
+    const field = QUOTA_LIMITS[resource];
+    const [limit, used] = [limits[field], (use as Quota["limits"])[field]];
+    if (limit === undefined) return [];
+    return {
+      resource,
+      limit: quotaAmountText(resource, limit),
+      used: used === undefined ? "" : quotaAmountText(resource, used),
+      share: used === undefined ? "" : shareText(used, limit),
+    };
+  });
+}
+
+function fieldsOf({ prefix, user, limits, use }: Quota): Field[] {
+  const named = (start: string, amounts: object): Field[] =>
+    Object.entries(amounts).map(([name, amount]) => [
+      `${start}${name[0]!.toUpperCase()}${name.slice(1)}`,
+      amount as number,
+    ]);
+  return [
+    prefix === undefined ? ["User", user ?? ""] : ["Prefix", prefix],
+    ...named("Limit", limits),
+    ...named("Used", use),
+  ];
+}
