@@ -198,7 +198,8 @@ export class AnswerBudget {
 
   #fitsBehind(bytes: number, isLast: boolean): boolean {
     const { bytesMax, behindPart = 1 / 4 } = this.options;
-    if (this.#longBytes + bytes > (this.memory.isShort ? bytesMax / 4 : bytesMax)) return false;
+    if (this.memory.isShort) return isLast && this.#longBytes + bytes <= bytesMax / 4;
+    if (this.#longBytes + bytes > bytesMax) return false;
     return isLast || this.#behindBytes + bytes <= bytesMax * behindPart;
   }
 

@@ -136,6 +136,22 @@ describe("ReadAnswers", () => {
     expect(found(1)![1]).toBe("k15");
   });
 
+  it("gives rows to a long read behind one that has used them all", () => {
+    const { askAs, found } = build();
+    askAs("long", 1, list, list);
+    expect(found(1)![1]).toMatch(/^k10,k11,k12,k13 and more/);
+  });
+
+  it("reads smaller slices while long reads queue up beside other work, and only then", () => {
+    const { askAs, found, time, put } = build();
+    const keysOf = (id: number): number => found(id)![0]!.split(",").length;
+    for (let id = 0; id < 40; id += 1) askAs("long", id, list);
+    time.advance(30);
+    put("k99");
+    time.advance(30);
+    expect([keysOf(25), keysOf(35), keysOf(39)]).toEqual([8, 2, 8]);
+  });
+
   it("puts off a large transaction, and reads it in steps when it is asked again", () => {
     const { askAs, answered, time, put } = build();
     askAs("long", 1, twoLists);

@@ -66,6 +66,9 @@ interface SteppedRead extends ReadJob {
 
 /** Reads in steps that run at the same time. Each may hold a large answer. Further ones wait. */
 const STEPPED_MAX = 4;
+const FEW_READS = 8;
+/** Turns after a short read or an entry in which more of them are expected. */
+const SHARED_TURNS = 16;
 /** A step reads this share of the rows for one request. */
 const STEP_PART = 1 / 4;
 /** Lets other messages in between two turns. */
@@ -89,6 +92,11 @@ export class ReadAnswers {
   readonly #waiting = new Deque<Asked>();
   /** What long reads have used in this turn, as a share of the limits for one request. */
   #spent = 0;
+  /** The other work since the last turn: whether there were short reads, and the entry that was applied then. */
+  #hasShortReads = false;
+  #indexAtTurn = 0;
+  /** While this is above 0, there was other work in one of the last turns. */
+  #sharedTurns = 0;
   #isScheduled = false;
   #isPaused = false;
 
@@ -99,7 +107,10 @@ export class ReadAnswers {
 
   answer(message: ReadMessage): void {
     const asked = { message, request: decodeReadRequest(message.request) };
-    if (asked.request.length === undefined) return void this.#answer(asked);
+    if (asked.request.length === undefined) {
+      this.#hasShortReads = true;
+      return void this.#answer(asked);
+    }
     this.#schedule();
     if (this.#turns.size > 0 || this.#spent >= STEP_PART) this.#turns.push(asked);
     else this.#spent += this.#answer(asked);
@@ -126,17 +137,24 @@ export class ReadAnswers {
     const encoder = this.dependencies.encoder.begin({ answerAs, raftTerm: asked.message.raftTerm });
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
     const bytes = takesLarge ? largeSliceBytesMax : sliceBytesMax;
-    const rows = length === "steps" ? this.#stepRows : sliceRowsMax;
+    // Small slices cost more requests. They are worth it if long reads fill every turn, and other work waits for each.
+    const isCrowded = length === "long" && this.#turns.size > 0 && this.#sharedTurns > 0;
+    const rows = length === "steps" || isCrowded ? this.#stepRows : sliceRowsMax;
     const budget: RangeBudget = { bytes, rows };
     const job = { asked, encoder, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
+    // Each of a few long reads gets rows. Otherwise the last one might be sent again and again without progress.
+    const rowsMin = length === "long" && reads.length <= FEW_READS ? Math.floor(rows / reads.length) : -Infinity;
+    let addedRows = 0;
     for (const read of reads) {
+      addedRows += Math.max(0, rowsMin - budget.rows);
+      budget.rows = Math.max(budget.rows, rowsMin);
       const result = this.#read(read, job, budget);
       if (result === undefined) return STEP_PART;
       results.push(result);
     }
     this.#tell(job, results);
-    return (rows - budget.rows) / sliceRowsMax + (bytes - budget.bytes) / sliceBytesMax;
+    return (rows + addedRows - budget.rows) / sliceRowsMax + (bytes - budget.bytes) / sliceBytesMax;
   }
 
   get #stepRows(): number {
@@ -190,6 +208,10 @@ export class ReadAnswers {
     this.#isScheduled = false;
     this.#spent = 0;
     if (this.#isPaused) return;
+    const { index } = this.dependencies.state.stateMachine.position;
+    this.#sharedTurns = this.#hasShortReads || index !== this.#indexAtTurn ? SHARED_TURNS : this.#sharedTurns - 1;
+    this.#hasShortReads = false;
+    this.#indexAtTurn = index;
     if (this.#stepped < STEPPED_MAX && this.#waiting.size > 0) this.#turns.push(this.#waiting.shift()!);
     if (this.#turns.size === 0) return;
     // The pause runs during the work, so that a client alone doesn't wait for it.

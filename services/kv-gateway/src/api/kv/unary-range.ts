@@ -73,7 +73,8 @@ export class UnaryRange implements Abandonable {
       serializable: request.serializable,
       long: isLongRange(request),
       needsSteps: this.#needsSteps,
-      takesLarge: true,
+      // While others wait, the answer will probably be dropped.
+      takesLarge: this.#reserved !== undefined || !answers.hasWaiting,
     };
     return kv.slice(bytes, options, context, (outcome) => {
       if (

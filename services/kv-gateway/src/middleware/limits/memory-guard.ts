@@ -1,7 +1,8 @@
 import type { MemoryPressure } from "@quorate/service";
 import type { Clock, Timer } from "@quorate/base";
-import { tooManyRequests } from "../../call/request-failure";
-import { ENDED, type StreamMethod, type StreamSink, type StreamCall } from "../../call/stream-method";
+import { FairQueue, type Ticket } from "@quorate/fair";
+import { shareOf } from "../../call/shares";
+import type { StreamMethod, StreamSink, StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
 const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
@@ -9,17 +10,19 @@ const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
 const PACED = new Set([RANGE_STREAM, "etcdserverpb.Watch/Watch", "etcdserverpb.Maintenance/Snapshot"]);
 /** What these streams send together while memory is short. */
 const PACE = { bytes: 512 * 1024, ms: 10 };
-/** Each `RangeStream` holds a slice of up to 2 MiB. This many may begin while memory is short. */
+/** Each `RangeStream` holds a slice of up to 2 MiB. This many run while memory is short, and the others wait. */
 const RANGE_STREAMS_MAX = 2;
-const RETRY_MS = 100;
 
 /** Slows streams down while the process is short of memory. It never stops them: the memory may be held by leases or watchers, and stay short. */
 export class MemoryGuard {
   /** Those that began while memory was short. */
   readonly #rangeStreams = new Set<StreamSink>();
+  /** Each begins a range stream. */
+  readonly #waiting = new FairQueue<() => void>();
   /** Streams that wait for their turn to send, and the bytes that were sent in this turn. */
   readonly #paused = new Set<() => void>();
   #sentBytes = 0;
+  #isBeginning = false;
   #timer: Timer | undefined;
 
   constructor(
@@ -32,18 +35,29 @@ export class MemoryGuard {
   stream(name: string, method: StreamMethod): StreamMethod {
     if (!PACED.has(name)) return method;
     return (context, sink) => {
-      if (name === RANGE_STREAM && this.memory.isShort) {
-        if (this.#rangeStreams.size >= RANGE_STREAMS_MAX) return this.#refuse(sink);
-        this.#rangeStreams.add(sink);
-      }
+      let ticket: Ticket<() => void> | undefined;
       const goOn = (): void => call.drained();
       const ended = (): void => {
-        this.#rangeStreams.delete(sink);
+        if (ticket !== undefined) this.#waiting.remove(ticket);
         this.#paused.delete(goOn);
+        if (this.#rangeStreams.delete(sink)) this.#beginWaiting();
       };
       const call: StreamCall = method(context, this.#paced(sink, goOn, ended));
+      let isAsked = false;
+      const receiveRange = (request: Uint8Array): void => {
+        if (isAsked) return; // only the first request counts
+        isAsked = true;
+        if (!this.memory.isShort) return call.receive(request);
+        const begin = (): void => {
+          this.#rangeStreams.add(sink);
+          call.receive(request);
+        };
+        ticket = this.#waiting.push(shareOf(context), begin, 1);
+        if (this.#rangeStreams.size >= RANGE_STREAMS_MAX) this.limitReached("memory");
+        this.#beginWaiting();
+      };
       return {
-        receive: (message) => call.receive(message),
+        receive: name === RANGE_STREAM ? receiveRange : (message) => call.receive(message),
         endOfRequests: () => call.endOfRequests(),
         drained: () => {
           this.#paused.delete(goOn);
@@ -92,9 +106,15 @@ export class MemoryGuard {
     }
   }
 
-  #refuse(sink: StreamSink): StreamCall {
-    this.limitReached("memory");
-    sink.end(tooManyRequests(RETRY_MS));
-    return ENDED;
+  #beginWaiting(): void {
+    // A stream may end while it begins. The loop that runs goes on with the next one.
+    if (this.#isBeginning) return;
+    this.#isBeginning = true;
+    try {
+      while (this.#waiting.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX)
+        this.#waiting.shift()!();
+    } finally {
+      this.#isBeginning = false;
+    }
   }
 }

@@ -27,6 +27,25 @@ describe("MemoryGuard", () => {
     time.advance(1000);
     expect(sent).toBe(200);
   });
+
+  it("runs two range streams at a time while memory is short, and the others in turns by client", () => {
+    const guard = new MemoryGuard(pressure(true), new VirtualTime(), () => undefined);
+    const running: { readonly name: string; readonly end: () => void }[] = [];
+    const open = guard.stream("etcdserverpb.KV/RangeStream", ({ client }, sink) => ({
+      ...ENDED,
+      receive: () => void running.push({ name: client!.address, end: () => sink.end() }),
+    }));
+    const calls = ["a:1", "a:1", "a:1", "a:1", "a:1", "a:1", "left:1", "b:1"].map((address) => {
+      const context = { timeoutMs: 1000, requireLeader: false, client: { protocol: "grpc", address } } as const;
+      const call = open(context, { end: () => undefined } as StreamSink);
+      call.receive(new Uint8Array(1));
+      return call;
+    });
+    calls[6]!.cancel();
+    expect(running).toHaveLength(2);
+    for (const { end } of running) end();
+    expect(running.map(({ name }) => name[0]).join("")).toBe("aaabaaa");
+  });
 });
 
 describe("LargeRequests", () => {
