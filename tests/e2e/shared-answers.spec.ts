@@ -1,3 +1,4 @@
+import type { mvccpb } from "@quorate/wire";
 import { EtcdClient } from "../harness/etcd-client";
 import { MemberCluster } from "../harness/member-cluster";
 
@@ -26,6 +27,17 @@ describe("concurrent reads of large values", () => {
       );
       expect(areRight).toEqual(clients.map(() => true));
     }
+    // The same holds for the slices of lists, and a transaction of this size is read in steps.
+    const all = { key: Buffer.from("0"), rangeEnd: Buffer.from("a") };
+    const lists = await Promise.all([
+      ...clients.slice(0, 4).map(({ client }) => client.range(all)),
+      clients[4]!.client
+        .txn({ success: [{ requestRange: all }] })
+        .then((txn) => txn.responses[0]!.responseRange!),
+    ]);
+    const isRight = ({ key, value }: mvccpb.KeyValue.$Properties): boolean =>
+      clients[Number(Buffer.from(key!).toString())]!.value.equals(value!);
+    expect(lists.map(({ kvs }) => kvs!.filter(isRight).length)).toEqual(lists.map(() => CLIENTS));
     for (const { client } of clients) client.close();
   }, 120_000);
 });

@@ -42,6 +42,7 @@ export interface SeenProposal {
 export interface SeenRead {
   readonly serializable: boolean;
   readonly reads: readonly RawRead[];
+  readonly length?: "long" | "steps" | undefined;
 }
 
 export interface SeenLeaseAsk {

@@ -144,7 +144,8 @@ export class ReadAnswers {
     const job = { asked, encoder, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
     // Each of a few long reads gets rows. Otherwise the last one might be sent again and again without progress.
-    const rowsMin = length === "long" && reads.length <= FEW_READS ? Math.floor(rows / reads.length) : -Infinity;
+    const rowsMin =
+      length === "long" && reads.length <= FEW_READS ? Math.floor(rows / reads.length) : -Infinity;
     let addedRows = 0;
     for (const read of reads) {
       addedRows += Math.max(0, rowsMin - budget.rows);
@@ -209,7 +210,8 @@ export class ReadAnswers {
     this.#spent = 0;
     if (this.#isPaused) return;
     const { index } = this.dependencies.state.stateMachine.position;
-    this.#sharedTurns = this.#hasShortReads || index !== this.#indexAtTurn ? SHARED_TURNS : this.#sharedTurns - 1;
+    this.#sharedTurns =
+      this.#hasShortReads || index !== this.#indexAtTurn ? SHARED_TURNS : this.#sharedTurns - 1;
     this.#hasShortReads = false;
     this.#indexAtTurn = index;
     if (this.#stepped < STEPPED_MAX && this.#waiting.size > 0) this.#turns.push(this.#waiting.shift()!);

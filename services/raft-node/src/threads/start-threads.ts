@@ -147,7 +147,10 @@ export function startApplier(
       wholeAnswerBytes: budget.wholeAnswerBytes,
       ...SLICE,
       // A slice is in memory several times on its way, and several are on their way at once.
-      largeSliceBytesMax: Math.min(SLICE.largeSliceBytesMax, Math.max(SLICE.sliceBytesMax, budget.largeAnswerBytes / 24)),
+      largeSliceBytesMax: Math.min(
+        SLICE.largeSliceBytesMax,
+        Math.max(SLICE.sliceBytesMax, budget.largeAnswerBytes / 24),
+      ),
       // A fraction of the entries that the log keeps. So the log still holds every entry whose changes are not synced.
       syncEntries: Math.min(SYNC_ENTRIES_MAX, Math.ceil(options.logKeepEntries / 5)),
       syncBytes: Math.min(SYNC_BYTES_MAX, Math.ceil(options.logKeepBytes / 8)),

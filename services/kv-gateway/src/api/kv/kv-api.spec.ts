@@ -67,6 +67,38 @@ describe("KvApi", () => {
     expect(nodes[0].reads.map(({ reads }) => reads.length)).toEqual([2, 1]);
   });
 
+  it("sends filtered ranges and transactions with ranges as long reads, and asks again for one that was put off", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { readPreference: "leader" });
+    nodes[0].leads(5);
+    time.advance(1000);
+    nodes[0].read = ({ reads, length }) => ({
+      kind: "results",
+      results: reads.map(({ kind }) => ({
+        ok: true,
+        bytes: new Uint8Array(0),
+        ...(kind === "txn" && length === "long" && { next: Uint8Array.of(0) }),
+      })),
+    });
+    const [key, rangeEnd] = [utf8("k"), utf8("l")];
+    const outcomes: CallOutcome[] = [];
+    for (const requestRange of [{ key }, { key, rangeEnd }]) {
+      const txn = etcdserverpb.TxnRequest.encode({ success: [{ requestRange }] }).finish();
+      gateway.kv.txn(txn, CONTEXT, (outcome) => outcomes.push(outcome));
+      time.advance(10);
+    }
+    const filtered = etcdserverpb.RangeRequest.encode({
+      key,
+      rangeEnd,
+      limit: 1,
+      minModRevision: 9,
+    }).finish();
+    gateway.kv.range(filtered, CONTEXT, () => undefined);
+    time.advance(10);
+    expect(nodes[0].reads.map(({ length }) => length)).toEqual([undefined, "long", "steps", "long"]);
+    expect(outcomes).toMatchObject(Array(2).fill({ kind: "ok", next: undefined }));
+  });
+
   it("gets large ranges from the home member, and a single small one from the leader", () => {
     const time = new VirtualTime();
     const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { readPreference: "auto" });

@@ -1,3 +1,4 @@
+import { returnMemory } from "@quorate/base";
 import type { KeyRange, RangeRequest } from "@quorate/mvcc";
 import { DecodeError, etcdserverpb, rangePageOf, type RangeEnd, type RangePage } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
@@ -114,6 +115,8 @@ export class RangeSlices implements Abandonable {
       return this.#fail(definite("internal", error.message));
     }
     this.#take(page, outcome.next);
+    // A member in this process uses the memory for the next slice. As garbage it would add up to the size of the range.
+    returnMemory(outcome.bytes);
   }
 
   #take(page: RangePage, next: Uint8Array | undefined): void {

@@ -152,6 +152,14 @@ describe("a Range whose response comes in slices", () => {
     expect([answers.held, answers.hasWaiting]).toEqual([held, false]);
   });
 
+  it("sends a sorted range that was put off in a request of its own", () => {
+    const { range, store, nodes } = build(10, 20);
+    const unread = new SlicedStore([], 0);
+    for (const node of nodes) node.read = (read) => (read.length === "steps" ? store : unread).read(read);
+    expect(range({ sortOrder: etcdserverpb.RangeRequest.SortOrder.DESCEND })).toMatchObject([{ count: 10 }]);
+    expect(unread.asked).toHaveLength(1);
+  });
+
   it("takes no memory for an empty slice", () => {
     const { ask, range, store, nodes, time } = build(10, 20, 3000);
     const unread = new SlicedStore([], 0);

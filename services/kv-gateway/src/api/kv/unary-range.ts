@@ -1,4 +1,4 @@
-import { equalBytes, lendMemory, type Clock, type Timer } from "@quorate/base";
+import { equalBytes, lendMemory, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
@@ -98,6 +98,7 @@ export class UnaryRange implements Abandonable {
       const isAllowed = length <= bytesMaxOf(context, answers);
       if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length, outcome.next === undefined)) {
         // An answer that waited would take the memory that it waits for. So it is dropped, and read again in its turn.
+        returnMemory(outcome.bytes);
         this.#reserved = answers.open(shareOf(context));
         return this.#reserved.reserve(length, askAgain);
       }

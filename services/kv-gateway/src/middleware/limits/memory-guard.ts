@@ -111,8 +111,7 @@ export class MemoryGuard {
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     try {
-      while (this.#waiting.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX)
-        this.#waiting.shift()!();
+      while (this.#waiting.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX) this.#waiting.shift()!();
     } finally {
       this.#isBeginning = false;
     }

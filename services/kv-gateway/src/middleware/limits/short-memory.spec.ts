@@ -36,7 +36,11 @@ describe("MemoryGuard", () => {
       receive: () => void running.push({ name: client!.address, end: () => sink.end() }),
     }));
     const calls = ["a:1", "a:1", "a:1", "a:1", "a:1", "a:1", "left:1", "b:1"].map((address) => {
-      const context = { timeoutMs: 1000, requireLeader: false, client: { protocol: "grpc", address } } as const;
+      const context = {
+        timeoutMs: 1000,
+        requireLeader: false,
+        client: { protocol: "grpc", address },
+      } as const;
       const call = open(context, { end: () => undefined } as StreamSink);
       call.receive(new Uint8Array(1));
       return call;
