@@ -236,6 +236,7 @@ export class Gateway {
       calls,
       proposer,
       leaseReader,
+      leaderState: routing.leaderState,
       serializable: routing.leaseLister,
       linearizable: users.linearizable,
       drawLeaseId,

@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "@quorate/base";
 import type { MemoryPressure, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
-import type { LeaseQueryCall } from "../call/routed-call";
+import type { LeaseQueryCall, RoutedCall } from "../call/routed-call";
 import { LeaderRequests } from "./leader-requests";
 import { LeaderTarget, ReadTargets, type ReadPreference } from "./read-targets";
 import { LeaderTracker } from "./leader-tracker";
@@ -17,6 +17,7 @@ import {
   longRead,
   Reader,
   SERIALIZABLE_READ,
+  type NodeRequestType,
   type ReaderOptions,
 } from "./reader";
 import { TimeoutCause } from "./timeout-cause";
@@ -76,6 +77,8 @@ export class Routing {
   /** The users and roles have readers too, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
   readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
+  /** Checks who may renew a lease. */
+  readonly leaderState: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
 
@@ -120,7 +123,8 @@ export class Routing {
       }),
       serializable: this.#newReader(true, readPreference, { ...inSteps, question: longRead(true, "steps") }),
     };
-    this.leaseReader = this.#newLeaseReader();
+    this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
+    this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
     this.leaseLister = this.#newReader(true, "leader");
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
   }
@@ -144,7 +148,7 @@ export class Routing {
   }
 
   get #readers(): readonly Pick<Reader, "idle" | "close">[] {
-    const { linearizable, serializable, long, stepped, users, leaseReader, leaseLister } = this;
+    const { linearizable, serializable, long, stepped, users, leaseReader, leaderState, leaseLister } = this;
     return [
       linearizable,
       serializable,
@@ -152,6 +156,7 @@ export class Routing {
       ...Object.values(stepped),
       ...Object.values(users),
       leaseReader,
+      leaderState,
       leaseLister,
     ];
   }
@@ -221,12 +226,12 @@ export class Routing {
     );
   }
 
-  #newLeaseReader(): Reader<LeaseQueryCall> {
+  #newLeaderReader<C extends RoutedCall>(question: NodeRequestType<C>): Reader<C> {
     const { electionTimeoutMs } = this.options;
     const { tracker, answerAs, newest } = this;
     return new Reader(
       {
-        question: LEASE_QUERY,
+        question,
         batchesInFlightMax: LEASE_BATCHES_IN_FLIGHT,
         queue: this.#vitalQueue,
         // A request for a lease that is about to expire waits for a commit. If that takes longer than an election timeout, there may be

@@ -37,7 +37,7 @@ export class ReaderActor implements Actor<ReaderMessage> {
     private readonly options: ReaderOptions,
     private readonly dependencies: ReaderDependencies,
   ) {
-    // The reader answers only ranges, and these are never sent in parts.
+    // The reader's answers are never sent in parts.
     const reports = { tell: (): void => undefined };
     const encoder = new ResponseEncoder(options);
     this.#encoder = new AnswerEncoder({ firstAnswerId: 0n }, { clock: dependencies.clock, encoder, reports });
@@ -45,7 +45,8 @@ export class ReaderActor implements Actor<ReaderMessage> {
 
   receive(message: ReaderMessage): void {
     // Transactions and lease lists have no budget. They could keep the state open for too long.
-    if (decodeReadRequest(message.request).reads.some(({ kind }) => kind !== "slice")) return;
+    const { reads } = decodeReadRequest(message.request);
+    if (reads.some(({ kind }) => kind !== "slice" && kind !== "lease-access")) return;
     const report = this.dependencies.read((view) => this.#answer(view, message));
     if (report !== undefined) this.dependencies.reports.tell(report);
   }

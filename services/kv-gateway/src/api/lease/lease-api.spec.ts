@@ -34,6 +34,30 @@ describe("LeaseApi", () => {
     return decodeCommand(parts.nodes[0].proposals.at(-1)!.commands[0]!);
   }
 
+  it.each([
+    ["renews at once if the leader's state allows it", [true], [true], "ok"],
+    ["renews if only the newest state allows it", [false, true], [true, false], "ok"],
+    ["refuses a renewal that neither allows", [false, false], [true, false], "failed"],
+  ])("with users on, %s", (_, allows, serializable, kind) => {
+    const asked: boolean[] = [];
+    for (const node of parts.nodes) {
+      node.read = (read) =>
+        allows[asked.push(read.serializable) - 1]
+          ? acceptAll(1)
+          : { kind: "results", results: [{ ok: false, failure: { code: "permission-denied", detail: "" } }] };
+    }
+    let seen: string | undefined;
+    const context = { ...CONTEXT, caller: { user: "a", revision: undefined, since: 1 } };
+    parts.gateway.lease.keepAlive(
+      LeaseKeepAliveRequest.encode({ ID: 1 }).finish(),
+      context,
+      (outcome) => (seen = outcome.kind),
+    );
+    time.advance(10);
+    expect([asked, seen]).toEqual([serializable, kind]);
+    expect(parts.nodes[0].leaseAsks).toHaveLength(kind === "ok" ? 1 : 0);
+  });
+
   it("chooses the id and raises the TTL to the minimum before it proposes a grant", () => {
     expect(grantedInLog({ TTL: 1 })).toEqual({
       kind: "lease-grant",

@@ -11,7 +11,7 @@ import {
   etcdserverpb,
   type LeaseAccess,
 } from "@quorate/wire";
-import type { LeaseQueryCall, LeaseQueryKind, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
+import type { LeaseQueryCall, LeaseQueryKind, ReadCall, WriteCall } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
 import type { AnswerCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
@@ -20,6 +20,8 @@ export interface LeaseApiDependencies {
   readonly proposer: ActorRef<WriteCall>;
   /** Sends queries to the leader, and repeats them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
+  /** Reads the state that the leader has applied, without waiting for further entries. */
+  readonly leaderState: ActorRef<ReadCall>;
   readonly serializable: ActorRef<ReadCall>;
   readonly linearizable: ActorRef<ReadCall>;
   /** Random positive 63-bit ids, different in every gateway and at each start. */
@@ -62,9 +64,15 @@ export class LeaseApi {
   readonly keepAlive: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const id = decodeLeaseKeepAliveRequest(bytes);
-      return this.#withAccess({ id, access: "write" }, context, done, () =>
-        this.#query("keep-alive", bytes, context, done),
-      );
+      const renew = (): Abandonable => this.#query("keep-alive", bytes, context, done);
+      const wanted = { id, access: "write" } as const;
+      // A renewal must not wait behind a large write. The leader's state holds every answered change of users, unless it was just
+      // elected. So only its refusal is checked again.
+      const askAgain: AnswerCallback = (outcome) =>
+        outcome.kind === "failed" && outcome.failure.code === "timeout"
+          ? done(outcome)
+          : void this.#withAccess(wanted, context, done, renew);
+      return this.#withAccess(wanted, context, askAgain, renew, this.dependencies.leaderState);
     });
 
   readonly timeToLive: ApiMethod = (bytes, context, done) =>
@@ -88,13 +96,19 @@ export class LeaseApi {
     context: CallContext,
     done: AnswerCallback,
     next: () => Abandonable,
+    reader = this.dependencies.linearizable,
   ): Abandonable {
     if (context.caller === undefined) return next();
-    const { calls, linearizable } = this.dependencies;
-    return calls.send(linearizable, "lease-access", encodeLeaseAccess(wanted), context, (outcome) => {
-      if (outcome.kind === "failed") done(outcome);
-      else next();
-    });
+    return this.dependencies.calls.send(
+      reader,
+      "lease-access",
+      encodeLeaseAccess(wanted),
+      context,
+      (outcome) => {
+        if (outcome.kind === "failed") done(outcome);
+        else next();
+      },
+    );
   }
 
   #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
