@@ -64,6 +64,8 @@ describe("quotas in a cluster with users", () => {
       await auth.grantRole(user, user === "root" ? "root" : "all");
     }
     await auth.enable();
+    // A login makes the gateway of m2 read the users. The first command does that for m1.
+    await overHttp("root", "/v3/auth/status", {});
     clients = { root: await connect("root"), ann: await connect("ann"), bob: await connect("bob") };
   });
   afterAll(() => owned.disposeAsync());
@@ -126,6 +128,10 @@ describe("quotas in a cluster with users", () => {
       /RESOURCE_EXHAUSTED.*limit of 2 watchers and uses 2/,
     );
     await owned.use(clients.bob.watch("a")).started;
+    // The library creates the watchers of several ranges in two messages.
+    await clients.root.quotas.set({ user: "root" }, { watchers: 2 });
+    await expect(clients.root.watch(["a", "b", "c"]).next()).rejects.toThrow("the request would add 3");
+    await clients.root.quotas.remove({ user: "root" });
   });
 
   it("holds a user's request rate, except for deletes and renewals", async () => {

@@ -5,5 +5,6 @@ export * from "./amounts";
 export * from "./key-text";
 export * from "./overview";
 export * from "./problems";
+export * from "./quota-problems";
 export * from "./quotas";
 export * from "./usage";

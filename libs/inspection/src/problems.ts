@@ -11,7 +11,7 @@ import {
 } from "./advice";
 import { durationText, numberText, sizeText } from "./amounts";
 import { type GatewayFacts, type MemberOverview, type Overview, type MemoryFacts } from "./overview";
-import { fullQuotaProblems } from "./quotas";
+import { fullQuotaProblems } from "./quota-problems";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;

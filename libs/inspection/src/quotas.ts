@@ -1,6 +1,5 @@
 // Use against limit, as commands, the page and the metrics show it.
 import type { TextTable } from "./activity-rows";
-import type { Problem } from "./advice";
 import { numberText, shareText, shortened, sizeText } from "./amounts";
 
 /** The limits of a quota, by their names in flags and metrics, with their fields in the API. */
@@ -27,18 +26,6 @@ export interface QuotaGauge {
   readonly limit: number;
   readonly used: number;
 }
-
-const NEARLY_USED_PART = 0.8;
-const PROBLEMS_MAX = 5;
-
-/** What helps when a limit is reached. Rates are left out: a client may well use all of its rate. */
-const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
-  bytes: "Delete keys",
-  keys: "Delete keys",
-  "history-bytes": "Compact",
-  leases: "Revoke leases",
-  watchers: "Close watches",
-};
 
 /** Returns a gauge for each limit whose use is known. */
 export function gaugesOf(
@@ -76,19 +63,4 @@ export function quotaTable(gauges: readonly QuotaGauge[], rowsMax: number): Text
         shareText(used, limit),
       ]),
   };
-}
-
-/** Names the first few quotas that are nearly used up. @param gauges The fullest come first. */
-export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
-  return gauges
-    .filter(({ resource, limit, used }) => resource in REMEDIES && used > limit * NEARLY_USED_PART)
-    .slice(0, PROBLEMS_MAX)
-    .map(({ kind, name, resource, limit, used }) => ({
-      subject: "quota",
-      state: "warning",
-      text:
-        `${kind} ${shortened(name)} uses ${shareText(used, limit)} of its quota on ${resource}: ` +
-        `${quotaAmountText(resource, used)} of ${quotaAmountText(resource, limit)}`,
-      remedy: `${REMEDIES[resource]!}, or raise --${resource} with quorate quota set.`,
-    }));
 }

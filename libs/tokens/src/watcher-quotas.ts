@@ -146,7 +146,11 @@ export class WatcherQuotas {
       }
       // Claims of others beyond the limit will be refused too, so they are no use.
       const use = Math.min(used, Math.max(limit, held.get(user) ?? 0));
-      done(fits ? undefined : quotaRefusalText({ prefix: EMPTY_BYTES, user, name: "watchers", limit, use }));
+      done(
+        fits
+          ? undefined
+          : quotaRefusalText({ prefix: EMPTY_BYTES, user, name: "watchers", limit, use }, count),
+      );
     }
     this.#round = undefined;
     this.#waiting = new Set([...undecided.filter((claim) => claims.has(claim)), ...this.#waiting]);

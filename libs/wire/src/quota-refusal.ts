@@ -24,10 +24,11 @@ const TEXT =
   /quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
 
 /** The text of a refusal by a rate or by the limit of watchers. `quotaErrorText` has those that members decide. */
-export function quotaRefusalText(refusal: QuotaRefusal): string {
+export function quotaRefusalText(refusal: QuotaRefusal, added = 1): string {
   const { name, limit, use, retryMs } = refusal;
+  const more = added > 1 ? `; the request would add ${added}` : "";
   const advice = retryMs === undefined ? "Close watches, or raise the quota" : `Try again in ${retryMs} ms`;
-  return `quorate: quota exceeded: ${quotaSubjectText(refusal)} has a limit of ${limit} ${UNITS[name]} and uses ${use}. ${advice}`;
+  return `quorate: quota exceeded: ${quotaSubjectText(refusal)} has a limit of ${limit} ${UNITS[name]} and uses ${use}${more}. ${advice}`;
 }
 
 /** Reads the text of any refusal by a quota. @returns `undefined` for that of another error. */

@@ -7,7 +7,7 @@ import { AgentConnection } from "../backup/agent-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
-import { readGauges } from "../quotas/quota-output";
+import { readGauges } from "../inspect/quota-gauges";
 import { clusterAdvice, NO_LEADER } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient, type ReachedCluster } from "../../connection/connection";

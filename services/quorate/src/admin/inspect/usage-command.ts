@@ -21,7 +21,7 @@ import { wordBytes } from "../../terminal/word-bytes";
 import { withClient } from "../../connection/connection";
 import { table, textLine } from "../../output/output-format";
 import { tellTerminal, withProgress } from "../../terminal/progress-line";
-import { readGauges } from "../quotas/quota-output";
+import { readGauges } from "./quota-gauges";
 import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
 
 interface UsageFlags extends OutputFlags {

@@ -1,14 +1,5 @@
-import { QuorateError, type QuorateClient, type Quota, type QuotaOwner } from "@quorate/client";
-import {
-  fullestFirst,
-  gaugesOf,
-  keyText,
-  QUOTA_LIMIT_NAMES,
-  QUOTA_LIMITS,
-  quotaAmountText,
-  shareText,
-  type QuotaGauge,
-} from "@quorate/inspection";
+import type { Quota } from "@quorate/client";
+import { QUOTA_LIMIT_NAMES, QUOTA_LIMITS, quotaAmountText, shareText } from "@quorate/inspection";
 import {
   fieldLines,
   jsonLine,
@@ -17,19 +8,7 @@ import {
   type Field,
   type OutputFormat,
 } from "../../output/output-format";
-
-/** Returns the limits that the user may see, fullest first. etcd and earlier builds have none. */
-export async function readGauges(client: QuorateClient, of?: QuotaOwner): Promise<QuotaGauge[]> {
-  try {
-    const quotas = await client.quotas.list(of);
-    return fullestFirst(quotas.flatMap((quota) => gaugesOf(ownerOf(quota), quota.limits, quota.use)));
-  } catch (error) {
-    if (error instanceof QuorateError && WITHOUT_QUOTAS.includes(error.code)) return [];
-    throw error;
-  }
-}
-
-const WITHOUT_QUOTAS: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
+import { ownerOf } from "../inspect/quota-gauges";
 
 export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Uint8Array {
   switch (format) {
@@ -72,12 +51,6 @@ function lineOf(quota: Quota): string {
 function titleOf(quota: Quota): string {
   const { kind, name } = ownerOf(quota);
   return `${kind} ${name}${quota.isCounting ? " (still counting)" : ""}`;
-}
-
-function ownerOf({ prefix, user }: Quota): Pick<QuotaGauge, "kind" | "name"> {
-  return prefix === undefined
-    ? { kind: "user", name: user ?? "" }
-    : { kind: "prefix", name: keyText(prefix) };
 }
 
 /** The use of rates and watchers is empty: members don't know it. */

@@ -1,0 +1,21 @@
+import { QuorateError, type QuorateClient, type Quota } from "@quorate/client";
+import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
+
+const WITHOUT_QUOTAS: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
+
+/** Returns the limits that the user may see, fullest first. etcd and earlier builds have none. */
+export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
+  try {
+    const quotas = await client.quotas.list();
+    return fullestFirst(quotas.flatMap((quota) => gaugesOf(ownerOf(quota), quota.limits, quota.use)));
+  } catch (error) {
+    if (error instanceof QuorateError && WITHOUT_QUOTAS.includes(error.code)) return [];
+    throw error;
+  }
+}
+
+export function ownerOf({ prefix, user }: Quota): Pick<QuotaGauge, "kind" | "name"> {
+  return prefix === undefined
+    ? { kind: "user", name: user ?? "" }
+    : { kind: "prefix", name: keyText(prefix) };
+}
