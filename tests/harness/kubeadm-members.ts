@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 
+import { succeed } from "./child-process";
 import { eventually } from "./eventually";
 import { HttpCaller } from "./http-caller";
 import { KeptProcess } from "./kept-process";
@@ -79,6 +80,20 @@ export class KubeadmMembers implements AsyncDisposable {
   get apiServerFlags(): readonly string[] {
     const files = { cafile: "ca.crt", certfile: "client.crt", keyfile: "client.key" };
     return Object.entries(files).map(([flag, file]) => `--etcd-${flag}=${join(this.folder.path, file)}`);
+  }
+
+  /** Runs a command of `quorate` with the certificate of an API server. @returns Its output. */
+  quorate(...words: readonly string[]): Promise<string> {
+    const files = { cacert: "ca.crt", cert: "client.crt", key: "client.key" };
+    return succeed(nodeExecutable, [
+      ...[
+        serviceMain("quorate"),
+        ...words,
+        "--endpoints",
+        this.members.map(({ clientUrl }) => clientUrl).join(),
+      ],
+      ...Object.entries(files).map(([flag, file]) => `--${flag}=${join(this.folder.path, file)}`),
+    ]);
   }
 
   async untilReady(): Promise<void> {

@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
+import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 
@@ -22,6 +22,11 @@ export function missingPrograms(): readonly string[] {
 const TOKEN = "any-secret-will-do";
 const READY_WITHIN_MS = 120_000;
 const COMMAND_MAX_MS = 60_000;
+
+export interface Answer {
+  readonly status: number;
+  readonly body: string;
+}
 
 export interface ControlPlaneOptions {
   /** Gateways as `http://host:port`, one list for each API server. */
@@ -68,7 +73,8 @@ export class ControlPlane implements AsyncDisposable {
 
   /**
    * Runs `kubectl` against one of the API servers.
-   * || @returns The output.
+   *
+   * @returns The output.
    * @throws {Error} The command failed; the message has its error output.
    */
   async kubectl(server: number, args: readonly string[], input = ""): Promise<string> {
@@ -85,15 +91,27 @@ export class ControlPlane implements AsyncDisposable {
    * An API server's answer to a GET of this path. @throws {Error} The status was not 200; the message has the answer.
    */
   async get(server: number, path: string): Promise<string> {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const headers = { authorization: `Bearer ${TOKEN}` };
-      // The API server made its certificate itself.
-      const options = { headers, rejectUnauthorized: false, timeout: COMMAND_MAX_MS };
-      get(`${this.#servers[server]}${path}`, options, resolve).once("error", reject);
-    });
-    const body = await text(response);
-    if (response.statusCode !== 200) throw new Error(`GET ${path}: ${response.statusCode} ${body}`);
+    const { status, body } = await this.send(server, "GET", path);
+    if (status !== 200) throw new Error(`GET ${path}: ${status} ${body}`);
     return body;
+  }
+
+  /** @param object Sent as JSON. With PATCH, it is merged into the stored object. */
+  async send(server: number, method: string, path: string, object?: object): Promise<Answer> {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
+      const headers = { authorization: `Bearer ${TOKEN}`, "content-type": type };
+      // The API server made its certificate itself.
+      const options = { method, headers, rejectUnauthorized: false, timeout: COMMAND_MAX_MS };
+      request(`${this.#servers[server]}${path}`, options, resolve)
+        .once("error", reject)
+        .end(object && JSON.stringify(object));
+    });
+    return { status: response.statusCode!, body: await text(response) };
+  }
+
+  controllersLog(): Promise<string> {
+    return readFile(this.#path("controllers.log"), "utf8");
   }
 
   /** What another client needs to call one of the API servers. */
