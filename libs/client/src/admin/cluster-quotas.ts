@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES } from "@quorate/base";
+import { copyOf, EMPTY_BYTES, pushAll } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/wire";
 import type { CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
@@ -92,7 +92,7 @@ export class ClusterQuotas {
       const request = QuotaListRequest.encode({ ...named, from }).finish();
       from = await this.#send("quotalist", request, options, false, (payload) => {
         const page = decodeMessage("QuotaListResponse", QuotaListResponse, payload);
-        quotas.push(...page.quotas.map(quotaOf));
+        pushAll(quotas, page.quotas.map(quotaOf));
         return copyOf(page.next);
       });
     } while (from.length > 0);

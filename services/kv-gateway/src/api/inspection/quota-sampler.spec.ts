@@ -22,7 +22,11 @@ describe("QuotaSampler", () => {
       const next = utf8(first < 9000 ? `${first + 1000}` : "");
       return void done({ kind: "ok", bytes: QuotaListResponse.encode({ quotas, next }).finish() });
     };
-    const sampler = new QuotaSampler(list, { changes: 0, watchers: { isOn: false } } as QuotaGuard, clock);
+    const sampler = new QuotaSampler(
+      list,
+      { changes: 0, watchers: { isOn: false } } as unknown as QuotaGuard,
+      clock,
+    );
     sampler.start();
     clock.advance(20_000);
     expect([sampler.fullest.length, pages, [...sampler.fullestParts]]).toEqual([100, 20, [["keys", 0.9999]]]);

@@ -1,5 +1,5 @@
 import { SYSTEM } from "@quorate/auth";
-import { copyOf, EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
+import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer } from "@quorate/base";
 import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, quotaDefinitionOf, saturatingNumber, tryDecode } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
@@ -57,7 +57,7 @@ export class QuotaSampler {
       if (this.#isClosed) return;
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
       if (page === undefined) return this.#pause(pages);
-      gauges.push(...this.#gaugesOf(page.quotas));
+      pushAll(gauges, this.#gaugesOf(page.quotas));
       if (page.next.length > 0) return this.#read(copyOf(page.next), gauges, pages + 1);
       const sorted = fullestFirst(gauges);
       this.fullest = sorted.slice(0, NAMES_MAX);
