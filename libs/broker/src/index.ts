@@ -22,3 +22,4 @@ export {
 export { PEER_CLIENT_FLAGS, PEER_FLAGS, peerDialerOf } from "./peers/peer-tls";
 export { relayedRoutes } from "./peers/relayed-routes";
 export { brokerEnvironment, brokerLogLine, BrokerProcess } from "./process/broker-process";
+export { BrokerWatchdog } from "./process/broker-watchdog";

@@ -8,3 +8,4 @@ export {
 export { accepts, addressOf, freePort, HeldPorts, isPortFree } from "./ports";
 export { RestartPolicy } from "./restart-policy";
 export { SupervisedProcess, type Exit, type Launch, type ProcessStatus } from "./supervised-process";
+export { processActivity, type ProcessActivity } from "./process-activity";

@@ -49,6 +49,9 @@ const GUARD =
   'trap "" TERM; kill -"$last" "$child"; [ -z "$folder" ] || rm -rf "$folder"; } >/dev/null 2>&1 & guard=$!; ' +
   'wait "$child"; code=$?; kill "$guard" 2>/dev/null; exit "$code"';
 
+/** Time for a guard to pass a signal on, in milliseconds. */
+const GUARD_MS = 1000;
+
 /** Runs a program as a child of this process, and starts it again as its owner decides. */
 export class SupervisedProcess {
   #child: ChildProcess | undefined;
@@ -102,6 +105,16 @@ export class SupervisedProcess {
   resume(): void {
     this.signal("SIGCONT");
     if (this.#status === "paused") this.#become("running");
+  }
+
+  /** Kills a process that hangs. Its end counts as one that nobody has asked for. */
+  abort(): void {
+    const child = this.#child;
+    if (child === undefined) return;
+    this.signal("SIGKILL");
+    // The guard goes first, because only it can reap the program.
+    const timer = startTimer(GUARD_MS, () => killWithGuard(child));
+    child.once("close", () => timer.cancel());
   }
 
   /** Sends the signal at once, and waits for the end. The process is not started again. */

@@ -1,10 +1,13 @@
 import { startTimer } from "@quorate/base";
 import { RestartPolicy, SupervisedProcess } from "@quorate/programs";
 import { type Logger, type MemoryBudget } from "@quorate/service";
+import { BrokerWatchdog } from "./broker-watchdog";
 import { RouteProblems } from "./route-problems";
 
 export interface BrokerProcessDependencies {
   readonly logger: Logger;
+  /** Where the broker listens for services. */
+  readonly url: string;
   /** Called when the broker has ended too often and is not restarted. */
   readonly failed: (error: Error) => void;
   /** The broker shares this memory with the process. */
@@ -56,7 +59,7 @@ export function brokerLogLine(
     : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
 }
 
-/** Runs nats-server for a member, and restarts it if it ends. It ends with the member, or it would block the ports. */
+/** Runs nats-server for a member, and restarts it if it ends or hangs. It ends with the member, or it would block the ports. */
 export class BrokerProcess {
   readonly #restarts = new RestartPolicy();
   readonly #listening = Promise.withResolvers<void>();
@@ -65,6 +68,9 @@ export class BrokerProcess {
   readonly #process: SupervisedProcess;
   readonly #routeProblems = new RouteProblems();
   #lastError = "";
+  #watchdog: BrokerWatchdog | undefined;
+  /** The pid of the child is that of its guard. This one is the broker's. */
+  #pid: number | undefined;
 
   /** @param command Path of nats-server, and its arguments. */
   constructor(
@@ -84,6 +90,11 @@ export class BrokerProcess {
     });
   }
 
+  /** Why only a restart of this process can bring the broker back, if that is so. */
+  get fault(): string | undefined {
+    return this.#watchdog?.fault;
+  }
+
   start(): void {
     this.#process.start();
   }
@@ -99,6 +110,14 @@ export class BrokerProcess {
       this.#failStart("it does not listen");
     });
     await this.#listening.promise.finally(() => timer.cancel());
+    this.#watchdog ??= new BrokerWatchdog(this.dependencies.url, {
+      isExpected: () => this.#process.status === "running",
+      pid: () => this.#pid,
+      replace: () => {
+        this.dependencies.logger.error("the broker hangs: replacing it", { pid: this.#pid });
+        this.#process.abort();
+      },
+    });
   }
 
   /** Lets the broker read its configuration and certificates again. Connections stay. */
@@ -108,6 +127,7 @@ export class BrokerProcess {
 
   /** With SIGUSR2 the broker announces its end, and ends once no client is connected. It ignores SIGTERM then, but not SIGINT. */
   async stop(): Promise<void> {
+    this.#watchdog?.[Symbol.dispose]();
     const interrupt = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));
     await this.#process.stop({ signal: "SIGUSR2", graceMs: LAME_DUCK_MS + STOP_MS });
     interrupt.cancel();
@@ -132,8 +152,8 @@ export class BrokerProcess {
     const { level, message } = brokerLogLine(line) ?? { level: "", message: line };
     const { logger, memory } = this.dependencies;
     const [, listener] = LISTENING.exec(message) ?? [];
-    // The pid of the child is that of its guard.
-    if (listener !== undefined && memory !== undefined) memory.brokerPid = Number.parseInt(line.slice(1), 10);
+    if (level !== "") this.#pid = Number.parseInt(line.slice(1), 10);
+    if (listener !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
     const problem = this.#routeProblems.judge(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);

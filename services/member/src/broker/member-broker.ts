@@ -21,7 +21,8 @@ import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-opt
 import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */
-export type MemberBroker = Pick<BrokerProcess, "listening" | "stop"> & Pick<BrokerRoutes, "connect">;
+export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault"> &
+  Pick<BrokerRoutes, "connect">;
 
 export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
@@ -62,6 +63,7 @@ export async function startMemberBroker(
   );
   const broker = new BrokerProcess([program, "-c", config], {
     logger: logger.child({ service: "nats-server" }),
+    url: options.listenNatsUrl,
     memory: processMemory(),
     failed: (error) => {
       logger.error(`ending: ${error.message}`);
@@ -82,6 +84,9 @@ export async function startMemberBroker(
     },
   });
   return {
+    get fault() {
+      return broker.fault;
+    },
     connect: (peerUrls) => routes.connect(peerUrls),
     listening: async () => {
       await broker.listening();

@@ -1,4 +1,4 @@
-import { brokerEnvironment } from "@quorate/broker";
+import { brokerEnvironment, BrokerWatchdog } from "@quorate/broker";
 import { RestartPolicy, SupervisedProcess, type Exit, type Launch } from "@quorate/programs";
 import type { ClusterProcess } from "../connection/cluster-file";
 import type { ProcessLog } from "./process-log";
@@ -6,6 +6,8 @@ import type { ProcessPlan } from "./process-plan";
 
 export interface ManagedProcessDependencies {
   readonly log: ProcessLog;
+  /** Where the broker itself listens. */
+  readonly brokerUrl: string;
   /** Called after each change of status or pid. */
   readonly changed: () => void;
   /** The command by which the user starts the process again. */
@@ -25,6 +27,7 @@ export class ManagedProcess {
   readonly #restarts = new RestartPolicy();
   /** Command line of the current or last process. The plan may be newer. */
   #command: readonly string[] = [];
+  #watchdog: BrokerWatchdog | undefined;
 
   /** @param plan A new one counts from the next start. */
   constructor(
@@ -48,13 +51,28 @@ export class ManagedProcess {
   start(): void {
     this.#restarts.reset();
     this.process.start();
+    if (this.plan.service === "nats-server") this.#watchdog ??= this.#watchBroker();
   }
 
   /** Stops the process, and kills it after 5 seconds. */
   async stop(): Promise<void> {
+    this.#watchdog?.[Symbol.dispose]();
+    this.#watchdog = undefined;
     if (!(await this.process.stop({ signal: "SIGTERM", graceMs: STOP_GRACE_MS })))
       this.dependencies.report(`${this.plan.name} did not stop within ${STOP_GRACE_MS / 1000} s: killed.`);
     await this.log.close();
+  }
+
+  /** A broker that the user has paused stays paused. */
+  #watchBroker(): BrokerWatchdog {
+    return new BrokerWatchdog(this.dependencies.brokerUrl, {
+      isExpected: () => this.process.status === "running",
+      pid: () => this.process.pid,
+      replace: () => {
+        this.dependencies.report(`${this.plan.name} hangs: replacing it.`);
+        this.process.abort();
+      },
+    });
   }
 
   #launch(): Launch {

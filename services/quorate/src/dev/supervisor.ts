@@ -134,7 +134,13 @@ export class Supervisor {
     const log = new ProcessLog(this.options.dataDir, plan.name, this.dependencies.showLine);
     const { report } = this.dependencies;
     const startHint = commandFor(this.options.dataDir, `dev start ${plan.name}`);
-    return new ManagedProcess(plan, { log, startHint, report, changed: () => this.#record() });
+    return new ManagedProcess(plan, {
+      log,
+      brokerUrl: this.options.brokerUrl,
+      startHint,
+      report,
+      changed: () => this.#record(),
+    });
   }
 
   #find(name: string): ManagedProcess | undefined {

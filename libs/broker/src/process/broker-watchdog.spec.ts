@@ -1,0 +1,94 @@
+import type { ProcessActivity } from "@quorate/programs";
+import { BrokerWatchdog, type Greeting } from "./broker-watchdog";
+
+/** A broker whose behaviour the test sets, and its watchdog. */
+function watched() {
+  let nextRound = (): void => undefined;
+  let waiting: ((greeting: Greeting) => void) | undefined;
+  const broker = {
+    answer: "greeted" as Greeting | undefined,
+    isExpected: true,
+    activity: (): ProcessActivity => ({ wantsToRun: false, usedMs: 0 }),
+    kills: 0,
+  };
+  const watchdog = new BrokerWatchdog("nats://127.0.0.1:1", {
+    isExpected: () => broker.isExpected,
+    pid: () => 1,
+    replace: () => void (broker.kills += 1),
+    clock: { setTimer: (_ms, task) => ((nextRound = task), { cancel: () => undefined }) },
+    ask: (_url, heard) => ((waiting = heard), () => (waiting = undefined)),
+    activity: () => Promise.resolve(broker.activity()),
+  });
+  const rounds = async (count: number): Promise<void> => {
+    for (let round = 0; round < count; round += 1) {
+      nextRound();
+      await new Promise(setImmediate);
+      if (broker.answer === undefined) continue;
+      waiting?.(broker.answer);
+      waiting = undefined;
+    }
+  };
+  return { broker, watchdog, rounds };
+}
+
+describe("the watchdog of a broker", () => {
+  it.each([undefined, "refused" as const])("replaces one whose answer is %s for 5 rounds", async (answer) => {
+    const { broker, rounds } = watched();
+    broker.answer = answer;
+    await rounds(5);
+    expect(broker.kills).toBe(0);
+    await rounds(1);
+    expect(broker.kills).toBe(1);
+  });
+
+  it("forgets a silence once the broker greets", async () => {
+    const { broker, rounds } = watched();
+    for (let times = 0; times < 5; times += 1) {
+      broker.answer = undefined;
+      await rounds(4);
+      broker.answer = "greeted";
+      await rounds(1);
+    }
+    expect(broker.kills).toBe(0);
+  });
+
+  it("gives a minute to one that waits for a processor", async () => {
+    const { broker, rounds } = watched();
+    Object.assign(broker, { answer: undefined, activity: () => ({ wantsToRun: true, usedMs: 9000 }) });
+    await rounds(60);
+    expect(broker.kills).toBe(0);
+    await rounds(1);
+    expect(broker.kills).toBe(1);
+  });
+
+  it("replaces one that spins", async () => {
+    const { broker, rounds } = watched();
+    let usedMs = 0;
+    broker.answer = undefined;
+    broker.activity = () => ({ wantsToRun: true, usedMs: (usedMs += 1000) });
+    await rounds(6);
+    expect(broker.kills).toBe(1);
+  });
+
+  it.each([{ answer: "unknown" }, { answer: undefined, isExpected: false }])(
+    "leaves one alone that it can't ask, or that was paused on purpose: %j",
+    async (state) => {
+      const { broker, watchdog, rounds } = watched();
+      Object.assign(broker, state);
+      await rounds(100);
+      expect([broker.kills, watchdog.fault]).toEqual([0, undefined]);
+    },
+  );
+
+  it("reports a fault only while no replacement answers", async () => {
+    const { broker, watchdog, rounds } = watched();
+    broker.answer = undefined;
+    await rounds(20);
+    expect(watchdog.fault).toBeUndefined();
+    await rounds(1);
+    expect(watchdog.fault).toBe("the broker hangs, and could not be replaced");
+    broker.answer = "greeted";
+    await rounds(1);
+    expect(watchdog.fault).toBeUndefined();
+  });
+});
