@@ -18,7 +18,8 @@ const digestOf = (...quotas: QuotaDefinition[]): number =>
 /** The spec plays the members. */
 class Bench {
   readonly reads: ReadCall[] = [];
-  readonly view = new QuotaView(1000, new VirtualTime(), { tell: (call) => void this.reads.push(call) });
+  readonly time = new VirtualTime();
+  readonly view = new QuotaView(1000, this.time, { tell: (call) => void this.reads.push(call) });
 
   answer(quotas: QuotaDefinition[], next = EMPTY_BYTES): void {
     this.reads.shift()!.succeed(quorate.api.v1.QuotaListResponse.encode({ quotas, next }).finish());
@@ -45,6 +46,17 @@ describe("a gateway's view of quotas", () => {
     bench.view.heard(digestOf(A, ANN));
     expect([bench.names, bench.reads]).toEqual([["a", "ann"], []]);
     bench.view.heard(digestOf(rated("a", 2), ANN));
+    expect(bench.reads).toHaveLength(1);
+  });
+
+  it("pauses after it has read thousands", () => {
+    const bench = new Bench();
+    bench.view.heard(1);
+    bench.answer(Array.from({ length: 2000 }, (_none, at) => rated(`${at}`)));
+    bench.view.heard(2);
+    expect(bench.reads).toEqual([]);
+    bench.time.advance(300);
+    bench.view.heard(2);
     expect(bench.reads).toHaveLength(1);
   });
 

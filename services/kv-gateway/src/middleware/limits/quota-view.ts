@@ -1,7 +1,16 @@
 import { copyOf, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
-import { isLiveQuota, liveDigestOf, PrefixTable, type QuotaDefinition } from "@quorate/state-machine";
+import {
+  isLiveQuota,
+  liveDigestOf,
+  PAGE_QUOTAS_MAX,
+  PrefixTable,
+  type QuotaDefinition,
+} from "@quorate/state-machine";
 import { decodeMessage, encodeQuotaQuery, quorate, quotaDefinitionOf, tryDecode } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
+
+/** After reading many quotas the gateway pauses. Otherwise it would read all of them again and again while thousands are being set. */
+const PAUSE_MS_PER_PAGE = 150;
 
 /**
  * The live quotas as this gateway knows them: those with a rate or a limit of watchers. Each read of the users brings their digest, so
@@ -14,6 +23,7 @@ export class QuotaView {
   /** True once a member has told that the cluster version has quotas. */
   isSupported = false;
   #digest = 0;
+  #pausedUntil = 0;
   readonly #listeners = new Set<() => void>();
   /** Set while the quotas are read: the changes by this gateway since the read began, which its pages may lack. */
   #meanwhile: QuotaDefinition[] | undefined;
@@ -33,7 +43,8 @@ export class QuotaView {
   /** A member has told its digest. */
   heard(digest: number): void {
     this.isSupported = true;
-    if (digest === this.#digest || this.#meanwhile !== undefined) return;
+    if (digest === this.#digest || this.#meanwhile !== undefined || this.clock.now() < this.#pausedUntil)
+      return;
     this.#meanwhile = [];
     this.#readFrom(EMPTY_BYTES, []);
   }
@@ -68,6 +79,7 @@ export class QuotaView {
 
   #replace(quotas: readonly QuotaDefinition[]): void {
     const before = this.#digest;
+    this.#pausedUntil = this.clock.now() + PAUSE_MS_PER_PAGE * Math.floor(quotas.length / PAGE_QUOTAS_MAX);
     this.prefixes = new PrefixTable();
     this.users = new Map();
     this.#digest = 0;
