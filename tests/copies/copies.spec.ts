@@ -64,7 +64,9 @@ whereEtcdIsInstalled("every kind of state through every kind of copy", () => {
       const { after, rows, printed } = source.steps[NAMES.indexOf(name)]!;
       // Passwords can be tried only while authentication is on.
       const seen = name === "authentication on" ? [name, "passwords"] : [name];
-      expect(stage.changed.filter(({ kind }) => kind === after)).toMatchObject([{ seen }, { seen }]);
+      expect(stage.changed.filter(({ kind }) => kind === after)).toMatchObject(
+        after.isOwn ? [{ seen }] : [{ seen }, { seen }],
+      );
       expect(PLACES).toEqual(expect.arrayContaining([...rows.after.keys()]));
       for (const place of after.places) expect(rows.after.get(place)).not.toEqual(rows.before.get(place));
       expect(printed).toMatch(/^Backed up: \S+-incr-/);
@@ -72,7 +74,7 @@ whereEtcdIsInstalled("every kind of state through every kind of copy", () => {
   );
 
   it.each(CELLS)("$kind, $way: $verdict", ({ kind, way, verdict }) => {
-    expect(["whole", "no", "at end", "untouched"]).toContain(verdict);
+    expect(["whole", "no", "at end", "untouched", "none"]).toContain(verdict);
     let compared = 0;
     for (const { after, source, end = source, copy } of stage.copies.get(way)!) {
       if (copy instanceof Error) throw copy;

@@ -15,7 +15,7 @@ export async function copyFromEtcd(stage: Stage): Promise<void> {
   const [file, folder] = [stage.path("etcd.db"), stage.path("etcd")];
   etcd.start("m1");
   let server = await serverOf(members, "m1");
-  for (const kind of KINDS) {
+  for (const kind of KINDS.filter(({ isOwn }) => isOwn !== true)) {
     await kind.prepare?.(server);
     await etcdctl(...server.flags, "snapshot", "save", file);
     const facts = { after: kind, source: await stage.change(kind, server) };

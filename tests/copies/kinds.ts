@@ -12,6 +12,8 @@ export interface Kind {
   readonly name: string;
   /** The places that `change` writes. */
   readonly places: readonly Place[];
+  /** etcd has nothing of this kind. */
+  readonly isOwn?: true;
   /** Writes what `change` needs. */
   readonly prepare?: (server: Server) => Promise<void>;
   /** Changes this kind alone. If it can, it also removes something. */
@@ -153,6 +155,17 @@ export const KINDS: readonly Kind[] = [
           await server.call("auth/user/get", { name }),
         ]),
       ),
+  },
+  {
+    name: "quotas",
+    places: ["quota"],
+    isOwn: true,
+    change: async (server) => {
+      await server.call("quota/set", { prefix: base64("keys/\0"), limits: { bytes: KIB, keys: 5 } });
+      await server.call("quota/set", { user: "ann", limits: { leases: 3, watchers: 7 } });
+    },
+    // The use changes with the keys.
+    read: async (server) => (await server.quotas()).map(({ use: _, ...quota }) => quota),
   },
   {
     name: "members",

@@ -11,6 +11,12 @@ export interface JsonKeyValue {
   readonly mod_revision: string;
 }
 
+export interface JsonQuota {
+  readonly prefix?: string;
+  readonly user?: string;
+  readonly use?: object;
+}
+
 /** etcd or Quorate, called through etcd's JSON API, and as root while authentication is on. */
 export class Server {
   readonly #http: HttpCaller;
@@ -97,6 +103,16 @@ export class Server {
     return answer[`${kind}s`] ?? [];
   }
 
+  /** etcd doesn't know the route, and has none. */
+  async quotas(): Promise<readonly JsonQuota[]> {
+    try {
+      return (await this.call<{ readonly quotas?: JsonQuota[] }>("quota/list")).quotas ?? [];
+    } catch (error) {
+      if (!String(error).includes("Not Found")) throw error;
+      return [];
+    }
+  }
+
   get isAuthenticationOn(): boolean {
     return this.#token !== undefined;
   }
@@ -112,6 +128,7 @@ export class Server {
     await this.logIn();
     await this.call("kv/deleterange", EVERY_KEY);
     for (const ID of await this.leases()) await this.call("lease/revoke", { ID });
+    for (const { prefix, user } of await this.quotas()) await this.call("quota/remove", { prefix, user });
     for (const name of await this.names("user")) await this.call("auth/user/delete", { name });
     for (const role of await this.names("role")) await this.call("auth/role/delete", { role });
   }

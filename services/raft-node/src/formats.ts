@@ -14,7 +14,7 @@ import { FOUNDING_FORMAT } from "./startup/founding/founding-record";
  * A new field that older builds can ignore needs no new format. A change in the effects of an entry needs a new cluster
  * version instead.
  *
- * A raft-node reads no backups and no exports. Their formats, 2 each, are in `manifest.ts` of libs/backup and `export-format.ts` of
+ * A raft-node reads no backups and no exports. Their formats, 2 and 3, are in `manifest.ts` of libs/backup and `export-format.ts` of
  * the command line.
  */
 export const FORMATS = {

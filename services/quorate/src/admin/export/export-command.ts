@@ -13,12 +13,15 @@ import {
   encodeHeader,
   encodeKey,
   encodeLease,
+  encodeQuota,
   encodeTrailer,
   encodeUsers,
+  type ExportedQuota,
   type ExportedUsers,
 } from "./export-format";
 import { keyPages, type KeyPage } from "./key-pages";
 import { OutputFile, type Output } from "./output-file";
+import { readQuotas } from "./read-quotas";
 import { readUsers } from "./read-users";
 
 interface ExportFlags extends OutputFlags, KeyFlags {
@@ -46,7 +49,8 @@ export function exportCommand(): Command {
       await withClient(flags, (client) =>
         exportTo(flags, async (output) => {
           const users = key === undefined ? await readUsers(client) : undefined;
-          return exportKeys(client, { range, revision, users }, output);
+          const quotas = key === undefined ? await readQuotas(client) : [];
+          return exportKeys(client, { range, revision, users, quotas }, output);
         }),
       );
     });
@@ -75,6 +79,7 @@ async function exportKeys(
     readonly range: KeyRange;
     readonly revision: number;
     readonly users: ExportedUsers | undefined;
+    readonly quotas: readonly ExportedQuota[];
   },
   output: Output,
 ): Promise<Exported> {
@@ -89,10 +94,13 @@ async function exportKeys(
   for await (const page of keyPages(client, wanted.range, wanted.revision)) {
     if (revision === 0) {
       ({ revision, left: total } = page);
-      const { users } = wanted;
+      const { users, quotas } = wanted;
       const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
-      await write(encodeHeader(header, users !== undefined));
+      await write(
+        encodeHeader(header, quotas.length > 0 ? "quotas" : users === undefined ? "keys" : "users"),
+      );
       if (users !== undefined) await write(encodeUsers(users));
+      await write(quotas.map(encodeQuota).join(""));
     }
     await write(await linesOf(client, page, leases));
     keys += page.keyValues.length;

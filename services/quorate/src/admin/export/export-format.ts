@@ -4,14 +4,14 @@ import type { KeyValueFields } from "@quorate/client";
 import * as z from "zod";
 
 /**
- * The file has lines of JSON. The first line is the header. If there are users or roles, the second line has all of them. Then come
- * the keys in the order of their bytes. Each lease stands before its first key. The last line has the numbers of keys and leases, and
+ * The file has lines of JSON. The first line is the header. If there are users or roles, the second line has all of them. A line for
+ * each quota follows. Then come the keys in the order of their bytes. Each lease stands before its first key. The last line has the numbers of keys and leases, and
  * the hash of all lines before it, each with `\n` as its end. A file without this last line is incomplete.
  */
 export const EXPORT_FORMAT = "quorate-export";
-export const EXPORT_VERSION = 2;
-/** Files without users have this version, so that earlier builds can import them. */
-const VERSION_WITHOUT_USERS = 1;
+export const EXPORT_VERSION = 3;
+/** A file has the lowest version that can hold its contents, so that earlier builds can import it. */
+const VERSIONS = { keys: 1, users: 2, quotas: EXPORT_VERSION } as const;
 
 /** Largest length of a line. Key and value come from a request of 1.5 MiB, and grow by base64 or by JSON's escapes. */
 export const EXPORT_LINE_BYTES_MAX = 16 * 1024 * 1024;
@@ -89,10 +89,25 @@ const users = z.object({
     }),
   ),
 });
+const limit = z.int().positive().optional();
+/** A prefix is in hexadecimal. */
+const quota = z.object({
+  quota: z.union([z.strictObject({ prefix: bytes }), z.strictObject({ user: z.string() })]),
+  limits: z.strictObject({
+    bytes: limit,
+    keys: limit,
+    historyBytes: limit,
+    writeRate: limit,
+    requestRate: limit,
+    leases: limit,
+    watchers: limit,
+  }),
+});
 const trailer = z.object({ keys: count, leases: count, sha256: z.hash("sha256") });
 
 export type ExportHeader = z.infer<typeof header>;
 export type ExportedUsers = z.infer<typeof users>;
+export type ExportedQuota = z.infer<typeof quota>;
 export type ExportTrailer = z.infer<typeof trailer>;
 
 export interface ExportedLease {
@@ -106,13 +121,14 @@ export type ExportLine =
   | { readonly kind: "lease"; readonly lease: ExportedLease }
   | { readonly kind: "key"; readonly key: KeyValueFields }
   | { readonly kind: "users"; readonly users: ExportedUsers }
+  | { readonly kind: "quota"; readonly quota: ExportedQuota }
   | { readonly kind: "trailer"; readonly trailer: ExportTrailer };
 
 export function encodeHeader(
   { cluster, revision, time }: Pick<ExportHeader, "cluster" | "revision" | "time">,
-  hasUsers = false,
+  holds: keyof typeof VERSIONS = "keys",
 ): string {
-  const version = hasUsers ? EXPORT_VERSION : VERSION_WITHOUT_USERS;
+  const version = VERSIONS[holds];
   return lineOf({ format: EXPORT_FORMAT, version, cluster: hexId(cluster), revision, time });
 }
 
@@ -128,6 +144,10 @@ export function encodeUsers({ roles, ...rest }: ExportedUsers): string {
       })),
     })),
   });
+}
+
+export function encodeQuota({ quota: owner, limits }: ExportedQuota): string {
+  return lineOf({ quota: "user" in owner ? owner : { prefix: hexOf(owner.prefix) }, limits });
 }
 
 export function encodeLease({ id: leaseId, grantedTtl, remainingTtl }: ExportedLease): string {
@@ -161,6 +181,7 @@ export function decodeLine(line: string): ExportLine {
   const json = z.looseObject({}).parse(JSON.parse(line));
   if ("sha256" in json) return { kind: "trailer", trailer: trailer.parse(json) };
   if ("authentication" in json) return { kind: "users", users: users.parse(json) };
+  if ("quota" in json) return { kind: "quota", quota: quota.parse(json) };
   if (!("grantedTtl" in json)) return { kind: "key", key: key.parse(json) };
   const { lease: leaseId, grantedTtl, remainingTtl } = lease.parse(json);
   return { kind: "lease", lease: { id: BigInt.asIntN(64, leaseId), grantedTtl, remainingTtl } };

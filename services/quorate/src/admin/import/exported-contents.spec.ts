@@ -7,6 +7,7 @@ import {
   encodeHeader,
   encodeKey,
   encodeLease,
+  encodeQuota,
   encodeTrailer,
   encodeUsers,
   type ExportedUsers,
@@ -97,13 +98,26 @@ describe("ExportedContents", () => {
         { name: "r", permissions: [{ access: "read", start: Uint8Array.of(0xff), end: Uint8Array.of(0) }] },
       ],
     };
-    const header = encodeHeader({ cluster: 1n, revision: 2, time: "" }, true);
+    const header = encodeHeader({ cluster: 1n, revision: 2, time: "" }, "users");
     expect(header).toContain('"version":2');
     const text = header + encodeUsers(users) + keyLine("a");
     const sha256 = createHash("sha256").update(text).digest("hex");
     const { source, keys } = read(text + encodeTrailer({ keys: 1, leases: 0, sha256 }));
     expect(source.users).toEqual(users);
     expect(keys).toEqual([["a", "v", 0n]]);
+  });
+
+  it("returns quotas, which earlier versions refuse", () => {
+    const quotas = [
+      { quota: { prefix: Uint8Array.of(0xff) }, limits: { bytes: 2 ** 50, keys: 1 } },
+      { quota: { user: "ann" }, limits: { leases: 2 } },
+    ];
+    const header = encodeHeader({ cluster: 1n, revision: 2, time: "" }, "quotas");
+    expect(header).toContain('"version":3');
+    const text = header + quotas.map(encodeQuota).join("") + keyLine("a");
+    const sha256 = createHash("sha256").update(text).digest("hex");
+    const { source, keys } = read(text + encodeTrailer({ keys: 1, leases: 0, sha256 }));
+    expect([source.quotas, keys]).toEqual([quotas, [["a", "v", 0n]]]);
   });
 
   it("reads a line that is longer than one read from the file", () => {
@@ -160,7 +174,7 @@ describe("ExportedContents", () => {
   });
 
   it("refuses a file of a newer version", () => {
-    expect(() => read(exportOf([]).replace('"version":1', '"version":3'))).toThrow("made by a newer version");
+    expect(() => read(exportOf([]).replace('"version":1', '"version":4'))).toThrow("made by a newer version");
   });
 });
 

@@ -7,6 +7,7 @@ import {
   decodeLine,
   EXPORT_VERSION,
   type ExportHeader,
+  type ExportedQuota,
   type ExportedUsers,
   type ExportLine,
   type ExportTrailer,
@@ -27,6 +28,7 @@ export class ExportedContents implements ImportSource {
   readonly leases: readonly ImportedLease[];
   readonly keyCount: number;
   readonly users: ExportedUsers | undefined;
+  readonly quotas: ExportedQuota[] = [];
 
   /** @param options.checkHash False for a file that was edited by hand. @throws {CommandError} The file is damaged. */
   constructor(
@@ -57,6 +59,10 @@ export class ExportedContents implements ImportSource {
       if (line.kind === "lease") {
         const { id, grantedTtl } = line.lease;
         leases.set(id, { id, ttlSeconds: grantedTtl === 0 ? ENDED_LEASE_TTL_SECONDS : grantedTtl });
+        continue;
+      }
+      if (line.kind === "quota") {
+        this.quotas.push(line.quota);
         continue;
       }
       if (line.kind === "users") {

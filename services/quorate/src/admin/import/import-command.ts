@@ -12,6 +12,7 @@ import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
 import { forEachConcurrently } from "../../connection/retries";
+import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
 
 interface ImportFlags extends OutputFlags {
@@ -61,7 +62,7 @@ async function importContents(
   flags: ImportFlags,
 ): Promise<void> {
   const target = new ImportTarget(client);
-  const { keyCount, leases, users } = contents;
+  const { keyCount, leases, users, quotas = [] } = contents;
   const before = await target.firstKeyCount();
   if (before > 0 && flags.intoNonEmpty !== true) {
     throw new CommandError(
@@ -90,8 +91,13 @@ async function importContents(
     throw new CommandError(
       `The cluster holds ${after} keys, not the ${keyCount} of the file. Another client may be writing`,
     );
-  if (users === undefined) return;
-  const kept = await writeUsers(client, users);
+  // Quotas come after the keys, which may be above them, and after their users.
+  const setQuotas = async (): Promise<void> => {
+    const kept = await writeQuotas(client, quotas);
+    if (kept > 0) process.stderr.write(`${kept} quotas were there already, and stay as they are.\n`);
+  };
+  if (users === undefined) return await setQuotas();
+  const kept = await writeUsers(client, users, setQuotas);
   if (kept.length > 0)
     process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
   if (users.authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");

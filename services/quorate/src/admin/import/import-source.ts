@@ -1,4 +1,4 @@
-import type { ExportedUsers } from "../export/export-format";
+import type { ExportedQuota, ExportedUsers } from "../export/export-format";
 
 /** A key at the imported revision. */
 export interface CurrentKey {
@@ -22,6 +22,8 @@ export interface ImportSource {
   readonly keyCount: number;
   /** `undefined`: the file has no users and no roles. */
   readonly users: ExportedUsers | undefined;
+  /** Only exports have them. */
+  readonly quotas?: readonly ExportedQuota[];
   /** Returns each key once. */
   keys(): Iterable<CurrentKey>;
 }

@@ -6,11 +6,13 @@ import { CALL_TIMEOUT_MS } from "../../connection/retries";
  * Adds users with their old passwords, and roles. Existing ones stay as they are. Authentication is turned on last if it was on: then this
  * client may do nothing more.
  *
+ * @param beforeEnabling Other work that needs the users, and the rights of this client.
  * @returns The names of those that were there already.
  */
 export async function writeUsers(
   { auth }: QuorateClient,
   { authentication, users, roles }: ExportedUsers,
+  beforeEnabling?: () => Promise<void>,
 ): Promise<readonly string[]> {
   const options = { timeoutMs: CALL_TIMEOUT_MS };
   const [existingRoles, existingUsers] = [await auth.roles(options), await auth.users(options)];
@@ -30,6 +32,7 @@ export async function writeUsers(
     await auth.addUser(name, passwordHash ? { hash: passwordHash } : undefined, options);
     for (const role of granted) await auth.grantRole(name, role, options);
   }
+  await beforeEnabling?.();
   if (authentication) await auth.enable(options);
   return [
     ...roles.filter(({ name }) => existingRoles.includes(name)).map(({ name }) => `role ${name}`),

@@ -1,0 +1,27 @@
+import { hexOf } from "@quorate/base";
+import type { QuorateClient } from "@quorate/client";
+import { forEachConcurrently, withRetries } from "../../connection/retries";
+import type { ExportedQuota } from "../export/export-format";
+
+/** Sets quotas. Existing ones stay as they are. @returns How many were there already. */
+export async function writeQuotas(client: QuorateClient, quotas: readonly ExportedQuota[]): Promise<number> {
+  if (quotas.length === 0) return 0;
+  const existing = new Set(
+    (await withRetries((options) => client.quotas.list(undefined, options))).map(nameOf),
+  );
+  const missing = quotas.filter(({ quota }) => !existing.has(nameOf(quota)));
+  await forEachConcurrently(missing, async ({ quota, limits }) => {
+    await withRetries((options) => client.quotas.set(quota, limits, options));
+  });
+  return quotas.length - missing.length;
+}
+
+function nameOf({
+  prefix,
+  user,
+}: {
+  readonly prefix?: Uint8Array | undefined;
+  readonly user?: string | undefined;
+}): string {
+  return prefix === undefined ? `user ${user}` : hexOf(prefix);
+}
