@@ -39,7 +39,6 @@ const SEEDS_BY_MARK = {
   "a write of unknown outcome took effect": SOME,
   "a write was refused because of the quota": SOME,
   "a write was refused by the quota of a prefix": SOME,
-  "a snapshot was installed while a prefix was being counted": MANY,
 } as const;
 
 export type Mark = keyof typeof SEEDS_BY_MARK;

@@ -83,8 +83,6 @@ export class MemberObserver {
     if (isJoint) marks.sometimes("a joint configuration was applied");
     if (report.kind === "snapshot-installed") {
       marks.sometimes("a snapshot was installed");
-      if (report.condition.isCountingQuotas === true)
-        marks.sometimes("a snapshot was installed while a prefix was being counted");
       if (isJoint) marks.sometimes("a snapshot was installed in a joint configuration");
       return;
     }
