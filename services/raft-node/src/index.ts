@@ -37,3 +37,5 @@ export { storedIdentityOf } from "./startup/stored-identity";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";
+export { askLeader, awaitVerdict, type PeerAccess } from "./healing/ask-leader";
+export type { Applicant, HealRequest, Verdict, Wish } from "./healing/heal-messages";

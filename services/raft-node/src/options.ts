@@ -23,6 +23,7 @@ import type { BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName, type ClusterName } from "@quorate/wire";
 import type { AlarmClearing } from "./space/quota-actor";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
+import type { Wish } from "./healing/heal-messages";
 
 export interface InitialMember {
   readonly name: string;
@@ -64,6 +65,12 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   /** Infinity: no quota. */
   readonly quotaBytes: number;
   readonly alarmClear: AlarmClearing;
+  readonly autoHeal: boolean;
+  /** A duration, such as "1m". */
+  readonly autoHealAfter: string;
+  readonly autoHealLimit: number;
+  /** What this member asks to be if the cluster has no member of its name. Default: "return". */
+  readonly wish?: Wish | undefined;
   readonly brokerWaitMs: number;
   /** See RaftOptions. */
   readonly logKeepEntries: number;
@@ -125,6 +132,24 @@ export const NODE_SETTINGS = {
     description:
       "The mode if neither --auto-compaction-mode nor --auto-compaction-retention is given, for files that others extend",
     default: "none",
+  },
+  autoHeal: {
+    schema: onOrOff(),
+    description:
+      "If its data are lost or damaged, this member replaces itself while the others are a healthy majority. Damaged data are set aside, never deleted",
+    default: false,
+  },
+  autoHealAfter: {
+    schema: text(),
+    description:
+      "How long a voter must be silent before a spare takes its place, such as 30s or 10m. The leader's value counts",
+    default: "1m",
+  },
+  autoHealLimit: {
+    schema: integer(1, 100),
+    description:
+      "How often healing may replace a member of the same name within an hour. The leader's value counts",
+    default: 3,
   },
   ...DIRECT_SETTINGS,
   ...MEMORY_SETTINGS,
@@ -313,8 +338,11 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Nod
 
 /** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
 export function checkNodeSettings(settings: NodeSettings): string[] {
-  if (autoCompactionOf(settings) !== "invalid") return [];
+  const isTime = typeof everyMsOf(settings.autoHealAfter) === "number";
+  const problems = isTime ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
+  if (autoCompactionOf(settings) !== "invalid") return problems;
   return [
+    ...problems,
     settings.autoCompactionMode === "revision"
       ? "--auto-compaction-retention needs a number of revisions in this mode"
       : "--auto-compaction-retention needs a time such as 10m or 1h30m, 1s at least, or a number of hours",
