@@ -176,7 +176,7 @@ interface List {
   describe("with a flood of pods that have a quota", () => {
     const PODS = "/api/v1/namespaces/flooded/pods";
     const ELECTION = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager";
-    const QUOTA = { prefix: "/registry/pods/", bytes: 4 * 1024 * 1024 };
+    const QUOTA = { prefix: "/registry/pods/", bytes: 2 * 1024 * 1024 };
     const CALLERS = 20;
     const REPORT = randomBytes(30_000).toString("base64");
     /** The flood goes on until each node and the controllers have renewed this often after the first refusal. */
