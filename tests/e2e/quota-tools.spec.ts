@@ -64,8 +64,6 @@ describe("quotas in a cluster with users", () => {
       await auth.grantRole(user, user === "root" ? "root" : "all");
     }
     await auth.enable();
-    // A login makes the gateway of m2 read the users. The first command does that for m1.
-    await overHttp("root", "/v3/auth/status", {});
     clients = { root: await connect("root"), ann: await connect("ann"), bob: await connect("bob") };
   });
   afterAll(() => owned.disposeAsync());

@@ -1,6 +1,7 @@
 import { rpcSchemaOf, type ApiService, type RpcSchema, fieldsByMessage, type BatchCall } from "@quorate/wire";
 import { batchOperation } from "../../middleware/audit/described-operations";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
+import { guardedMethod } from "../../middleware/auth/guards";
 import type { Login } from "../../middleware/auth/login";
 import { type ApiMethod, limited } from "../../call/api-method";
 import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
@@ -51,7 +52,7 @@ export function natsMethods(
     return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name), rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
-    const method = kv.methodOf(kind);
+    const method = checkedAgain(kv.methodOf(kind), login);
     const audited = audit?.method(batchOperation(kind), method) ?? method;
     return rates.method(batchOperation(kind), limited(audited, messageBytesMax));
   };
@@ -63,6 +64,17 @@ export function natsMethods(
     audit,
   );
   return [...methods, { service: "kv", method: "batch", call: batch, json: undefined }];
+}
+
+/**
+ * A batch is checked as a whole, by the users that the gateway knows. If they were just turned on, it passes without its user, and each
+ * of its calls must be able to try again.
+ */
+function checkedAgain(method: ApiMethod, login: Login | undefined): ApiMethod {
+  if (login === undefined) return method;
+  const guarded = guardedMethod("keys", method, login);
+  return (request, context, done) =>
+    (context.caller === undefined ? guarded : method)(request, context, done);
 }
 
 /**

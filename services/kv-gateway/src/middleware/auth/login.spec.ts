@@ -7,9 +7,17 @@ import {
   type AuthState,
 } from "@quorate/auth";
 import { EMPTY_BYTES, utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb, quorate, type NodeAnswer } from "@quorate/wire";
+import {
+  decodeBatchResponse,
+  encodeBatchRequest,
+  etcdserverpb,
+  quorate,
+  type NodeAnswer,
+} from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { CallContext } from "../../call/api-method";
+import { natsMethods } from "../../front/nats/api-methods";
+import { acceptAll } from "../../../testing/scripted-node";
 import { apiMethods } from "../../operations/methods";
 import { OPERATIONS } from "../../operations/operations";
 import type { StreamSink } from "../../call/stream-method";
@@ -167,6 +175,29 @@ describe("a new watch", () => {
     bench.fanout.put("a", 11);
     expect(got()).toHaveLength(2000);
     expect([bench.linearizableReads, bench.isPaused]).toEqual([2, false]);
+  });
+});
+
+describe("a batch of the client library", () => {
+  it("is carried out for its user although the gateway didn't know yet that users are on", () => {
+    const bench = new Bench(NO_AUTH);
+    const { gateway, nodes } = bench.parts;
+    bench.acknowledged = ON;
+    const nameless = { ok: false, failure: { code: "user-name-empty", detail: "" } } as const;
+    nodes[0].propose = ({ commands }) =>
+      commands[0]!.caller?.user === "ann" ? acceptAll(1) : { kind: "results", results: [nameless] };
+    const batch = natsMethods(gateway, gateway.login, 1000).find(({ method }) => method === "batch")!;
+    const request = encodeBatchRequest([
+      { kind: "put", bytes: etcdserverpb.PutRequest.encode({ key }).finish() },
+    ]);
+    let answers: unknown;
+    batch.call(
+      request,
+      ANN,
+      (outcome) => (answers = outcome.kind === "ok" && decodeBatchResponse(outcome.bytes)),
+    );
+    bench.time.advance(50);
+    expect(answers).toMatchObject([{ ok: true }]);
   });
 });
 
