@@ -136,7 +136,7 @@ export {
   type WatchEvent,
   type WatchOptions,
 } from "./watch/watch";
-export { ClusterInspection, type UsageOptions } from "./admin/cluster-inspection";
+export { ClusterInspection, type EventsOptions, type UsageOptions } from "./admin/cluster-inspection";
 export { QuotaError, quotaErrorOf } from "./calls/quota-error";
 export {
   ClusterQuotas,
@@ -148,6 +148,8 @@ export {
 export type {
   Activity,
   BackupFacts,
+  ClusterEvent,
+  EventKind,
   GatewayFacts,
   Load,
   MachineFacts,
@@ -158,10 +160,12 @@ export type {
   OverviewDetails,
   QuotaGauge,
   QuotaLimitName,
+  RevisionTime,
   Second,
   Setbacks,
   Slowed,
   SlowRequest,
+  Timeline,
   Usage,
   UsageEntry,
 } from "@quorate/inspection";

@@ -91,3 +91,14 @@ export function decodeHashAnswer(
     compactRevision: saturatingNumber(compactRevision),
   };
 }
+
+/** Returns the time from which events are wanted. @throws {DecodeError} */
+export function decodeEventsRequest(bytes: Uint8Array): number {
+  return saturatingNumber(decodeMessage("EventsRequest", quorate.api.v1.EventsRequest, bytes).since);
+}
+
+/** Returns the revisions. @throws {DecodeError} */
+export function decodeRevisionTimesRequest(bytes: Uint8Array): number[] {
+  const { revisions } = decodeMessage("RevisionTimesRequest", quorate.api.v1.RevisionTimesRequest, bytes);
+  return revisions.map((revision) => saturatingNumber(revision));
+}

@@ -64,6 +64,8 @@ export interface NodeStatus {
   readonly expired?: ExpiredLeaseList;
   /** Set if the request asked for them and there are any. */
   readonly notes?: readonly AgedNote[];
+  /** The answer to the request's `timeline`, in JSON. */
+  readonly timeline?: string;
 }
 
 /** What a process tells about itself; see `Note` in node.proto. */
@@ -128,6 +130,8 @@ export interface NodeStatusRequest {
   readonly note?: Note;
   /** Whether the answer shall have the notes. */
   readonly notes?: boolean;
+  /** A query of the timeline, in JSON. */
+  readonly timeline?: string;
 }
 
 export function encodeNodeStatusRequest(request: NodeStatusRequest): Uint8Array {
@@ -136,7 +140,7 @@ export function encodeNodeStatusRequest(request: NodeStatusRequest): Uint8Array 
 
 /** @throws {DecodeError} */
 export function decodeNodeStatusRequest(bytes: Uint8Array): NodeStatusRequest {
-  const { metrics, expiredAfter, note, notes } = decodeMessage(
+  const { metrics, expiredAfter, note, notes, timeline } = decodeMessage(
     "NodeStatusRequest",
     wire.NodeStatusRequest,
     bytes,
@@ -146,6 +150,7 @@ export function decodeNodeStatusRequest(bytes: Uint8Array): NodeStatusRequest {
     ...(expiredAfter != null && { expiredAfter: saturatingNumber(expiredAfter) }),
     ...(note && { note: noteOf(note) }),
     ...(notes && { notes }),
+    ...(timeline !== "" && { timeline }),
   };
 }
 
@@ -209,6 +214,7 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.metrics !== "" && { metrics: message.metrics }),
     ...(message.notes.length > 0 && { notes: message.notes.map(noteOf) }),
+    ...(message.timeline !== "" && { timeline: message.timeline }),
     ...(message.expiredLeases.length > 0 && { expired: expiredLeasesOf(message) }),
   };
 }

@@ -1,14 +1,26 @@
-import type { Overview, Usage } from "@quorate/inspection";
+import {
+  TIMED_REVISIONS_MAX,
+  type Overview,
+  type RevisionTime,
+  type RevisionTimes,
+  type Timeline,
+  type Usage,
+} from "@quorate/inspection";
 import { decodeMessage, quorate } from "@quorate/wire";
 import { bytesOf, type Bytes } from "../values/bytes";
 import type { SendOnce } from "./cluster-membership";
 import type { CallOptions } from "../calls/pending-call";
 
-const { OverviewRequest, UsageRequest, Report } = quorate.api.v1;
+const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
 
 export interface UsageOptions {
   /** The key at which the entries begin. */
   readonly from?: Bytes;
+}
+
+export interface EventsOptions {
+  /** In milliseconds since 1970. Events that ended earlier are left out. */
+  readonly since?: number;
 }
 
 /** Tells how the cluster is doing, who loads it, and what fills it. It ignores the client's namespace. */
@@ -28,6 +40,31 @@ export class ClusterInspection {
   async usage(prefix: Bytes = "", options: UsageOptions & CallOptions = {}): Promise<Usage> {
     const request = { prefix: bytesOf(prefix, "prefix"), from: bytesOf(options.from ?? "", "key") };
     return this.#report("usage", UsageRequest.encode(request).finish(), options);
+  }
+
+  /** Returns what has happened to the cluster. It works without a majority, too. */
+  async events(options: EventsOptions & CallOptions = {}): Promise<Timeline> {
+    return this.#report(
+      "events",
+      EventsRequest.encode({ since: Math.floor(options.since ?? 0) }).finish(),
+      options,
+    );
+  }
+
+  /** Returns about when revisions were written, by revision. Those without a known time are missing. */
+  async revisionTimes(
+    revisions: readonly number[],
+    options: CallOptions = {},
+  ): Promise<Map<number, RevisionTime>> {
+    const found = new Map<number, RevisionTime>();
+    for (let at = 0; at < revisions.length; at += TIMED_REVISIONS_MAX) {
+      const request = RevisionTimesRequest.encode({
+        revisions: revisions.slice(at, at + TIMED_REVISIONS_MAX),
+      });
+      const { times } = await this.#report<RevisionTimes>("revisiontimes", request.finish(), options);
+      for (const time of times) found.set(time.revision, time);
+    }
+    return found;
   }
 
   #report<T>(method: string, request: Uint8Array, options: CallOptions): Promise<T> {

@@ -91,6 +91,7 @@ const STATUS = {
     GrpcCode.FAILED_PRECONDITION,
     "quorate: some members run an earlier build, which has no quotas: upgrade them first",
   ],
+  "too-many-revisions": [GrpcCode.INVALID_ARGUMENT, DETAIL],
   "too-much-history": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
   "corrupt-cluster": [GrpcCode.DATA_LOSS, "etcdserver: corrupt cluster"],
   "no-revision-left": [

@@ -152,7 +152,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "v3electionpb.Election/Observe": { permission: "recipe", stream: ({ election }) => election.observe },
   "v3electionpb.Election/Resign": { permission: "recipe", call: ({ election }) => election.resign },
 
-  // Both check more than this permission. Their subjects are in a group that the permissions of brokers already have.
+  // Some check more than this permission. Their subjects are in a group that the permissions of brokers already have.
   "quorate.api.v1.Inspection/Overview": {
     permission: "user",
     call: ({ inspection }) => inspection.overview,
@@ -162,6 +162,16 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     permission: "user",
     call: ({ inspection }) => inspection.usage,
     subject: "maintenance.usage",
+  },
+  "quorate.api.v1.Inspection/Events": {
+    permission: "user",
+    call: ({ inspection }) => inspection.events,
+    subject: "maintenance.events",
+  },
+  "quorate.api.v1.Inspection/RevisionTimes": {
+    permission: "user",
+    call: ({ inspection }) => inspection.revisionTimes,
+    subject: "maintenance.revisiontimes",
   },
 
   "grpc.health.v1.Health/Check": {

@@ -1,3 +1,4 @@
+import type { TimelineQuery } from "@quorate/inspection";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
   decodeNodeStatus,
@@ -39,6 +40,16 @@ export class NodeQueries {
   /** Like {@link status}, with the notes that the node keeps. Nodes of earlier builds send none. */
   notes(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
     this.#status(member, { metrics: false, notes: true }, timeoutMs, done);
+  }
+
+  /** Like {@link status}, with the node's answer about the timeline. */
+  timeline(
+    member: MemberId,
+    query: TimelineQuery,
+    timeoutMs: number,
+    done: (status: NodeStatus | undefined) => void,
+  ): void {
+    this.#status(member, { metrics: false, timeline: JSON.stringify(query) }, timeoutMs, done);
   }
 
   leaveNote(member: MemberId, note: Note, timeoutMs: number, done: (isKept: boolean) => void): void {

@@ -24,6 +24,8 @@ export const METHODS: Readonly<Record<string, string>> = {
   "maintenance.status": "/etcdserverpb.Maintenance/Status",
   "maintenance.alarm": "/etcdserverpb.Maintenance/Alarm",
   "maintenance.overview": "/quorate.api.v1.Inspection/Overview",
+  "maintenance.events": "/quorate.api.v1.Inspection/Events",
+  "maintenance.revisiontimes": "/quorate.api.v1.Inspection/RevisionTimes",
   "maintenance.usage": "/quorate.api.v1.Inspection/Usage",
   "maintenance.quotaset": "/quorate.api.v1.Quotas/QuotaSet",
   "maintenance.quotaremove": "/quorate.api.v1.Quotas/QuotaRemove",

@@ -1,6 +1,20 @@
 import { afterPrefix, textOf, type Clock, messageOf } from "@quorate/base";
-import type { Overview, Usage } from "@quorate/inspection";
-import { decodeUsageRequest, quorate, type NodeMember, type NodeStatus } from "@quorate/wire";
+import {
+  TIMED_REVISIONS_MAX,
+  type Overview,
+  type RevisionTimes,
+  type Timeline,
+  type TimelineQuery,
+  type Usage,
+} from "@quorate/inspection";
+import {
+  decodeEventsRequest,
+  decodeRevisionTimesRequest,
+  decodeUsageRequest,
+  quorate,
+  type NodeMember,
+  type NodeStatus,
+} from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
 import type { Login } from "../../middleware/auth/login";
 import type { ApiMethod } from "../../call/api-method";
@@ -13,6 +27,7 @@ import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { isReadable } from "../api-calls";
 import { newestOf, overviewOf } from "./overview";
 import type { QuotaSampler } from "./quota-sampler";
+import { eventsIn, timesIn } from "./timeline";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
@@ -26,7 +41,7 @@ export interface InspectionApiDependencies {
   readonly wallClock: () => number;
 }
 
-const { OverviewRequest, UsageRequest, Report } = quorate.api.v1;
+const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
 /** A member that takes longer counts as down. The page asks twice a second, and so shows a loss within two seconds. */
 const ANSWER_MS = 1000;
 /** The lowest key. As the end of a range it means no end. */
@@ -52,6 +67,31 @@ export class InspectionApi {
       ({ details, ...basics }) => done(outcomeOf(isRoot && details ? { ...basics, details } : basics)),
       (error: unknown) => done(outcomeOf(unreadable(error))),
     );
+    return undefined;
+  };
+
+  /** Works without a majority, like the overview, and hides the same from users without the role root. */
+  readonly events: ApiMethod = (request, { caller }, done) => {
+    if (!isReadable(EventsRequest, request, done)) return undefined;
+    const { users, wallClock } = this.dependencies;
+    const isRoot = users.access !== undefined && users.access.refusalOfRoot(caller) === undefined;
+    this.#askTimeline({ since: decodeEventsRequest(request) }, done, (statuses) => ({
+      time: wallClock(),
+      events: eventsIn(statuses, isRoot),
+    }));
+    return undefined;
+  };
+
+  readonly revisionTimes: ApiMethod = (request, _context, done) => {
+    if (!isReadable(RevisionTimesRequest, request, done)) return undefined;
+    const revisions = decodeRevisionTimesRequest(request);
+    if (revisions.length > TIMED_REVISIONS_MAX)
+      done(
+        outcomeOf(
+          definite("too-many-revisions", `quorate: ask for ${TIMED_REVISIONS_MAX} revisions at most`),
+        ),
+      );
+    else this.#askTimeline({ revisions }, done, (statuses) => ({ times: timesIn(statuses) }));
     return undefined;
   };
 
@@ -92,6 +132,22 @@ export class InspectionApi {
     });
   }
 
+  #askTimeline(
+    query: TimelineQuery,
+    done: (outcome: CallOutcome) => void,
+    report: (statuses: readonly NodeStatus[]) => Timeline | RevisionTimes,
+  ): void {
+    const { directory, queries } = this.dependencies;
+    const ask = (member: MemberId): Promise<NodeStatus | undefined> =>
+      new Promise((resolve) => queries.timeline(member, query, ANSWER_MS, resolve));
+    void Promise.all([...directory.all].map(ask))
+      .then((answers) => answers.filter((status) => status !== undefined))
+      // An empty timeline would say that nothing has happened.
+      .then((statuses) => (statuses.length === 0 ? definite("timeout") : report(statuses)))
+      .catch(unreadable)
+      .then((result) => done(outcomeOf(result)));
+  }
+
   async #survey(): Promise<Overview> {
     const { directory, wallClock, quotas } = this.dependencies;
     const known = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
@@ -109,7 +165,7 @@ export class InspectionApi {
   }
 }
 
-function outcomeOf(result: Overview | Usage | RequestFailure): CallOutcome {
+function outcomeOf(result: Overview | Usage | Timeline | RevisionTimes | RequestFailure): CallOutcome {
   if ("code" in result) return { kind: "failed", failure: result };
   return { kind: "ok", bytes: Report.encode({ json: JSON.stringify(result) }).finish() };
 }

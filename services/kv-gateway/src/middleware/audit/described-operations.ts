@@ -208,6 +208,8 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
   },
   "quorate.api.v1.Inspection/Overview": { kind: "read" },
   "quorate.api.v1.Inspection/Usage": { kind: "read" },
+  "quorate.api.v1.Inspection/Events": { kind: "read" },
+  "quorate.api.v1.Inspection/RevisionTimes": { kind: "read" },
   "quorate.api.v1.Quotas/QuotaSet": named("admin", quorate.api.v1.QuotaSetRequest, quotaDetails),
   "quorate.api.v1.Quotas/QuotaRemove": named("admin", quorate.api.v1.QuotaRemoveRequest, quotaDetails),
   "quorate.api.v1.Quotas/QuotaList": { kind: "read" },

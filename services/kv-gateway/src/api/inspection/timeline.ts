@@ -1,0 +1,27 @@
+import {
+  eventsOf,
+  mergedRecords,
+  type ClusterEvent,
+  type RevisionTime,
+  type TimelineAnswer,
+} from "@quorate/inspection";
+import type { NodeStatus } from "@quorate/wire";
+
+/** Puts the events of all members together, so that it doesn't matter which of them has seen one. */
+export function eventsIn(statuses: readonly NodeStatus[], isRoot: boolean): ClusterEvent[] {
+  return eventsOf(mergedRecords(answersOf(statuses).flatMap(({ events = [] }) => events)), { isRoot });
+}
+
+/** Returns the narrowest time that a member knows for each revision, by rising revision. */
+export function timesIn(statuses: readonly NodeStatus[]): RevisionTime[] {
+  const widthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
+  return answersOf(statuses)
+    .flatMap(({ times = [] }) => times)
+    .sort((a, b) => a.revision - b.revision || widthOf(a) - widthOf(b) || a.earliest - b.earliest)
+    .filter(({ revision }, at, all) => all[at - 1]?.revision !== revision);
+}
+
+/** Members of earlier builds keep no timeline. */
+function answersOf(statuses: readonly NodeStatus[]): TimelineAnswer[] {
+  return statuses.map(({ timeline = "{}" }) => JSON.parse(timeline) as TimelineAnswer);
+}
