@@ -13,3 +13,14 @@ function childrenOf(pid: number): readonly number[] {
     return []; // the process has ended
   }
 }
+
+/** The id of a member's nats-server, if one runs. */
+export function brokerOf(member: number): number | undefined {
+  return processTree(member).find((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/comm`, "utf8") === "nats-server\n";
+    } catch {
+      return false; // the process has ended
+    }
+  });
+}

@@ -12,6 +12,7 @@ import {
 import { durationText, numberText, sizeText } from "./amounts";
 import { type GatewayFacts, type MemberOverview, type Overview, type MemoryFacts } from "./overview";
 import { fullQuotaProblems } from "./quota-problems";
+import { watchProblems } from "./watch-problems";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;
@@ -27,7 +28,7 @@ export interface Verdict {
 }
 
 /** Says whether the cluster works, and how many more members may fail. */
-export function verdictOf({ members, alarms }: Overview): Verdict {
+export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
   const voters = members.filter(({ role }) => role !== "learner");
   const up = voters.filter(({ state }) => state !== undefined && state.fault === undefined).length;
   const spare = up - (Math.floor(voters.length / 2) + 1);
@@ -38,6 +39,7 @@ export function verdictOf({ members, alarms }: Overview): Verdict {
     return { state: "error", text: `${count} There is no leader, so writes wait.` };
   if (alarms.some(({ type }) => type === "NOSPACE"))
     return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
+  if (watchFault !== undefined) return { state: "error", text: `${count} Watches get no events.` };
   if (spare === 0) return { state: "warning", text: `${count} One more failure stops the cluster.` };
   return {
     state: up === voters.length ? "ok" : "warning",
@@ -73,8 +75,9 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
 }
 
 /** Returns the problems that etcd's API doesn't show: space, disks, certificates, watch clients and settings. */
-export function machineProblems({ members, details, time }: Overview): Problem[] {
+export function machineProblems({ members, details, time, watchFault }: Overview): Problem[] {
   return [
+    ...watchProblems({ watchFault }),
     ...spaceProblems(members, details?.growingPrefix),
     ...members.flatMap(diskProblems),
     ...members.flatMap(memoryProblems),

@@ -2,6 +2,12 @@ import type * as binding from "@nxtedition/rocksdb/binding";
 import { engineErrorOf } from "./native-errors";
 
 let loaded: typeof binding | undefined;
+let calls: Int32Array = new Int32Array(1);
+
+/** Counts this thread's calls of the engine in `cell`. Another thread can tell from it that a long job goes on. */
+export function countEngineCalls(cell: Int32Array): void {
+  calls = cell;
+}
 
 /**
  * Returns RocksDB's binding. It is loaded at its first use, so commands without a database also run where the system's libraries are
@@ -10,6 +16,7 @@ let loaded: typeof binding | undefined;
  * @throws {StorageOpenError} It can't be loaded.
  */
 export function engine(): typeof binding {
+  calls[0]! += 1;
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous
     return (loaded ??= require("@nxtedition/rocksdb/binding") as typeof binding);

@@ -5,3 +5,4 @@ export { RocksSnapshotStorage, type RocksSnapshotStorageOptions } from "./rocks-
 export { SharedStoreReader, type KeyValueReads } from "./shared-store-reader";
 export { checkWal, type WalDamage } from "./wal-check";
 export { RocksLogStorage, type RocksLogStorageOptions } from "./rocks-log-storage";
+export { countEngineCalls } from "./engine";

@@ -218,6 +218,7 @@ export class Gateway {
       maintenance,
       users: view,
       quotas: this.quotaSampler,
+      probeWatches: (verdict) => this.watch.probe.check(verdict),
       login,
       clock,
       wallClock,

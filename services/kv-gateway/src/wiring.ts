@@ -21,6 +21,7 @@ import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { GatewayAudit } from "./monitoring/gateway-audit";
+import type { MemberLife } from "./monitoring/health-checks";
 import type { MemberId } from "./routing/leader-view";
 import { apiMethods } from "./operations/methods";
 import { unquotedText, type FailureListener } from "./call/request-failure";
@@ -47,6 +48,7 @@ export interface GatewayEnvironment {
   readonly shortWay?: ShortWay | undefined;
   /** Further checks for `/readyz`, of the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
+  readonly memberLife?: MemberLife;
   /** The id of the fan-out that runs in this process. */
   readonly nearFanout?: bigint | undefined;
   /** Further addresses on which this process lets clients reach the cluster. */
@@ -63,6 +65,8 @@ export interface GatewayEnvironment {
 export interface RunningGateway {
   /** The addresses for etcd clients, with the real ports. */
   readonly clientUrls: readonly string[];
+  /** The checks of `/livez`. */
+  readonly liveChecks: readonly HealthCheck[];
   /**
    * Fails `/readyz`, and still serves for `shutdownDelayMs`. Then refuses new calls, waits up to `shutdownGraceMs` for running ones, and
    * closes everything. Idempotent.
@@ -237,6 +241,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       failed,
       methods,
       stopNotice,
+      watchCheck: { name: "watch", run: (verdict) => gateway.watch.probe.check(verdict) },
       incomplete,
     },
   );
@@ -302,7 +307,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     await transport[Symbol.asyncDispose]();
   };
   let stopped: Promise<void> | undefined;
-  return { clientUrls: ports.urls.client, stop: () => (stopped ??= stop()) };
+  return { clientUrls: ports.urls.client, liveChecks: api.liveChecks, stop: () => (stopped ??= stop()) };
 }
 
 /** The cluster's name, and the limits that callers should know. */

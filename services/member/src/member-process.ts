@@ -5,7 +5,7 @@ import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
-import { memberDirectWay, startTracing, type Logger, type Tracer } from "@quorate/service";
+import { instantCheck, memberDirectWay, startTracing, type Logger, type Tracer } from "@quorate/service";
 import { openPeerUrls, peerUrlsWithoutCertificates } from "@quorate/broker";
 import { type MemberBroker, startMemberBroker } from "./broker/member-broker";
 import { PeerKeeper } from "./broker/peer-keeper";
@@ -169,7 +169,11 @@ export class MemberProcess {
       },
       openPeerAddresses: natsUrl === undefined ? peerUrlsWithoutCertificates(this.options) : [],
       weaknesses: natsUrl === undefined ? natsWeaknesses(this.options) : [],
-      memberChecks: [...node.readiness.member, voteCheck(() => node.status())],
+      memberChecks: [...node.readiness.member, voteCheck(() => node.status()), node.diskCheck],
+      memberLife: {
+        checks: [node.threadCheck, instantCheck("own_broker", () => this.#broker?.fault)],
+        canRead: [...node.readiness.member, instantCheck("idle", () => (node.isBusy() ? "busy" : undefined))],
+      },
     });
     stack.defer(() => gateway.stop());
     gatewayLogger.info("serving client requests", {
@@ -177,7 +181,10 @@ export class MemberProcess {
       cluster: this.options.cluster,
     });
     const { notices } = this.dependencies;
-    void notices.readyAfter([...node.readiness.member, publishedCheck(() => node.status())]);
+    void notices.readyAfter(
+      [...node.readiness.member, publishedCheck(() => node.status())],
+      gateway.liveChecks,
+    );
     const owned = stack.move();
     return {
       stop: () => {

@@ -78,6 +78,12 @@ export class NodeProcess {
       this.#pages = await PageServer.listen(pageServerOptions(options), {
         logger,
         ready: this.#readiness(),
+        live: [
+          {
+            name: "threads",
+            run: (verdict) => (this.#running ? this.#running.threadCheck.run(verdict) : verdict(undefined)),
+          },
+        ],
         registry: pageMetrics(() => this.#running),
       });
       this.#running = await startNode(options, {
@@ -152,10 +158,10 @@ export class NodeProcess {
 
   /** Returns the checks of this process, and those of the member once it runs. */
   #readiness(): HealthCheck[] {
-    const names = ["broker_connection", "serving", "caught_up"];
+    const names = ["broker_connection", "serving", "caught_up", "disk"];
     const checks = (): readonly HealthCheck[] => {
       const { broker, member = [] } = this.#running?.readiness ?? {};
-      return broker === undefined ? [] : [broker, ...member];
+      return broker === undefined ? [] : [broker, ...member, this.#running!.diskCheck];
     };
     return [
       instantCheck("not_stopping", () => (this.#isStopping ? "this process ends" : undefined)),

@@ -3,9 +3,19 @@ import { promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { RAFT_DEFAULTS } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { explainFence, fenceOf } from "@quorate/storage";
-import { type Logger, MetricRegistry, QUORATE_VERSION, type Tracer, memoryBudget } from "@quorate/service";
+import {
+  type HealthCheck,
+  instantCheck,
+  type Logger,
+  MetricRegistry,
+  QUORATE_VERSION,
+  type Tracer,
+  memoryBudget,
+} from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
+import { LOG_DIRECTORY } from "./log/log-end";
+import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
@@ -30,10 +40,17 @@ import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { refuseHalfRestored } from "./startup/restore/target-directory";
 import { HistoryAgesFile } from "./space/history-ages-file";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
+import { ThreadWatch } from "./threads/thread-watch";
 
 export interface RunningNode extends MeasuredNode {
   readonly incarnation: number;
   readonly readiness: Readiness;
+  /** Fails while the disk hangs, or a thread that uses it. */
+  readonly diskCheck: HealthCheck;
+  /** Fails if a thread is stuck, which a restart cures. */
+  readonly threadCheck: HealthCheck;
+  /** See {@link ThreadWatch.isBusy}. */
+  isBusy(): boolean;
   stop(): Promise<void>;
   /** See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
@@ -129,7 +146,8 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     return markStop(options.dataDir);
   });
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
-  return runningNode(node, options, { ...connections, metrics, logger, owned: stack.move() });
+  const threads = stack.use(new ThreadWatch(data.pulses, systemClock));
+  return runningNode(node, options, { ...connections, threads, metrics, logger, owned: stack.move() });
 }
 
 function runningNode(
@@ -138,10 +156,12 @@ function runningNode(
   dependencies: Connections & {
     readonly metrics: MetricRegistry;
     readonly logger: Logger;
+    readonly threads: ThreadWatch;
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
-  const { transport, subjects, metrics, logger, owned } = dependencies;
+  const { transport, subjects, metrics, logger, owned, threads } = dependencies;
+  const disk = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
   const { memberId } = options;
   const stop = async (): Promise<void> => {
     const isLeader = (): boolean => node.status().leader === memberId;
@@ -158,6 +178,12 @@ function runningNode(
       { memberId, ...READY },
       { status: () => node.status(), isServing: () => node.isServing, transport, subjects },
     ),
+    diskCheck: {
+      name: "disk",
+      run: (verdict) => (threads.stalled === undefined ? disk.check(verdict) : verdict(threads.stalled)),
+    },
+    threadCheck: instantCheck("threads", () => threads.stuck),
+    isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),
     leaders: () => node.counts.leaders,

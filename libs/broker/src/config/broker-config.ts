@@ -13,6 +13,8 @@ export interface BrokerPlan {
   readonly routes?: RoutesPlan;
   /** A client with more unread bytes is disconnected. Default: 64 MiB. */
   readonly pendingBytesMax?: number;
+  /** The files that the broker may open. It refuses clients before it has none left for other brokers. Default: no limit. */
+  readonly filesMax?: number | undefined;
   /** The text of its users. Messages from other brokers are not checked again. Default: everybody may use every subject. */
   readonly users?: string | undefined;
 }
@@ -43,6 +45,10 @@ export interface BrokerTls {
 
 /** Quorate sends at most 512 KiB in one message. The limit is higher for other clients of this broker. */
 const MAX_PAYLOAD = "8MB";
+/** The limit that nats-server has by itself. */
+const DEFAULT_CONNECTIONS_MAX = 65_536;
+/** The part of its files that clients may take. */
+const CONNECTIONS_SHARE = 0.75;
 
 /** Returns a configuration of nats-server. */
 export function brokerConfig({
@@ -52,8 +58,10 @@ export function brokerConfig({
   entranceUrl,
   routes,
   pendingBytesMax,
+  filesMax = Infinity,
   users = "",
 }: BrokerPlan): string {
+  const connectionsMax = Math.floor(filesMax * CONNECTIONS_SHARE);
   return [
     // The broker refuses spaces. The suffix lets clients send passwords.
     `server_name: ${quoted(encodeURIComponent(name) + PRIVATE_BROKER_SUFFIX)}`,
@@ -63,6 +71,7 @@ export function brokerConfig({
     ...(advertisedUrl === undefined ? [] : [`client_advertise: ${quoted(hostAndPort(advertisedUrl))}`]),
     `max_payload: ${MAX_PAYLOAD}`,
     ...(pendingBytesMax === undefined ? [] : [`max_pending: ${pendingBytesMax}`]),
+    ...(connectionsMax < DEFAULT_CONNECTIONS_MAX ? [`max_connections: ${connectionsMax}`] : []),
     ...(routes === undefined ? [] : clusterLines(routes)),
     users,
   ].join("\n");

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { listenOn, parseListenUrl, type Logger } from "@quorate/service";
+import { listenOn, parseListenUrl, PROCESS_FILES, type Logger } from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import { ANONYMOUS_USER } from "@quorate/wire";
 import { reachableUrls } from "./default-host";
@@ -43,7 +43,10 @@ export class NatsEntrance {
         opened: (client) => void this.#join(client),
         logger: logger.child({ natsUrl: options.url }),
       });
-    this.#server = createServer({ noDelay: true }, (client) => void this.#greet(client));
+    this.#server = createServer({ noDelay: true }, (client) => {
+      if (PROCESS_FILES.admit(client, "client", 2)) void this.#greet(client);
+      else client.destroy();
+    });
   }
 
   /** The address for applications that learn it from another member's broker. */

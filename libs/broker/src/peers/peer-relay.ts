@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "@quorate/base";
-import { isEncryptedUrl, listenOn } from "@quorate/service";
+import { PROCESS_FILES, isEncryptedUrl, listenOn } from "@quorate/service";
 import { TlsTermination, type TlsDialer, type TlsOptions } from "@quorate/tls";
 import type { RoutesDependencies } from "./broker-routes";
 import { dialPeer } from "./dial-peer";
@@ -41,7 +41,11 @@ export class PeerRelay {
             revoked,
           })
         : undefined;
-    const server = createServer((socket) => (termination ? termination.take(socket) : opened(socket)));
+    const server = createServer((socket) => {
+      if (!PROCESS_FILES.admit(socket, "member", 2)) socket.destroy();
+      else if (termination) termination.take(socket);
+      else opened(socket);
+    });
     this.#servers.push(server);
     await listenOn(server, peerUrl);
   }

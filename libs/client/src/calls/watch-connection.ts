@@ -66,6 +66,8 @@ export interface WatchConnectionDependencies {
   readonly login?: RequestLogin | undefined;
   /** Called once if the cluster refuses the user, after which the connection is closed. Default: it is tried again for ever. */
   readonly refused?: (error: QuorateError) => void;
+  /** Called when the stream has lost its fan-out or finds none, once until it works again. */
+  readonly lost?: (() => void) | undefined;
 }
 
 const BACK_OFF_MS = { first: 25, max: 1000 };
@@ -120,6 +122,11 @@ export class WatchConnection {
   /** The highest revision received so far, or 0. */
   get revision(): Revision {
     return this.#subscriber.revision;
+  }
+
+  /** True while it looks for a fan-out. */
+  get isUnserved(): boolean {
+    return this.#attempts > 0 && !this.#reopensWithRoom;
   }
 
   /** True if the fan-out hasn't confirmed all commands. */
@@ -291,6 +298,7 @@ export class WatchConnection {
     const { first, max } = BACK_OFF_MS;
     const delay = this.#attempts === 0 ? 0 : Math.min(max, first * 2 ** this.#attempts);
     this.#attempts += 1;
+    if (this.#attempts === 1) this.dependencies.lost?.();
     this.#timer?.cancel();
     this.#timer = this.dependencies.clock.setTimer(delay, () => this.#open());
   }

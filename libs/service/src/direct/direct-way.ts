@@ -3,6 +3,7 @@ import { networkInterfaces } from "node:os";
 import { systemClock, messageOf } from "@quorate/base";
 import { DirectConnections, isEveryAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
 import { hasOneReceiver, isReplySubject } from "@quorate/wire";
+import { PROCESS_FILES } from "../pages/open-files";
 import type { Logger } from "../telemetry/logger";
 
 const SECRET_BYTES = 24;
@@ -61,7 +62,10 @@ function over(options: TcpChannelsOptions, cannotListen: (error: Error) => void)
   return new DirectConnections(
     { hasOneReceiver, acceptsReply: isReplySubject },
     {
-      channels: new TcpChannels(options, { cannotListen }),
+      channels: new TcpChannels(options, {
+        cannotListen,
+        admit: (socket) => PROCESS_FILES.admit(socket, "monitoring"),
+      }),
       clock: systemClock,
       drawSecret: () => randomBytes(SECRET_BYTES).toString("base64url"),
     },

@@ -1,5 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- /proc is no disk */
-import { readdirSync, readFileSync } from "node:fs";
+import { openFileCount, openFilesMax } from "../pages/open-files";
 import type { MetricRegistry } from "./metric-registry";
 import { processMemory } from "../memory/process-memory";
 
@@ -19,12 +18,12 @@ export function registerProcessMetrics(registry: MetricRegistry): void {
     "When the process started, in seconds since 1970.",
     () => startSeconds,
   );
-  registry.observe("gauge", "process_open_fds", "Open file descriptors.", openDescriptors);
+  registry.observe("gauge", "process_open_fds", "Open file descriptors.", openFileCount);
   registry.observe(
     "gauge",
     "process_max_fds",
     "Largest number of open file descriptors that the system allows.",
-    maxDescriptors,
+    openFilesMax,
   );
   registry.observe(
     "gauge",
@@ -57,22 +56,4 @@ function registerMemoryMetrics(registry: MetricRegistry): void {
     "Times that the process came near its memory limit, and took on less work.",
     () => processMemory()?.shortages,
   );
-}
-
-/** Returns `undefined` on systems without /proc. */
-function openDescriptors(): number | undefined {
-  try {
-    return readdirSync("/proc/self/fd").length;
-  } catch {
-    return undefined;
-  }
-}
-
-function maxDescriptors(): number | undefined {
-  try {
-    const soft = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-    return soft === undefined ? undefined : Number(soft);
-  } catch {
-    return undefined;
-  }
 }

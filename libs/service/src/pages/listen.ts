@@ -21,6 +21,10 @@ export async function listenOn(server: Server, url: string): Promise<string> {
   } catch (cause) {
     throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
   }
+  // A connection that can't be accepted, for lack of descriptors or memory, is lost. The server goes on.
+  server.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.syscall !== "accept") throw error;
+  });
   return path === undefined ? withPort(url, (server.address() as AddressInfo).port) : url;
 }
 

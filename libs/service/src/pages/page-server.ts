@@ -10,6 +10,7 @@ import { answer, type HttpHandler } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
 import { createHttp1Server } from "./http1-server";
 import { listenOn } from "./listen";
+import { PROCESS_FILES } from "./open-files";
 import { pageHandler } from "./page-handler";
 import { healthPage, probePages, runChecks } from "./probe-pages";
 
@@ -102,7 +103,8 @@ export class PageServer implements AsyncDisposable {
 
   async #listen(url: string): Promise<void> {
     const listener = createServer({ allowHalfOpen: true }, (socket) => {
-      if (isEncryptedUrl(url)) this.#tls!.take(socket);
+      if (!PROCESS_FILES.admit(socket, "monitoring")) socket.destroy();
+      else if (isEncryptedUrl(url)) this.#tls!.take(socket);
       else this.#http.emit("connection", socket);
     });
     listener.maxConnections = CONNECTIONS_MAX;

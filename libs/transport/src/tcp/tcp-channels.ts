@@ -23,6 +23,8 @@ export interface TcpChannelsOptions {
 export interface TcpChannelsDependencies {
   /** Called if the process can't listen or accept a connection. Others then reach it through the broker. */
   readonly cannotListen: (error: Error) => void;
+  /** Returns false if the process has no room for a connection. Default: it has. */
+  readonly admit?: (socket: Socket) => boolean;
 }
 
 interface Expected {
@@ -62,6 +64,9 @@ export class TcpChannels implements PeerChannels {
     const scheme = (listen.isEncrypted ?? isEncrypted) ? "tls" : "tcp";
     const server = (this.#server = scheme === "tls" ? this.#encryptedServer() : this.#plainServer());
     server.maxConnections = CONNECTIONS_MAX;
+    server.on("connection", (socket: Socket) => {
+      if (this.dependencies.admit?.(socket) === false) socket.destroy();
+    });
     server.on("error", this.dependencies.cannotListen);
     server.listen(listen.port, host, () => {
       const { port } = server.address() as AddressInfo;

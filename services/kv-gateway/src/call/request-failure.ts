@@ -157,6 +157,7 @@ const STATUS = {
     GrpcCode.UNAVAILABLE,
     "etcdserver: request timed out, possibly due to connection lost",
   ],
+  "no-fanout": [GrpcCode.UNAVAILABLE, DETAIL],
   stopped: [GrpcCode.UNAVAILABLE, "etcdserver: server stopped"],
   "audit-log-behind": [
     GrpcCode.UNAVAILABLE,

@@ -3,6 +3,7 @@ import { utf8 } from "@quorate/base";
 import {
   brokerCheck,
   instantCheck,
+  runChecks,
   type HealthCheck,
   type HealthVerdict,
   type StopNotice,
@@ -13,12 +14,22 @@ import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberId } from "../routing/leader-view";
 import type { MemberDirectory } from "../routing/member-directory";
 import type { ApiMethod } from "../call/api-method";
-import { statusOf } from "../call/request-failure";
+import { definite, statusOf } from "../call/request-failure";
 
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
 
+/** What the member in the same process adds to `/livez`. */
+export interface MemberLife {
+  readonly checks: readonly HealthCheck[];
+  /** While one of these fails, the member has a reason not to answer a read, which a restart would not remove. */
+  readonly canRead: readonly HealthCheck[];
+}
+
 export interface HealthChecksDependencies {
+  readonly memberLife?: MemberLife | undefined;
+  /** Probes the way of watches. Default: it isn't checked. */
+  readonly watchCheck?: HealthCheck | undefined;
   readonly range: ApiMethod;
   readonly tracker: Pick<LeaderTracker, "leader">;
   readonly directory: Pick<MemberDirectory, "isLearner">;
@@ -30,22 +41,15 @@ export interface HealthChecksDependencies {
 
 /** The read of the health checks. The key need not exist. */
 const PROBE = { key: utf8("health"), limit: 1, keysOnly: true };
+const OVERLOADED = statusOf(definite("too-many-requests")).message;
 
 /**
  * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when clients' requests fail, and takes
  * no longer than one of them.
  */
 export class HealthChecks {
-  /** The checks of `/livez`. They pass without a broker, because restarting this process would not bring it back. */
-  readonly livez: readonly HealthCheck[] = [
-    {
-      name: "serializable_read",
-      run: (verdict) => {
-        if (this.dependencies.transport.status === "disconnected") return verdict(undefined);
-        this.#read(true, verdict);
-      },
-    },
-  ];
+  /** The checks of `/livez`. They fail only for what a restart of this process may cure. */
+  readonly livez: readonly HealthCheck[];
   /** The checks of `/readyz`: etcd's, by etcd's names, and Quorate's own. */
   readonly readyz: readonly HealthCheck[];
 
@@ -54,7 +58,11 @@ export class HealthChecks {
     private readonly homeMember: MemberId | undefined,
     private readonly dependencies: HealthChecksDependencies,
   ) {
-    const { alarms, transport, stopNotice } = dependencies;
+    const { alarms, transport, stopNotice, memberLife, watchCheck } = dependencies;
+    this.livez = [
+      { name: "serializable_read", run: (verdict) => this.#readOwnData(verdict) },
+      ...(memberLife?.checks ?? []),
+    ];
     this.readyz = [
       {
         name: "data_corruption",
@@ -66,6 +74,7 @@ export class HealthChecks {
       instantCheck("non_learner", () => (this.#isLearner() ? "the member is a learner" : undefined)),
       brokerCheck(() => transport.status),
       stopNotice.check,
+      ...(watchCheck === undefined ? [] : [watchCheck]),
     ];
   }
 
@@ -81,8 +90,31 @@ export class HealthChecks {
       const alarm = active.find((name) => !exclude.includes(name));
       if (alarm !== undefined) return verdict(`ALARM ${alarm}`);
       if (!serializable && this.dependencies.tracker.leader === undefined) return verdict("RAFT NO LEADER");
-      this.#read(serializable, (fault) => verdict(fault === undefined ? undefined : `RANGE ERROR:${fault}`));
+      this.#read(serializable, (fault) => {
+        const { watchCheck } = this.dependencies;
+        if (fault !== undefined) return verdict(`RANGE ERROR:${fault}`);
+        // Probes of liveness ask with `serializable`, and a restart brings no fan-out back.
+        if (serializable || watchCheck === undefined) return verdict(undefined);
+        watchCheck.run((reason) => verdict(reason && `WATCH ERROR:${reason}`));
+      });
     });
+  }
+
+  /** A gateway without a member has no data of its own. Its reads fail for the faults of other processes. */
+  #readOwnData(verdict: HealthVerdict): void {
+    const { memberLife, transport, stopNotice } = this.dependencies;
+    const unlessExcused = (next: () => void): void => {
+      if (memberLife === undefined || transport.status !== "connected" || stopNotice.isStopping)
+        return verdict(undefined);
+      runChecks(memberLife.canRead, (faults) => (faults.some(Boolean) ? verdict(undefined) : next()));
+    };
+    unlessExcused(() =>
+      this.#read(true, (fault) =>
+        fault === undefined || fault === OVERLOADED
+          ? verdict(undefined)
+          : unlessExcused(() => verdict(fault)),
+      ),
+    );
   }
 
   #read(serializable: boolean, verdict: HealthVerdict): void {

@@ -2,7 +2,14 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EXIT } from "@quorate/raft-node";
 import { replaceFileAsync } from "@quorate/storage";
-import { isEncryptedUrl, type Logger, tlsOptionsOf, memoryBudget, processMemory } from "@quorate/service";
+import {
+  isEncryptedUrl,
+  type Logger,
+  tlsOptionsOf,
+  memoryBudget,
+  openFilesMax,
+  processMemory,
+} from "@quorate/service";
 import { findNatsServer, natsServerInstallation } from "@quorate/programs";
 import {
   type BrokerRoutes,
@@ -57,6 +64,7 @@ export async function startMemberBroker(
       advertisedUrl: entrance?.advertisedUrl,
       entranceUrl: options.natsEntranceUrl,
       pendingBytesMax: memoryBudget(options.memoryLimit).brokerPendingBytes,
+      filesMax: openFilesMax(),
       routes: { cluster: options.brokerCluster, ...routes.plan },
     },
     { natsClients: options.natsClients, anonymousPassword: entrance?.password },

@@ -23,6 +23,16 @@ describe("ServiceNotices", () => {
     expect(sent).toEqual(["READY=1", "WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1"]);
   });
 
+  it("tell the watchdog nothing while a check of /livez fails", async () => {
+    let fault: string | undefined = "stuck";
+    void notices(1000).readyAfter([], [instantCheck("threads", () => fault)]);
+    await jest.advanceTimersByTimeAsync(5000);
+    expect(sent).toEqual(["READY=1"]);
+    fault = undefined;
+    await jest.advanceTimersByTimeAsync(500);
+    expect(sent).toEqual(["READY=1", "WATCHDOG=1"]);
+  });
+
   it("don't report a member that stops before it is ready", async () => {
     const stopping = notices(0);
     void stopping.readyAfter([instantCheck("serving", () => "not yet")]);

@@ -7,6 +7,8 @@ const READY_CHECK_MS = 100;
 /** Tells the service manager when this member is ready, that it still works, and when it stops. */
 export class ServiceNotices {
   #isStopping = false;
+  #isAlive = true;
+  #isChecking = false;
 
   constructor(
     private readonly notify: Notify,
@@ -25,12 +27,16 @@ export class ServiceNotices {
     return new ServiceNotices(await notifySocket(path, { logger }), watchdogMs);
   }
 
-  /** Reports that the member is ready as soon as all checks succeed. */
-  async readyAfter(checks: readonly HealthCheck[]): Promise<void> {
+  /**
+   * Reports that the member is ready as soon as all checks succeed.
+   *
+   * @param live The checks of `/livez`. While one fails, the service manager's watchdog hears nothing.
+   */
+  async readyAfter(checks: readonly HealthCheck[], live: readonly HealthCheck[] = []): Promise<void> {
     while (!this.#isStopping) {
       const faults = await new Promise<readonly (string | undefined)[]>((done) => runChecks(checks, done));
       if (this.#isStopping) return;
-      if (faults.every((fault) => fault === undefined)) return this.#ready();
+      if (faults.every((fault) => fault === undefined)) return this.#ready(live);
       await pause(READY_CHECK_MS);
     }
   }
@@ -40,14 +46,22 @@ export class ServiceNotices {
     this.notify("STOPPING=1");
   }
 
-  #ready(): void {
+  #ready(live: readonly HealthCheck[]): void {
     this.notify("READY=1");
-    if (this.watchdogMs > 0) this.#report();
+    if (this.watchdogMs > 0) this.#report(live);
   }
 
   /** A main thread that hangs reports nothing, and is restarted. systemd advises to report twice in the time that it allows. */
-  #report(): void {
-    this.notify("WATCHDOG=1");
-    startTimer(this.watchdogMs / 2, () => this.#report());
+  #report(live: readonly HealthCheck[]): void {
+    startTimer(this.watchdogMs / 2, () => this.#report(live));
+    // A check may take longer than the watchdog waits, so the last verdict counts meanwhile.
+    if (!this.#isChecking && !this.#isStopping) {
+      this.#isChecking = true;
+      runChecks(live, (faults) => {
+        this.#isChecking = false;
+        this.#isAlive = faults.every((fault) => fault === undefined);
+      });
+    }
+    if (this.#isAlive) this.notify("WATCHDOG=1");
   }
 }

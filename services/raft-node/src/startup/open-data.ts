@@ -22,6 +22,7 @@ import {
 import { foundation, isNewMember } from "./data-directory";
 import { decideStart, type StartDecision } from "./start-up";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import type { ThreadPulse } from "../threads/thread-watch";
 import type { ReaderMessage } from "../answers/reader-actor";
 
 export interface OpenDataDependencies {
@@ -41,6 +42,8 @@ export interface OpenDataDependencies {
 export interface OpenData extends ApplierFindings {
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
+  /** The signs of life of both threads, by name. */
+  readonly pulses: Readonly<Record<string, ThreadPulse>>;
   readonly start: LogStart;
   /** The newest entry that the log has lost, if any. */
   readonly repairUntil: EntryId | undefined;
@@ -86,6 +89,7 @@ export async function openData(
     ...state,
     logWriter,
     applier,
+    pulses: { "log writer": logWriter.pulse, applier: thread.pulse },
     start: { ...found.start, incarnation, hardState },
     repairUntil: promised?.at,
     bootNonce,

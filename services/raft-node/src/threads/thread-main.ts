@@ -1,8 +1,10 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
 import { keepHeap, type ThreadName } from "@quorate/service";
+import { countEngineCalls } from "@quorate/storage-rocksdb";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
+import { ThreadPulse } from "./thread-watch";
 
 export interface ThreadActor<Message> {
   readonly actor: Actor<Message>;
@@ -25,9 +27,10 @@ export async function runThread<Data, Message, Report>(
   codecs: { readonly messages: LaneCodec<Message>; readonly reports: LaneCodec<Report> },
   open: (data: Data, reports: Reports<Report>) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
-  const { data, lanes } = workerData as ThreadData<Data>;
+  const { data, lanes, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
   keepHeap(threadName as ThreadName);
+  countEngineCalls(new ThreadPulse(pulse).beat());
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
   process.once("uncaughtException", (error) => {
     throw asError(error);

@@ -1,6 +1,7 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
 import { type LaneCodec, type LaneEnd, LaneReceiver, LaneSender, openLane } from "./lane";
+import { ThreadPulse } from "./thread-watch";
 
 export interface ThreadOptions {
   readonly name: string;
@@ -15,6 +16,8 @@ export interface ThreadOptions {
 export interface ThreadData<Data> {
   readonly data: Data;
   readonly lanes: { readonly messages: LaneEnd; readonly reports: LaneEnd };
+  /** See {@link ThreadPulse}. */
+  readonly pulse: SharedArrayBuffer;
 }
 
 /** The reports that all threads of a node have in common. */
@@ -46,6 +49,7 @@ export interface ThreadHandlers<Message, Report> {
 
 /** An actor in a worker thread of its own, with a lane in each direction. */
 export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
+  readonly pulse = new ThreadPulse();
   readonly #sender: LaneSender<Message>;
   readonly #worker: Worker;
   readonly #started: Promise<Started>;
@@ -62,7 +66,7 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
       for (const report of arrived) handlers.report(report);
     });
     this.#worker = new Worker(options.entry, {
-      workerData: { data: options.data, lanes } satisfies ThreadData<unknown>,
+      workerData: { data: options.data, lanes, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
       transferList: [lanes.messages.port, lanes.reports.port],
       name: options.name,
       ...(options.resourceLimits === undefined ? {} : { resourceLimits: options.resourceLimits }),

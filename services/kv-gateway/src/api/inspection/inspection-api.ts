@@ -36,6 +36,7 @@ export interface InspectionApiDependencies {
   readonly maintenance: Pick<MaintenanceApi, "ask">;
   readonly users: Pick<AuthView, "access">;
   readonly quotas: Pick<QuotaSampler, "fullest">;
+  readonly probeWatches: (verdict: (fault: string | undefined) => void) => void;
   readonly login: Pick<Login, "of">;
   readonly clock: Clock;
   readonly wallClock: () => number;
@@ -150,12 +151,15 @@ export class InspectionApi {
 
   async #survey(): Promise<Overview> {
     const { directory, wallClock, quotas } = this.dependencies;
+    const probed = new Promise<string | undefined>(this.dependencies.probeWatches);
     const known = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
     const statuses = await this.#ask([...known]);
     this.#members = newestOf(statuses)?.members ?? this.#members;
     const ofNew = await this.#ask(this.#members.map(({ id }) => id).filter((id) => !known.has(id)));
     const overview = overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
-    return { ...overview, details: { ...overview.details, quotas: quotas.fullest } };
+    // Without any member no fan-out can work, and that is not its fault.
+    const watchFault = statuses.length === 0 ? undefined : await probed;
+    return { ...overview, watchFault, details: { ...overview.details, quotas: quotas.fullest } };
   }
 
   async #ask(members: readonly MemberId[]): Promise<NodeStatus[]> {

@@ -18,7 +18,7 @@ export function overviewOf(
   members: readonly NodeMember[],
   statuses: readonly NodeStatus[],
   time: number,
-): Required<Overview> {
+): Overview & { readonly details: OverviewDetails } {
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);

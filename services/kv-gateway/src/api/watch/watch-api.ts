@@ -11,6 +11,7 @@ import { AnswerBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { shareOfSender, type Share } from "../../call/shares";
+import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
 import { WatchStream, type WatchSink } from "./watch-stream";
 
 export interface WatchApiOptions {
@@ -58,6 +59,9 @@ const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
+  /** Tells whether watches work. */
+  readonly probe: WatchProbe;
+  readonly #unserved: UnservedStreams<WatchStream>;
   readonly #streams = new Set<WatchStream>();
   readonly #probe: LeaderProbe;
   readonly #answers: AnswerBudget;
@@ -67,6 +71,17 @@ export class WatchApi {
     private readonly options: WatchApiOptions,
     private readonly dependencies: WatchApiDependencies,
   ) {
+    const { clock, tracker, queries } = dependencies;
+    this.probe = new WatchProbe((delivered) => this.#connect(shareOfSender({}), delivered), clock);
+    this.#unserved = new UnservedStreams({
+      clock,
+      isLed: (timeoutMs, tell) => {
+        const member = tracker.leader?.member;
+        if (member === undefined) return tell(false);
+        queries.status(member, timeoutMs, (status) => tell(status?.leader !== undefined));
+      },
+      giveUp: (stream) => stream.fail(definite("no-fanout", `quorate: ${NO_FANOUT}`)),
+    });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
     this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
     this.#probe = new LeaderProbe(
@@ -128,7 +143,7 @@ export class WatchApi {
     }
     const { progressNotifyMs, electionTimeoutMs, fragmentBytes, streamWatchersMax } = this.options;
     const jitter = 1 + (prng.next() % 1000) / 10_000;
-    const stream = new WatchStream(
+    const stream: WatchStream = new WatchStream(
       {
         share,
         progressNotifyMs: progressNotifyMs * jitter,
@@ -146,7 +161,7 @@ export class WatchApi {
         answers: this.#answers,
         watchable,
         quotas: this.dependencies.quotas,
-        connect: (consumer) => this.#connect(share, consumer),
+        connect: (consumer) => this.#connect(share, consumer, () => this.#unserved.lost(stream)),
         ...(tracer.enabled
           ? {
               startSpan: (name) =>
@@ -155,6 +170,7 @@ export class WatchApi {
           : {}),
         ended: () => {
           this.#streams.delete(stream);
+          this.#unserved.forget(stream);
           if (requireLeader) this.#probe.release();
         },
       },
@@ -178,6 +194,7 @@ export class WatchApi {
   #connect(
     share: Share,
     consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"],
+    lost?: () => void,
   ): WatchConnection {
     const { subjects, prng } = this.dependencies;
     const { nearFanout } = this.options;
@@ -197,6 +214,7 @@ export class WatchApi {
         ...this.dependencies,
         newStreamId: () => ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as StreamId,
         consumer,
+        lost,
       },
     );
   }

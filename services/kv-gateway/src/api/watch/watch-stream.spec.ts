@@ -263,6 +263,27 @@ describe("WatchStream", () => {
     expect(bench.parts.gateway.watch.open(sink, true)).toBeUndefined();
   });
 
+  it("ends a stream that no fan-out serves while the cluster works", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.received();
+    bench.parts.network.crash("fanout");
+    bench.received(7000);
+    expect(bench.failure).toBeUndefined();
+    bench.received(5000);
+    expect(bench.failure).toMatchObject({ code: "no-fanout" });
+  });
+
+  it("keeps a stream without a fan-out while the cluster is away, too", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.received();
+    bench.parts.network.crash("fanout");
+    for (const { options } of bench.parts.nodes) bench.parts.network.crash(`node-${options.member}`);
+    bench.received(60_000);
+    expect(bench.failure).toBeUndefined();
+  });
+
   it("notices by itself that the leader is gone", () => {
     const bench = new Bench({ requireLeader: true });
     bench.received();

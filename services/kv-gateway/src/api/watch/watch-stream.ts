@@ -180,6 +180,11 @@ export class WatchStream {
     return this.#byId.size;
   }
 
+  /** True while no fan-out serves it. */
+  get isUnserved(): boolean {
+    return this.#connection.isUnserved;
+  }
+
   get user(): string | undefined {
     return this.dependencies.watchable?.user();
   }

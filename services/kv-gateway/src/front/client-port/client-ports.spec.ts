@@ -49,7 +49,7 @@ describe("ClientPorts", () => {
         ...options,
       },
       {
-        api: { everything: says("api"), pages: says("pages"), stop: () => undefined },
+        api: { everything: says("api"), pages: says("pages"), liveChecks: [], stop: () => undefined },
         methods: {
           unary: {
             "etcdserverpb.KV/Put": (_bytes, context, done) => {

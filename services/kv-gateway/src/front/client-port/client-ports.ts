@@ -83,7 +83,7 @@ export class ClientPorts {
     };
     this.#limits = new ConnectionLimits(limits, dependencies.limitReached);
     this.#metricsLimits = new ConnectionLimits(
-      { ...limits, connectionsMax: METRICS_CONNECTIONS_MAX },
+      { ...limits, connectionsMax: METRICS_CONNECTIONS_MAX, isForMonitoring: true },
       dependencies.limitReached,
     );
   }

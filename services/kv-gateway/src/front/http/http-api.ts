@@ -17,7 +17,7 @@ import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
-import { HealthChecks } from "../../monitoring/health-checks";
+import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
 import type { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
@@ -46,6 +46,8 @@ export interface HttpApiDependencies {
   readonly stopNotice: StopNotice;
   /** Further checks for `/readyz`, of the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
+  readonly memberLife?: MemberLife;
+  readonly watchCheck?: HealthCheck;
   readonly incomplete: IncompleteRequests;
 }
 
@@ -75,6 +77,8 @@ export interface HttpApi {
   readonly everything: HttpHandler;
   /** Serves only the metrics, health and version pages, for `--listen-metrics-url`. */
   readonly pages: HttpHandler;
+  /** The checks of `/livez`. */
+  readonly liveChecks: readonly HealthCheck[];
   /** Ends all streams with the error of a server that stops. */
   stop(): void;
 }
@@ -87,6 +91,8 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
   const checks = new HealthChecks(homeMember, {
     transport: dependencies.transport,
     stopNotice: dependencies.stopNotice,
+    memberLife: dependencies.memberLife,
+    watchCheck: dependencies.watchCheck,
     range: gateway.kv.range,
     tracker: gateway.tracker,
     directory: gateway.directory,
@@ -123,6 +129,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     everything:
       options.servesJson === false ? pageHandler(clientPages) : apiHandler(rpcs.handlers, clientPages),
     pages: pageHandler(pages),
+    liveChecks: checks.livez,
     stop: () => rpcs.stop(),
   };
 }

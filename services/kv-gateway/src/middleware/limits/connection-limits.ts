@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import { readFileSync } from "node:fs";
 import { systemClock, type Clock, type Instant } from "@quorate/base";
+import { openFilesMax, PROCESS_FILES } from "@quorate/service";
 import type { LimitListener } from "./limit-counters";
 
 export interface ConnectionLimitsOptions {
@@ -8,6 +8,8 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   /** The most connections at once from one IP address. */
   readonly addressConnectionsMax: number;
+  /** They are still served when file descriptors are too short for clients. */
+  readonly isForMonitoring?: boolean;
 }
 
 /**
@@ -63,6 +65,10 @@ export class ConnectionLimits {
       this.reached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);
     }
+    if (!this.#hasFile(socket)) {
+      this.reached("connections");
+      return this.#refuse(socket);
+    }
     this.#count += 1;
     this.#byAddress.set(address, ofAddress + 1);
     socket.once("close", () => {
@@ -106,8 +112,15 @@ export class ConnectionLimits {
     return false;
   }
 
+  /** A silent connection gives up its descriptor only a moment later, so the new one borrows from the reserve. */
+  #hasFile(socket: Socket): boolean {
+    if (PROCESS_FILES.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
+      return true;
+    return this.#dropOldestSilent() && PROCESS_FILES.admit(socket, "monitoring");
+  }
+
   #refuse(socket: Socket): Admission {
-    if (this.#refused >= REFUSED_MAX) return "dropped";
+    if (this.#refused >= REFUSED_MAX || !PROCESS_FILES.admit(socket, "refusal")) return "dropped";
     this.#refused += 1;
     socket.once("close", () => (this.#refused -= 1));
     return "refused";
@@ -119,16 +132,5 @@ const CONNECTIONS_SHARE = 0.75;
 
 /** Returns how many connections the process can serve, by the files that the system lets it open. */
 export function connectionsWithinOpenFiles(wanted: number): number {
-  return Math.min(wanted, Math.floor(openFilesMax() * CONNECTIONS_SHARE));
-}
-
-/** Node raises the soft limit to the hard one. Without /proc the limit isn't known. */
-function openFilesMax(): number {
-  try {
-    // eslint-disable-next-line quorate/no-blocking-calls -- /proc is no disk
-    const limit = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-    return limit === undefined ? Infinity : Number(limit);
-  } catch {
-    return Infinity;
-  }
+  return Math.min(wanted, Math.floor((openFilesMax() ?? Infinity) * CONNECTIONS_SHARE));
 }

@@ -1,0 +1,52 @@
+import { open, rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { Clock } from "@quorate/base";
+import type { HealthVerdict } from "@quorate/service";
+
+const PROBE_FILE = "disk-probe";
+/** Three election timeouts by default. A member with such a disk can't help to commit. */
+const HANG_MS = 3000;
+/** Errors that tell of the disk. A full one has its alarm, and a lack of descriptors passes. */
+const DISK_ERRORS = ["EIO", "EROFS"];
+
+/** Writes and syncs a byte when asked. An idle member touches its disk for nothing else, and would not notice that it hangs. */
+export class DiskProbe {
+  /** Those who wait for the running probe. A disk that hangs gets only one, because each blocks a thread of Node's pool. */
+  #waiting: HealthVerdict[] | undefined;
+  #hangs = false;
+
+  constructor(
+    private readonly directory: string,
+    private readonly clock: Pick<Clock, "setTimer">,
+    private readonly write: (path: string) => Promise<void> = writeAndSync,
+  ) {}
+
+  check(verdict: HealthVerdict): void {
+    const hanging = `the disk has not synced a write within ${HANG_MS / 1000} s`;
+    if (this.#hangs) return verdict(hanging);
+    if (this.#waiting !== undefined) return void this.#waiting.push(verdict);
+    const waiting = (this.#waiting = [verdict]);
+    const tell = (fault: string | undefined): void => waiting.splice(0).forEach((each) => each(fault));
+    const timer = this.clock.setTimer(HANG_MS, () => {
+      this.#hangs = true;
+      tell(hanging);
+    });
+    const end = (error?: NodeJS.ErrnoException): void => {
+      timer.cancel();
+      this.#waiting = undefined;
+      this.#hangs = false;
+      tell(DISK_ERRORS.includes(error?.code ?? "") ? `the disk fails: ${error!.code}` : undefined);
+    };
+    this.write(join(this.directory, PROBE_FILE)).then(() => end(), end);
+  }
+}
+
+async function writeAndSync(path: string): Promise<void> {
+  try {
+    await using file = await open(path, "w", 0o600);
+    await file.write("\n");
+    await file.datasync();
+  } finally {
+    await rm(path, { force: true });
+  }
+}
