@@ -38,6 +38,8 @@ export interface SimulatedMemberOptions {
   readonly corruptCheckMs?: number;
   /** True if it compares its state with other members before it serves. */
   readonly initialCorruptCheck?: boolean;
+  /** Default: as in production. */
+  readonly healing?: { readonly spareAfterMs: number; readonly perHourMax: number };
   readonly strictAnchor: boolean;
   /** Default: as in production. */
   readonly limits?: SmallLimits;

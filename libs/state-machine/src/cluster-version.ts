@@ -47,6 +47,8 @@ export const SINCE = {
   updatesInEvents: 8,
   /** Quotas of prefixes and users. */
   quotas: 9,
+  /** The steps of healing in the membership. */
+  healing: 9,
 } as const;
 
 /**

@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { DecodeError } from "./errors";
-import { unsignedId, wireId, type WireInt64, termOf } from "./int64";
+import { counterOf, knownMember, unsignedId, wireId, type WireInt64, termOf } from "./int64";
 import { memberOf, wireMember, type NodeMember } from "./node-status";
 import { decodeMessage, quorate } from "./protocol";
 
@@ -101,6 +101,24 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       return { remove: wireId(change.id) };
     case "replace":
       return { replace: { id: wireId(change.id), by: wireClusterMember(change.by, false) } };
+    case "admit": {
+      const { member, former = 0n, at } = change;
+      const { standing, replaces = 0n } = member;
+      return {
+        admit: {
+          member: wireClusterMember(member, true),
+          joining: standing === "joining",
+          spare: standing === "spare",
+          replaces: wireId(replaces),
+          former: wireId(former),
+          at,
+        },
+      };
+    }
+    case "displace":
+      return { displace: { id: wireId(change.id), by: wireId(change.by), at: change.at } };
+    case "leave":
+      return { leave: { id: wireId(change.id), at: change.at } };
     case "update":
       return { update: { id: wireId(change.id), peerUrls: [...change.peerUrls] } };
     case "publish":
@@ -128,7 +146,7 @@ function entryOf(entry: WireEntry): MembershipRequest {
 }
 
 function changeOf(entry: WireEntry): MembershipChange {
-  const { found, add, replace, update, publish, refound } = entry;
+  const { found, add, replace, update, publish, refound, admit, displace, leave } = entry;
   if (found) {
     const members = (found.members ?? []).map((member) => clusterMemberOf(member));
     return { kind: "found", clusterId: unsignedId(found.clusterId ?? 0), members };
@@ -140,6 +158,15 @@ function changeOf(entry: WireEntry): MembershipChange {
   if (entry.promote != null) return { kind: "promote", id: memberId(entry.promote) };
   if (entry.remove != null) return { kind: "remove", id: memberId(entry.remove) };
   if (replace) return { kind: "replace", id: memberId(replace.id), by: clusterMemberOf(replace.by) };
+  if (admit) return admissionOf(admit);
+  if (displace)
+    return {
+      kind: "displace",
+      id: memberId(displace.id),
+      by: memberId(displace.by),
+      at: counterOf(displace.at, "at"),
+    };
+  if (leave) return { kind: "leave", id: memberId(leave.id), at: counterOf(leave.at, "at") };
   if (update) return { kind: "update", id: memberId(update.id), peerUrls: update.peerUrls ?? [] };
   if (publish) {
     const { id, name, clientUrls, clusterVersionMax } = publish;
@@ -157,6 +184,17 @@ function changeOf(entry: WireEntry): MembershipChange {
   }
   if (entry.raiseVersion != null) return { kind: "raise-version", version: entry.raiseVersion };
   throw new DecodeError("MembershipEntry", "its change is not known", { unknownKind: true });
+}
+
+function admissionOf(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
+  const [replaces, former] = [knownMember(admit.replaces ?? 0), knownMember(admit.former ?? 0)];
+  const standing = admit.joining ? "joining" : admit.spare ? "spare" : undefined;
+  const member: ClusterMember = {
+    ...clusterMemberOf(admit.member),
+    ...(standing && { standing }),
+    ...(replaces !== undefined && { replaces }),
+  };
+  return { kind: "admit", member, ...(former !== undefined && { former }), at: counterOf(admit.at, "at") };
 }
 
 function wireClusterMember(

@@ -56,6 +56,8 @@ export interface NodeStatus {
   readonly heldIndex: number;
   /** Number of requests since the start that had no effect, because no member could apply them. */
   readonly voidedRequests: number;
+  /** What healing does or waits for, as a text for people. Only a leader has one. */
+  readonly healing?: string;
   /** Fields of the answer to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
   /** Metrics in Prometheus's text format, if the request asked for them. */
@@ -212,6 +214,7 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     heldIndex: counterOf(message.heldIndex, "held_index"),
     voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
+    ...(message.healing !== "" && { healing: message.healing }),
     ...(message.metrics !== "" && { metrics: message.metrics }),
     ...(message.notes.length > 0 && { notes: message.notes.map(noteOf) }),
     ...(message.timeline !== "" && { timeline: message.timeline }),

@@ -112,7 +112,7 @@ export class Subjects {
     return `${this.#internal}.claim.${hexId(member)}`;
   }
 
-  /** A node that is about to create the cluster asks `member`, another initial member, if it already has data. */
+  /** Nodes ask `member` here if it has data, before they create the cluster. Requests about healing come here too. */
   founding(member: bigint): string {
     return `${this.#internal}.founding.${hexId(member)}`;
   }

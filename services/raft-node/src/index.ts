@@ -39,3 +39,4 @@ export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";
 export { askLeader, awaitVerdict, type PeerAccess } from "./healing/ask-leader";
 export type { Applicant, HealRequest, Verdict, Wish } from "./healing/heal-messages";
+export { OwnHealing } from "./startup/healing/own-healing";

@@ -1,5 +1,5 @@
-import { hexId, isDiskFull, asError } from "@quorate/base";
-import { explainFence, type FenceMark, putFence } from "@quorate/storage";
+import { hexId, isDiskFull, asError, pause } from "@quorate/base";
+import { explainFence, type FenceMark, fenceOf, putFence } from "@quorate/storage";
 import {
   tuneV8,
   type HealthCheck,
@@ -18,12 +18,14 @@ import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";
 import { EXIT } from "./exit-codes";
 import { FORMATS } from "./formats";
-import { DamagedStateError, isDamage, type FoundDamage } from "./disk/damage";
+import { DamagedStateError, isDamage, OnlyCopyError, type FoundDamage } from "./disk/damage";
 import { pageMetrics } from "./monitoring/page-metrics";
 import type { NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
 import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
 import { startNode, type RunningNode } from "./wiring";
+import { healAtStart, trialOf } from "./startup/healing/heal-at-start";
+import { restartProcess } from "./startup/healing/restart-process";
 
 /** Another service in the same process. */
 export interface StoppableService {
@@ -44,6 +46,8 @@ export interface NodeProcessDependencies {
 
 /** How long a member that has fenced itself may take to tell the others, in milliseconds. */
 const ANNOUNCE_MS = 5000;
+/** How long a member waits for the leader's word on its leaving, or on its return after a removal, in milliseconds. */
+const VERDICT_MS = 20_000;
 
 /**
  * The process of a member. It stops gracefully on a signal, or when the member must leave. It exits at once when its
@@ -55,16 +59,17 @@ export class NodeProcess {
   #pages: PageServer | undefined;
   #isStopping = false;
   #isFencing = false;
+  #isLeaving = false;
   /** Tells the other members of damage that is found before the node is up. */
   #announce: ((why: string) => Promise<void>) | undefined;
 
   constructor(
-    private readonly options: NodeOptions,
+    private options: NodeOptions,
     private readonly dependencies: NodeProcessDependencies,
   ) {}
 
   async run(): Promise<void> {
-    const { options } = this;
+    let { options } = this;
     const { logger, tracing, above, shortWay } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
     const bug = "a bug, or unforeseen damage";
@@ -86,6 +91,7 @@ export class NodeProcess {
         ],
         registry: pageMetrics(() => this.#running),
       });
+      options = this.options = await healAtStart(options, { logger, denied: (error) => this.denied(error) });
       this.#running = await startNode(options, {
         logger,
         tracer: tracing.tracer,
@@ -99,7 +105,7 @@ export class NodeProcess {
           this.#announce = announce;
         },
         damaged: (damage) => this.#damaged(damage),
-        removed: (why) => this.#leaveRemoved(why),
+        removed: (why) => void this.#leaveRemoved(why),
         outdated: (why) => this.#leaveOutdated(why),
         superseded: (why) => {
           logger.error(`ending: ${why}`);
@@ -131,6 +137,22 @@ export class NodeProcess {
     void startAdvice(this.options, node.status()).then((found) => {
       for (const { text, remedy } of found) logger.warn(text, { remedy });
     });
+  }
+
+  /**
+   * Leaves the cluster for good, which makes it smaller. The caller ends the process. A later start with `--join` joins anew.
+   *
+   * @returns Whether this member was removed.
+   */
+  async leave(withinMs = VERDICT_MS): Promise<boolean> {
+    this.#isLeaving = true;
+    const verdict = await this.#running?.ask({ kind: "leave", id: this.options.memberId }, withinMs);
+    if (verdict?.kind === "granted") return true;
+    this.#isLeaving = false;
+    this.dependencies.logger.error(
+      `cannot leave the cluster: ${verdict?.why ?? "this member has not started"}`,
+    );
+    return false;
   }
 
   /** Also called for other services of this process that log in to the broker. */
@@ -176,10 +198,30 @@ export class NodeProcess {
     ];
   }
 
-  /** Ends the process after the removal of this member. */
-  #leaveRemoved(why: string): void {
+  /** Ends the process after the removal of this member. One that healing has replaced comes back under a new id. */
+  async #leaveRemoved(why: string): Promise<void> {
     if (this.#isStopping) return;
-    const { memberId, dataDir } = this.options;
+    const { memberId, dataDir, autoHeal } = this.options;
+    if (this.#isLeaving) {
+      this.dependencies.logger.info("healing: this member has left the cluster", { member: hexId(memberId) });
+      return this.#end(0);
+    }
+    const verdict = autoHeal
+      ? await this.#running?.ask(trialOf(this.options, memberId), VERDICT_MS)
+      : undefined;
+    if (this.#isStopping) return;
+    if (verdict?.kind === "granted") {
+      this.#isStopping = true;
+      await this.#above?.stop();
+      await this.#running?.stop();
+      this.#fence(
+        { part: "log", why: "the cluster went on without this member, and has removed its id" },
+        false,
+      );
+      return this.#healOrExit(EXIT.memberRemoved);
+    }
+    if (verdict !== undefined)
+      this.dependencies.logger.error(`this member does not come back: ${verdict.why}`);
     this.dependencies.logger.error(
       "ending: the cluster has removed this member, and its id is never used again. The cluster does not need its data directory: " +
         "delete it once you have checked that the other members serve all your data",
@@ -205,13 +247,32 @@ export class NodeProcess {
     this.#isStopping = true;
     const mark = this.#fence({ part, why }, this.#running?.isOnlyCopy() ?? false);
     const { memberId, dataDir } = this.options;
-    this.dependencies.logger.error(`ending: ${explainFence(dataDir, mark)}`, {
+    const text =
+      this.options.autoHeal && !mark.isOnlyCopy
+        ? `the data are damaged: ${why}`
+        : `ending: ${explainFence(dataDir, mark)}`;
+    this.dependencies.logger.error(text, {
       member: hexId(memberId),
       part,
     });
-    setTimeout(() => process.exit(EXIT.fenced), ANNOUNCE_MS);
-    const end = (): never => process.exit(EXIT.fenced);
-    (this.#running?.leaveDamaged(why) ?? this.#announce?.(why) ?? Promise.resolve()).then(end, end);
+    const announced = this.#running?.leaveDamaged(why) ?? this.#announce?.(why) ?? Promise.resolve();
+    const end = (): Promise<never> => this.#healOrExit(EXIT.fenced);
+    Promise.race([announced, pause(ANNOUNCE_MS)]).then(end, end);
+  }
+
+  /** The next start finds the fence, and heals. Without a fence it would only fail in the same way. */
+  async #healOrExit(code: number): Promise<never> {
+    const { autoHeal, dataDir } = this.options;
+    try {
+      if (autoHeal && fenceOf(dataDir)?.isOnlyCopy === false) {
+        this.dependencies.logger.warn("healing: this member starts again, to set its data aside");
+        await this.dependencies.below?.stop();
+        restartProcess();
+      }
+    } catch (error) {
+      this.dependencies.logger.error("cannot start again", { error: asError(error) });
+    }
+    process.exit(code);
   }
 
   /** Never throws. The disk that can't store the mark may be the damaged one, and the process must end in any case. */
@@ -231,15 +292,19 @@ export class NodeProcess {
   }
 
   /** Ends the process after a failed start. Logs one clear line. The exit code tells whether a restart makes sense. */
-  #refuse(error: Error): never {
+  async #refuse(error: Error): Promise<never> {
     // A state that can't be opened is fenced like one that fails later. Both can be fetched from another member.
     if (error instanceof DamagedStateError)
       this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
+    else if (this.options.autoHeal && isDamage(error))
+      this.#fence({ part: "log", why: error.message }, error instanceof OnlyCopyError);
     if (isDiskFull(error)) giveUpBallast(this.options.dataDir, this.dependencies.logger);
     this.dependencies.logger.error(`cannot start: ${explained(error)}`, {
       code: (error as { code?: string }).code,
     });
-    process.exit(startExitCode(error));
+    if (!isDamage(error)) process.exit(startExitCode(error));
+    this.#isFencing = this.#isStopping = true;
+    return this.#healOrExit(startExitCode(error));
   }
 
   /** Ends a running process after an error. */

@@ -349,6 +349,14 @@ export function checkNodeSettings(settings: NodeSettings): string[] {
   ];
 }
 
+/** Members talk through the broker, so its address is shown if they have no peer URL. Credentials are left out. */
+export function shownPeerUrls({
+  peerUrls,
+  natsUrl,
+}: Pick<NodeOptions, "peerUrls" | "natsUrl">): readonly string[] {
+  return peerUrls.length > 0 ? peerUrls : natsUrl.map((url) => url.replace(/^([a-z]+:\/\/)?[^@/]*@/, "$1"));
+}
+
 /** Reads the settings for size and history as etcd does, except for the default quota. */
 export function storeOptionsOf(settings: NodeSettings): Pick<NodeOptions, "autoCompaction" | "quotaBytes"> {
   const autoCompaction = autoCompactionOf(settings);

@@ -33,6 +33,8 @@ import { backupServer, snapshotServer } from "./snapshots/chunk-servers";
 import { SnapshotFetcher } from "./snapshots/snapshot-fetcher";
 import { maintenanceServer } from "./server/maintenance-server";
 import type { RelayServer } from "./messages/relay-server";
+import { Healer } from "./healing/healer";
+import type { HealLimits } from "./healing/heal-rules";
 
 export interface RaftNodeOptions extends ConsensusOptions {
   /** How fast a snapshot is fetched. */
@@ -42,6 +44,7 @@ export interface RaftNodeOptions extends ConsensusOptions {
   /** How often the remaining TTL of a long lease is written to the log; by default once a minute. */
   readonly leaseCheckpointMs?: number | undefined;
   readonly integrity: IntegrityOptions;
+  readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Shown in its status until the next start. */
@@ -69,6 +72,8 @@ export interface RaftNodeDependencies
   readonly feedTransport: Transport;
   /** This member was removed, and no election needs its vote: the process must end. Called once at most. */
   readonly removed: (why: string) => void;
+  /** Returns the milliseconds since 1970. */
+  readonly wallClock: () => number;
   /** Returns this member's metrics as text, for gateways. */
   readonly metrics: () => string;
   /** Returns the bytes of the current keys and values, or 0 while they are not counted. Default: 0. */
@@ -114,6 +119,7 @@ export class RaftNode {
   readonly #space: Space;
   readonly #consensus: Consensus;
   readonly #membership: MembershipTasks;
+  readonly #healer: Healer;
   readonly #integrity: Integrity;
   readonly #applyFailures: ApplyFailures;
   readonly #largeAnswers: LargeAnswers;
@@ -180,6 +186,23 @@ export class RaftNode {
       { ...options, memberId },
       { transport, subjects, raft, view, peers, logger, membership, retire },
     );
+    this.#healer = new Healer(
+      {
+        ...options.healing,
+        memberId,
+        incarnation: start.incarnation,
+        electionTimeoutMs,
+        clusterVersionMax: options.clusterVersionMax,
+      },
+      {
+        ...dependencies,
+        raft,
+        view,
+        isServing: () => this.isServing,
+        agrees: (member) => this.#integrity.monitor.agrees(member),
+        clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
+      },
+    );
     const configuration = initialConfiguration(dependencies);
     this.#hasCluster = configuration.incoming.length > 0;
     this.#membership.configurationApplied(configuration, membership.removed);
@@ -202,6 +225,7 @@ export class RaftNode {
 
   start(): void {
     this.#consensus.connect();
+    this.#healer.open();
     this.#snapshots.open();
     this.#consensus.startTicking();
     this.#slowTicker.start();
@@ -261,6 +285,7 @@ export class RaftNode {
   /** Closes the servers first, then the loop. A request without an answer has an unknown outcome for its sender. */
   stop(): void {
     this.#closeServers();
+    this.#healer.close();
     this.#consensus.disconnect();
     this.#largeAnswers.close();
     this.#snapshots.close();
@@ -313,6 +338,7 @@ export class RaftNode {
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailures.heldIndex,
       voidedRequests: this.#applyFailures.voidedRequests,
+      ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
     };
   }
 
@@ -451,6 +477,7 @@ export class RaftNode {
     this.#lessor.tell({ kind: "tick" });
     this.#membership.tick();
     this.#integrity.tick();
+    this.#healer.tick();
     this.#applyFailures.tick();
     this.#quota.receive({ kind: "tick" });
     this.#space.tick();
@@ -479,6 +506,7 @@ export class RaftNode {
   #showMembership(membership: Membership): void {
     this.#consensus.showMembership(membership);
     this.#membership.applied(membership);
+    this.#healer.applied(membership);
     this.#integrity.monitor.membershipApplied(membership.removed);
   }
 }

@@ -11,6 +11,7 @@ import {
   QUORATE_VERSION,
   type Tracer,
   memoryBudget,
+  parseDurationMs,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
@@ -24,7 +25,7 @@ import { registerNodeMetrics } from "./monitoring/node-metrics";
 import type { MeasuredNode } from "./monitoring/page-metrics";
 import { RoundTrips } from "./monitoring/round-trips";
 import { ThreadMeters } from "./meters/thread-meters";
-import type { NodeOptions } from "./options";
+import { shownPeerUrls, type NodeOptions } from "./options";
 import { electionPrng } from "./consensus/consensus";
 import { RaftNode, type RaftNodeDependencies, type RaftNodeOptions } from "./raft-node";
 import { forceNewCluster } from "./startup/force-new-cluster/force-new-cluster";
@@ -41,6 +42,8 @@ import { refuseHalfRestored } from "./startup/restore/target-directory";
 import { HistoryAgesFile } from "./space/history-ages-file";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
 import { ThreadWatch } from "./threads/thread-watch";
+import { awaitVerdict } from "./healing/ask-leader";
+import type { HealRequest, Verdict } from "./healing/heal-messages";
 
 export interface RunningNode extends MeasuredNode {
   readonly incarnation: number;
@@ -52,6 +55,8 @@ export interface RunningNode extends MeasuredNode {
   /** See {@link ThreadWatch.isBusy}. */
   isBusy(): boolean;
   stop(): Promise<void>;
+  /** Repeats a request to the leader until it is decided, or the time is over. */
+  ask(request: HealRequest, withinMs: number): Promise<Verdict>;
   /** See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
   /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be damaged. */
@@ -188,6 +193,8 @@ function runningNode(
     metrics: () => metrics.text(),
     leaders: () => node.counts.leaders,
     stop,
+    ask: (request, withinMs) =>
+      awaitVerdict(request, { transport, subjects, clock: systemClock, logger }, withinMs),
     isOnlyCopy: () => node.isOnlyCopy,
     leaveDamaged: async (why) => {
       await node.leaveDamaged(why, handOverMs(options));
@@ -207,6 +214,7 @@ function createNode(
     ...data,
     ...connections,
     clock: systemClock,
+    wallClock: Date.now,
     scheduler: systemScheduler,
     raftScheduler: promptScheduler,
     prng: electionPrng(options.memberId, data.bootNonce),
@@ -241,18 +249,21 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       corruptCheckMs: options.corruptCheckMs,
       initialCorruptCheck: options.initialCorruptCheck === "on",
     },
+    healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,
     snapshotBytesPerSecondMax: options.snapshotBytesPerSecond,
     snapshotWindowChunks: SNAPSHOT_WINDOW_CHUNKS,
     self: selfOf(options),
-    members: options.initialCluster.map(({ name, id, peerUrls = brokersOf(options) }) => ({
-      name,
-      id,
-      peerUrls,
-      clientUrls: [],
-      learner: false,
-    })),
+    members: options.initialCluster.map(
+      ({ name, id, peerUrls = shownPeerUrls({ ...options, peerUrls: [] }) }) => ({
+        name,
+        id,
+        peerUrls,
+        clientUrls: [],
+        learner: false,
+      }),
+    ),
     version: QUORATE_VERSION,
     unsafeOptions: [
       ...(options.forceNewCluster && options.isInMember !== true ? ["--force-new-cluster"] : []),
@@ -270,12 +281,6 @@ function refuseFenced({ dataDir }: NodeOptions): void {
 }
 
 function selfOf(options: NodeOptions): NodeMember {
-  const { memberId, name, clientUrls, peerUrls } = options;
-  const shown = peerUrls.length > 0 ? peerUrls : brokersOf(options);
-  return { id: memberId, name, clientUrls, peerUrls: shown, learner: false };
-}
-
-/** Members talk through the broker, so its address is shown as their peer URL. Credentials are left out. */
-function brokersOf({ natsUrl }: NodeOptions): readonly string[] {
-  return natsUrl.map((url) => url.replace(/^([a-z]+:\/\/)?[^@/]*@/, "$1"));
+  const { memberId, name, clientUrls } = options;
+  return { id: memberId, name, clientUrls, peerUrls: shownPeerUrls(options), learner: false };
 }

@@ -11,6 +11,8 @@ import {
 import { assertApplicable, CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
 import type {
   ClusterMember,
+  Departure,
+  HealingChange,
   Membership,
   MembershipChange,
   MembershipError,
@@ -19,6 +21,8 @@ import type {
 
 /** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
 const REMEMBERED_CHANGES = 64;
+/** More than the highest `--auto-heal-limit`. A replaced member that is no longer among them can't come back by itself. */
+const REMEMBERED_DEPARTURES = 512;
 
 export type MembershipResult =
   | { readonly ok: true; readonly membership: Membership }
@@ -59,6 +63,14 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
       return reconfigured(membership, { kind: "remove", member: change.id });
     case "replace":
       return replace(membership, change.id, change.by);
+    case "admit":
+      return admit(membership, change);
+    case "displace":
+      return displace(membership, change);
+    case "leave":
+      return departed(membership, change.id, { why: "left", at: change.at }, (noted) =>
+        reconfigured(noted, { kind: "remove", member: change.id }),
+      );
     case "update": {
       const member = find(membership, change.id);
       if (member === undefined) return failed("member-not-found");
@@ -109,7 +121,7 @@ function refound(membership: Membership, clusterId: bigint, member: ClusterMembe
       ...membership,
       founded: true,
       clusterId,
-      members: [survivor],
+      members: [asVoter(survivor)],
       removed: idsInOrder([...membership.removed.filter((id) => id !== survivor.id), ...others]),
       configuration: { incoming: [survivor.id], outgoing: [], learners: [] },
     },
@@ -136,6 +148,52 @@ function replace(membership: Membership, id: MemberId, by: ClusterMember): Membe
   return reconfigured(withMember(membership, known ?? by), { kind: "replace", member: id, by: by.id });
 }
 
+function admit(
+  membership: Membership,
+  { member, former, at }: Extract<HealingChange, { kind: "admit" }>,
+): MembershipResult {
+  if (membership.removed.includes(member.id)) return failed("member-not-found");
+  const added = (to: Membership): MembershipResult =>
+    reconfigured(withMember(to, member), { kind: "add-learner", member: member.id });
+  if (former === undefined) return added(membership);
+  return departed(membership, former, { why: "lost", at }, (noted) => {
+    if (!noted.configuration.learners.includes(former)) return added(noted);
+    const result = reconfigured(noted, { kind: "remove", member: former });
+    return result.ok ? added(result.membership) : result;
+  });
+}
+
+/** A learner that was to replace the same voter becomes a spare, or the cluster would grow. */
+function displace(
+  membership: Membership,
+  { id, by, at }: Extract<HealingChange, { kind: "displace" }>,
+): MembershipResult {
+  if (find(membership, by)?.standing !== "spare") return failed("member-not-learner");
+  const members = membership.members.map((member): ClusterMember =>
+    member.replaces === id ? { ...asVoter(member), standing: "spare" } : member,
+  );
+  return departed({ ...membership, members }, id, { why: "silent", at }, (noted) =>
+    reconfigured(noted, { kind: "replace", member: id, by }),
+  );
+}
+
+/** Notes the departure of `id`, and goes on with `change`. */
+function departed(
+  membership: Membership,
+  id: MemberId,
+  { why, at }: Pick<Departure, "why" | "at">,
+  change: (noted: Membership) => MembershipResult,
+): MembershipResult {
+  const member = find(membership, id);
+  if (member === undefined) return failed("member-not-found");
+  const departures = [...(membership.departures ?? []), { id, name: member.name, why, at }];
+  return change({ ...membership, departures: departures.slice(-REMEMBERED_DEPARTURES) });
+}
+
+function asVoter({ standing: _standing, replaces: _replaces, ...member }: ClusterMember): ClusterMember {
+  return member;
+}
+
 /** Changes the voters. Members that are not in the new configuration are removed. */
 function reconfigured(membership: Membership, change: ConfigurationChange): MembershipResult {
   const result = changeConfiguration(membership.configuration, change);
@@ -148,7 +206,9 @@ function reconfigured(membership: Membership, change: ConfigurationChange): Memb
     membership: {
       ...membership,
       configuration,
-      members: membership.members.filter(({ id }) => staying.has(id)),
+      members: membership.members
+        .filter(({ id }) => staying.has(id))
+        .map((member) => (configuration.learners.includes(member.id) ? member : asVoter(member))),
       removed: idsInOrder([...membership.removed, ...leaving]),
     },
   };

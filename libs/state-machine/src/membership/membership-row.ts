@@ -2,7 +2,7 @@ import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { StateBatch, StateView } from "../columns";
 import { assertApplicable, assertKnownFormat, CLUSTER_VERSION_FIRST } from "../cluster-version";
-import { UNFOUNDED, type ClusterMember, type Membership } from "./membership";
+import { UNFOUNDED, type ClusterMember, type Departure, type Membership } from "./membership";
 
 /*
  * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would
@@ -19,12 +19,16 @@ interface Row {
   readonly format: number;
   readonly cluster: string;
   readonly clusterVersion?: number;
-  readonly members: readonly (Omit<ClusterMember, "id"> & { readonly id: string })[];
+  readonly members: readonly (Omit<ClusterMember, "id" | "replaces"> & {
+    readonly id: string;
+    readonly replaces?: string;
+  })[];
   readonly removed: readonly string[];
   readonly incoming: readonly string[];
   readonly outgoing: readonly string[];
   readonly learners: readonly string[];
   readonly changes: readonly string[];
+  readonly departures?: readonly (Omit<Departure, "id"> & { readonly id: string })[];
 }
 
 /**
@@ -46,24 +50,29 @@ export function storeMembership(batch: StateBatch, membership: Membership): void
 
 /** @param membership Must be founded. */
 export function encodeMembership(membership: Membership): Uint8Array {
-  const { clusterId, clusterVersion, members, removed, configuration, changes } = membership;
+  const { clusterId, clusterVersion, members, removed, configuration, changes, departures } = membership;
   const isFirst = clusterVersion === CLUSTER_VERSION_FIRST;
   const row: Row = {
     format: isFirst ? FORMAT_WITHOUT_VERSION : FORMAT,
     cluster: hexId(clusterId),
     ...(isFirst ? {} : { clusterVersion }),
-    members: members.map(({ id, name, peerUrls, clientUrls, clusterVersionMax }) => ({
+    members: members.map(({ id, name, peerUrls, clientUrls, clusterVersionMax, standing, replaces }) => ({
       id: hexId(id),
       name,
       peerUrls,
       clientUrls,
       ...(clusterVersionMax === undefined ? {} : { clusterVersionMax }),
+      ...(standing && { standing }),
+      ...(replaces !== undefined && { replaces: hexId(replaces) }),
     })),
     removed: removed.map(hexId),
     incoming: configuration.incoming.map(hexId),
     outgoing: configuration.outgoing.map(hexId),
     learners: configuration.learners.map(hexId),
     changes: changes.map(hexId),
+    ...(departures && {
+      departures: departures.map(({ id, name, why, at }) => ({ id: hexId(id), name, why, at })),
+    }),
   };
   return utf8(JSON.stringify(row));
 }
@@ -75,7 +84,11 @@ export function decodeMembership(bytes: Uint8Array): Membership {
     founded: true,
     clusterId: parseHexId(row.cluster),
     clusterVersion: row.clusterVersion ?? CLUSTER_VERSION_FIRST,
-    members: row.members.map((member) => ({ ...member, id: memberId(member.id) })),
+    members: row.members.map(({ replaces, ...member }) => ({
+      ...member,
+      id: memberId(member.id),
+      ...(replaces !== undefined && { replaces: memberId(replaces) }),
+    })),
     removed: row.removed.map(memberId),
     configuration: {
       incoming: row.incoming.map(memberId),
@@ -83,6 +96,7 @@ export function decodeMembership(bytes: Uint8Array): Membership {
       learners: row.learners.map(memberId),
     },
     changes: row.changes.map(parseHexId),
+    ...(row.departures && { departures: row.departures.map((one) => ({ ...one, id: memberId(one.id) })) }),
   };
 }
 

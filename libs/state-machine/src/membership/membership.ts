@@ -11,6 +11,23 @@ export interface ClusterMember {
   readonly clientUrls: readonly string[];
   /** The highest cluster version that the member can apply, if published; see `SINCE.publishedVersions`. */
   readonly clusterVersionMax?: number;
+  /** Only for a learner that healing has admitted. A learner that a person added has none, and is left alone. */
+  readonly standing?: Standing;
+  /** The voter whose place a joining learner takes. That one stays a voter until then. */
+  readonly replaces?: MemberId;
+}
+
+/** "joining": becomes a voter once it is stable. "spare": takes the place of a silent voter. */
+export type Standing = "joining" | "spare";
+
+/** A member that healing has given up. */
+export interface Departure {
+  readonly id: MemberId;
+  readonly name: string;
+  /** "lost": it came back without its data. "silent": a spare took its place. "left": it asked to leave. */
+  readonly why: "lost" | "silent" | "left";
+  /** By the leader's clock, in milliseconds since 1970. */
+  readonly at: number;
 }
 
 /**
@@ -30,6 +47,8 @@ export interface Membership {
   readonly configuration: Configuration;
   /** Ids of the newest changes, oldest first. A repeated change has no effect. */
   readonly changes: readonly bigint[];
+  /** The newest ones, oldest first. They limit how often a member is replaced, and say who may come back. */
+  readonly departures?: readonly Departure[];
 }
 
 /** The membership of a store before the founding. */
@@ -82,10 +101,25 @@ export type MembershipChange =
    * `--force-new-cluster` writes it into the log of the survivor, where it counts as committed.
    */
   | { readonly kind: "refound"; readonly clusterId: bigint; readonly member: ClusterMember }
+  | HealingChange
   /** Added by the leader when every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
   /** Added by the leader after "replace". */
   | { readonly kind: "leave-joint" };
+
+/** Steps of healing, from `SINCE.healing` on. `at` is that of {@link Departure}. */
+export type HealingChange =
+  /** Adds a learner. `former` has lost its data: a learner is removed at once, and a voter stays until it is replaced. */
+  | {
+      readonly kind: "admit";
+      readonly member: ClusterMember;
+      readonly former?: MemberId;
+      readonly at: number;
+    }
+  /** The spare `by` replaces the silent voter `id`. Finished when "leave-joint" is applied. */
+  | { readonly kind: "displace"; readonly id: MemberId; readonly by: MemberId; readonly at: number }
+  /** Removes a member at its own request. */
+  | { readonly kind: "leave"; readonly id: MemberId; readonly at: number };
 
 export type MembershipError =
   | { readonly code: "member-exists" }

@@ -1,6 +1,6 @@
 import { Greetings } from "@quorate/broker";
 import { pause, systemClock, hexId } from "@quorate/base";
-import { Founders, hasBegun, prepareFounding, writeFoundingRecord } from "@quorate/raft-node";
+import { Founders, hasBegun, OwnHealing, prepareFounding, writeFoundingRecord } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
 import { brokerUserOptions, parseClusterName, Subjects, type ClusterName } from "@quorate/wire";
@@ -65,12 +65,61 @@ export class MemberIdentification implements AsyncDisposable {
   async identify(stored: MemberIdentity | undefined): Promise<MemberIdentity> {
     const { name, cluster } = this.options;
     const { dataDir, nodeDir } = this.settings;
-    if (stored !== undefined && (stored.hasRun || hasBegun(nodeDir))) return this.#forcedOrNot(stored);
     if (this.#etcd !== undefined) return this.#forcedOrNot(await this.#takeOver(this.#etcd, stored!));
-    const { agreement: _, ...admission } = await this.#admit();
-    const identity = await this.#forcedOrNot({ name, cluster, hasRun: false, peers: [], ...admission });
+    const healing = this.#healing(stored);
+    const hasRun = stored !== undefined && (stored.hasRun || hasBegun(nodeDir));
+    if (hasRun && this.options.forcedClusterId !== undefined) return this.#forcedOrNot(stored);
+    await healing.setDamageAside(async () => stored && writeMember(dataDir, { ...stored, hasRun }));
+    const isEmptied = hasRun && this.options.autoHeal && stored.peers.length > 0 && !hasBegun(nodeDir);
+    const mustApply = healing.mustApply || isEmptied;
+    if (hasRun && !mustApply) return this.#forcedOrNot(stored);
+    const { agreement: _, ...admission } = await (mustApply
+      ? this.#apply(healing)
+      : this.#admitOrApply(healing));
+    const identity = await this.#forcedOrNot({
+      name,
+      cluster,
+      hasRun,
+      peers: stored?.peers ?? [],
+      ...admission,
+    });
     await writeMember(dataDir, identity);
     return identity;
+  }
+
+  #healing(stored: MemberIdentity | undefined): OwnHealing {
+    const { name, advertiseClientUrls, listenClientUrls } = this.options;
+    return new OwnHealing(
+      {
+        ...this.options,
+        dataDir: this.settings.nodeDir,
+        peerUrls: advertisedPeerUrls(this.options),
+        clientUrls: advertiseClientUrls ?? listenClientUrls,
+        clusterId: stored?.hasRun === true ? stored.clusterId : undefined,
+      },
+      {
+        logger: this.logger,
+        connect: async () => ({
+          transport: await this.#connect(`quorate member ${name} healing`, "node"),
+          subjects: this.#subjects,
+          clock: systemClock,
+        }),
+      },
+    );
+  }
+
+  /** The usual admission refuses a member that has run before, or that the cluster doesn't know. */
+  async #admitOrApply(healing: OwnHealing): Promise<Admission> {
+    try {
+      return await this.#admit();
+    } catch (error) {
+      if (!this.options.autoHeal || !(error instanceof StoredMemberError)) throw error;
+      return this.#apply(healing);
+    }
+  }
+
+  async #apply(healing: OwnHealing): Promise<Admission> {
+    return { ...(await healing.apply()), origin: "joined" };
   }
 
   /** Notes whether this start has `--force-new-cluster`. A new id is on disk before the raft-node writes it into the log. */

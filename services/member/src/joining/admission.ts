@@ -179,6 +179,6 @@ function lostData(name: string, id: bigint): StoredMemberError {
   return new StoredMemberError(
     `Cannot start ${name} without data: member ${hexId(id)} has run before, and has voted and acknowledged what is now lost. ` +
       `Remove it from the cluster (\`etcdctl member remove ${hexId(id)}\`), add it again, and start it with ` +
-      "an empty directory and --initial-cluster-state existing. If the others are no majority without it, see docs/operating/disasters.md.",
+      "an empty directory and --initial-cluster-state existing. With --auto-heal it does that by itself. If the others are no majority without it, see docs/operating/disasters.md.",
   );
 }

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { LogIndex, MemberId, Raft, Term, TransferOutcome, RaftStatus } from "@quorate/raft";
-import type { ClusterMember, Membership, MembershipRequest } from "@quorate/state-machine";
+import { SINCE, type ClusterMember, type Membership, type MembershipRequest } from "@quorate/state-machine";
 import {
   decodeNodeAnswer,
   encodeMembershipEntry,
@@ -87,6 +87,12 @@ export class MembershipChanges {
       change.kind === "leave-joint" ||
       change.kind === "raise-version" ||
       change.kind === "refound"
+    )
+      return requester.answer(refusal("malformed", view));
+    // An older member could not apply them.
+    if (
+      ["admit", "displace", "leave"].includes(change.kind) &&
+      this.#membership.clusterVersion < SINCE.healing
     )
       return requester.answer(refusal("malformed", view));
     const status = this.dependencies.raft.status();

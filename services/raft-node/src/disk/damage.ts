@@ -1,5 +1,5 @@
 import { hasErrorCode } from "@quorate/base";
-import { type DamagedPart, StorageError } from "@quorate/storage";
+import { type DamagedPart, StorageCorruptionError, StorageError } from "@quorate/storage";
 
 /** The damaged part of a member's data, and the reason. */
 export interface FoundDamage {
@@ -28,6 +28,9 @@ export class DamagedStateError extends Error {
     super(message);
   }
 }
+
+/** The only member of a cluster has lost data. */
+export class OnlyCopyError extends StorageCorruptionError {}
 
 /** Errors that no request has caused. This member's disk, memory or build is at fault, and the process must end. */
 const FATAL_CODES: readonly unknown[] = [

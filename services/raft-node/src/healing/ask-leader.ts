@@ -19,7 +19,7 @@ export interface PeerAccess {
 
 /** How long members may take to say who leads, in milliseconds. */
 const NOTICES_MS = 300;
-const ANSWER_MS = 2000;
+const ANSWER_MS = 5000;
 const RETRY_MS = 200;
 const REPEAT_TEXT_MS = 30_000;
 
@@ -46,10 +46,10 @@ export async function awaitVerdict(
 /** Asks once. Without an answer of a leader the verdict is "wait". */
 export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
   const notices = await collectNotices(access);
-  const [leading] = notices.filter(({ sender, leader }) => sender === leader).sort((a, b) => b.term - a.term);
+  const leading = leadingIn(notices);
   if (leading === undefined) return { kind: "wait", why: withoutLeader(notices) };
   const answer = await askMember(leading.sender, request, ANSWER_MS, access);
-  if (answer?.kind === "granted" || answer?.kind === "wait" || answer?.kind === "refused") return answer;
+  if (answer !== undefined && (answer.kind === "granted" || "why" in answer)) return answer;
   return {
     kind: "wait",
     why: `the leader ${nameOf(leading)} does not answer. Its build may be too old to heal`,
@@ -68,6 +68,14 @@ export function askMember(
       resolve(result.kind === "answer" ? decodeHealMessage(result.payload) : undefined),
     );
   });
+}
+
+export async function findLeader(access: PeerAccess): Promise<LeaderNotice | undefined> {
+  return leadingIn(await collectNotices(access));
+}
+
+function leadingIn(notices: readonly LeaderNotice[]): LeaderNotice | undefined {
+  return notices.filter(({ sender, leader }) => sender === leader).sort((a, b) => b.term - a.term)[0];
 }
 
 /** The quickest member may be one that has lost its leader, so all are heard. */

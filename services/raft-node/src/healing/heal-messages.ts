@@ -42,6 +42,8 @@ export type HealRequest =
 export type Verdict =
   | { readonly kind: "granted"; readonly clusterId: bigint }
   | { readonly kind: "wait"; readonly why: string }
+  /** The applicant's id was admitted and removed again. It must ask with a new one. */
+  | { readonly kind: "expired"; readonly why: string }
   /** Only a person can change this. */
   | { readonly kind: "refused"; readonly why: string };
 
@@ -99,6 +101,7 @@ function isComplete(message: HealMessage): boolean {
     case "granted":
       return message.clusterId >= 0n;
     case "wait":
+    case "expired":
     case "refused":
       return typeof message.why === "string";
     case "survey":

@@ -74,6 +74,11 @@ export class CorruptionMonitor {
     return this.dependencies.view().raft.stateIsWhole ? this.#history.newest : undefined;
   }
 
+  /** On the leader: whether the last hash that `member` has reported equals this member's. */
+  agrees(member: MemberId): boolean {
+    return this.#sound.has(member);
+  }
+
   /** Called with the hashes of the entries up to `position`. */
   applied({ index }: AppliedPosition, effectHashes: readonly number[]): void {
     this.#history.applied(index, effectHashes);

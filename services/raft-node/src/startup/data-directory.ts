@@ -37,7 +37,7 @@ export function isNewMember(options: NodeOptions): boolean {
     throw new StorageIdentityError(
       `Cannot start ${name}: ${dataDir} belongs to a member, but its log in raft/ is gone. Keep what is left: if no other member has the ` +
         "data, it may be the only copy. If the cluster serves without this member, remove it from the cluster and add a new one with " +
-        "another directory; it must not come back under its id.",
+        "another directory, as --auto-heal does by itself; it must not come back under its id.",
     );
   }
   if (existsSync(dataDir) && namesIn(dataDir).length > 0) {
@@ -49,7 +49,7 @@ export function isNewMember(options: NodeOptions): boolean {
     throw new StorageIdentityError(
       `Cannot start ${name} as a member of an existing cluster: ${dataDir} is empty. A member that lost its ` +
         "directory must not come back under its id; use --initial-cluster-state new only for a cluster that never ran, " +
-        "and join only for a member that was just added and never ran.",
+        "and join only for a member that was just added and never ran. With --auto-heal it replaces itself.",
     );
   }
   prepareFounding(dataDir);

@@ -17,6 +17,7 @@ import {
 } from "@quorate/storage";
 import type { AnchorBeginning } from "../messages/log-writer-messages";
 import { type AnchorFindings, endOf } from "../log/log-end";
+import { OnlyCopyError } from "../disk/damage";
 
 export interface StartFindings {
   readonly start: LogStart;
@@ -161,7 +162,7 @@ function anchorMissing(place: string, damagedSlots: number): StorageCorruptionEr
 
 function lostEntriesError(place: string, start: LogStart, lost: EntryId): StorageCorruptionError {
   const { at } = endOf(start);
-  return new StorageCorruptionError(
+  return new OnlyCopyError(
     `Cannot start from ${place}: the log lost entries that were acknowledged. It ends at ${at.index} of term ${at.term}, and ` +
       `once held ${lost.index} of term ${lost.term}. This member is the only one of its cluster, so no other member has these entries. ` +
       "Restore the directory from a copy, or found a new cluster from a backup",
@@ -169,7 +170,7 @@ function lostEntriesError(place: string, start: LogStart, lost: EntryId): Storag
 }
 
 function lostStateError(place: string, start: LogStart, { index }: AppliedPosition): StorageCorruptionError {
-  return new StorageCorruptionError(
+  return new OnlyCopyError(
     `Cannot start from ${place}: the state is lost or damaged. It goes up to ${index}, and the log begins after ` +
       `${start.compacted.index}. This member is the only one of its cluster, so no other member can send a snapshot. ` +
       "Restore the directory from a copy, or found a new cluster from a backup",
@@ -179,6 +180,6 @@ function lostStateError(place: string, start: LogStart, { index }: AppliedPositi
 function corruption(place: string, what: string): StorageCorruptionError {
   return new StorageCorruptionError(
     `Cannot trust the data in ${place}: ${what}. This member must not vote or answer with them. If the cluster serves without this member, remove it ` +
-      "and add a new one with another directory. Keep this one until then: it may hold writes that no other member has",
+      "and add a new one with another directory, as --auto-heal does by itself. Keep this one until then: it may hold writes that no other member has",
   );
 }

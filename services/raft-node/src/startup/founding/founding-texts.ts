@@ -3,7 +3,8 @@ import type { FoundCopy } from "./decide-founding";
 
 /** The advice for an operator when members have lost their disks. */
 export const LOST_DISKS_REMEDY =
-  "Start every member that still has its disk: the cluster serves again once they are a majority. If a majority of the disks is lost for " +
+  "Start every member that still has its disk: the cluster serves again once they are a majority. Only then can --auto-heal replace this one, so it never can in a cluster of one or two. " +
+  "If a majority of the disks is lost for " +
   "good, take the member with the greatest revision and raft index, and make a new cluster of its data with --force-new-cluster; newer " +
   "writes may be missing there. Delete no other copy before that. See docs/operating/disasters.md";
 
@@ -26,6 +27,7 @@ export function refusalText(
     : "nobody can tell whether it has run before, and has voted";
   return (
     `Cannot start ${name} without data: ${why}. The cluster serves, with data on ${describeCopies(copies)}. ` +
-    `Remove this member (\`quorate member remove ${hexId(memberId)}\`) and add a new one (\`quorate member add ${name} --learner\`) with an empty directory`
+    `Remove this member (\`quorate member remove ${hexId(memberId)}\`) and add a new one (\`quorate member add ${name} --learner\`) with an empty directory. ` +
+    "With --auto-heal it does that by itself"
   );
 }

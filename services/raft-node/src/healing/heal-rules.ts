@@ -1,0 +1,299 @@
+import { hexId } from "@quorate/base";
+import { isJoint, type MemberId } from "@quorate/raft";
+import {
+  isLearner,
+  SINCE,
+  type ClusterMember,
+  type Membership,
+  type MembershipChange,
+} from "@quorate/state-machine";
+import type { Applicant, HealRequest, Verdict } from "./heal-messages";
+
+/*
+ * The rules of healing. They are pure: the leader tells them what it knows, and proposes the step that they return.
+ *
+ * Healing never takes a voter away without putting another in its place, in the same change. So the number of voters is the size of
+ * the cluster, and only a member that joins or leaves, or a person, changes it.
+ */
+
+/** Times are in milliseconds. */
+export interface HealLimits {
+  /** How long nobody must have heard a member before a process of its name may replace it. */
+  readonly lostAfterMs: number;
+  /** How long nobody must have heard a voter before a spare takes its place. */
+  readonly spareAfterMs: number;
+  /** How long a learner must have kept up before it gets a vote. */
+  readonly stableAfterMs: number;
+  /** How often members of one name may be replaced within an hour. */
+  readonly perHourMax: number;
+}
+
+export interface MemberHealth {
+  /** It serves, follows the leader, and has the leader's hash. */
+  readonly isHealthy: boolean;
+  /** How long no member has heard it. `undefined`: one has just heard it. */
+  readonly silentMs: number | undefined;
+  /** How long it has been healthy and kept up, without a restart. */
+  readonly stableMs: number;
+  /** The highest cluster version that it can apply; 0: unknown. */
+  readonly clusterVersionMax: number;
+}
+
+export interface Situation {
+  readonly membership: Membership;
+  readonly healthOf: (member: MemberId) => MemberHealth;
+  /** Members differ, and no majority agrees. */
+  readonly isDisputed: boolean;
+  /** In milliseconds since 1970. */
+  readonly now: number;
+  readonly limits: HealLimits;
+}
+
+/** A change to propose. `text` says what it does. */
+export interface Step {
+  readonly kind: "step";
+  readonly change: MembershipChange;
+  readonly text: string;
+}
+
+type Wait = Extract<Verdict, { kind: "wait" }>;
+
+/** Each learner costs the leader as much as a voter. */
+export const LEARNERS_MAX = 8;
+const HOUR_MS = 3_600_000;
+
+export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {
+  const settled = settledVerdict(request, situation.membership);
+  if (settled !== undefined) return settled;
+  if (request.kind === "leave") return judgeLeaving(request.id, situation);
+  const outcome = judgeApplicant(request.applicant, situation);
+  const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
+  return request.isTrial && isAdmission ? granted(situation.membership) : outcome;
+}
+
+/** Returns the verdict if it doesn't depend on anybody's health. */
+export function settledVerdict(request: HealRequest, membership: Membership): Verdict | undefined {
+  const { members, removed, departures = [], clusterId } = membership;
+  if (!membership.founded) return wait("the cluster is still being founded");
+  const isMember = (member: MemberId): boolean => members.some(({ id }) => id === member);
+  if (request.kind === "leave") return isMember(request.id) ? undefined : granted(membership);
+  const { id, formerId, clusterId: expected = clusterId, clusterVersionMax } = request.applicant;
+  if (expected !== clusterId)
+    return refused(`it belongs to cluster ${hexId(expected)}, and this is cluster ${hexId(clusterId)}`);
+  if (isMember(id)) return granted(membership);
+  if (removed.includes(id))
+    return { kind: "expired", why: `the id ${hexId(id)} was removed before it was used` };
+  if (clusterVersionMax < membership.clusterVersion) return refused("its build is too old for the cluster");
+  if (formerId !== undefined && removed.includes(formerId) && !departures.some((one) => one.id === formerId))
+    return refused(
+      `a person has removed member ${hexId(formerId)}. To add it again, start it with an empty directory and --join`,
+    );
+  return undefined;
+}
+
+/** Returns what the leader does unasked, or waits for. `undefined`: there is nothing to heal. */
+export function nextStep(situation: Situation): Step | Wait | undefined {
+  const { members, configuration } = situation.membership;
+  const outcomes = [
+    ...members.filter(({ standing }) => standing === "joining").map((one) => judgeJoining(one, situation)),
+    ...members
+      .filter(({ id }) => configuration.incoming.includes(id))
+      .map((one) => judgeVoter(one, situation)),
+  ].filter((outcome) => outcome !== undefined);
+  const step = outcomes.find(({ kind }) => kind === "step");
+  return step === undefined ? outcomes[0] : (obstacle(situation) ?? step);
+}
+
+function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | Step {
+  const { membership, healthOf, limits, now } = situation;
+  const { id, name, peerUrls, clientUrls } = applicant;
+  const selves = formerSelves(applicant, membership);
+  if (typeof selves === "string") return refused(selves);
+  // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
+  const former = selves.find((self) => isLearner(membership, self.id)) ?? selves[0];
+  const place =
+    former === undefined ? newPlace(applicant, membership) : placeOf(former, applicant, membership);
+  if (typeof place === "string") return refused(place);
+  for (const self of selves) {
+    const { silentMs } = healthOf(self.id);
+    if (silentMs === undefined)
+      return wait(
+        `${label(self)} still answers, so it is not replaced. Two processes may have the same name`,
+      );
+    if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${label(self)} is gone`);
+  }
+  const hindrance = obstacle(situation) ?? (former && overLimit(former, situation));
+  if (hindrance !== undefined) return hindrance;
+  if (membership.clusterVersion < SINCE.healing) return raiseVersion(selves, situation);
+  const busy = membership.members.find(
+    (other) => other.standing === "joining" && healthOf(other.id).silentMs === undefined,
+  );
+  // A learner whose voter answers again makes no progress, and must not hold up the others.
+  if (busy !== undefined && (busy.replaces === undefined || !answers(busy.replaces, situation)))
+    return wait(`one member joins at a time, and ${label(busy)} is not a voter yet`);
+  const member = { id, name, peerUrls, clientUrls, ...place };
+  const role = place.standing === "spare" ? "a spare" : "a learner";
+  return {
+    kind: "step",
+    change: { kind: "admit", member, ...(former && { former: former.id }), at: now },
+    text: `${label(member)} joins as ${role}${former === undefined ? "" : `, because ${label(former)} has lost its data`}`,
+  };
+}
+
+/** Returns the members that the applicant was, or why that can't be told. */
+function formerSelves({ name, peerUrls }: Applicant, { members }: Membership): ClusterMember[] | string {
+  // A raft-node without peer URLs shows those of its brokers, which all members share.
+  const own = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
+  const holders = members.filter((member) => member.peerUrls.some((url) => own.includes(url)));
+  const stranger = holders.find((holder) => holder.name !== name && holder.name !== "");
+  if (stranger !== undefined) return `${label(stranger)} has the same peer URL. Give each member its own`;
+  const selves = holders.length > 0 ? holders : members.filter((member) => member.name === name);
+  const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
+  return places.length > 1 ? `several members have the name ${name}. Give each member its own` : selves;
+}
+
+type Place = Pick<ClusterMember, "standing" | "replaces">;
+
+function placeOf(
+  { id, standing, replaces }: ClusterMember,
+  { wish }: Applicant,
+  membership: Membership,
+): Place {
+  if (!isLearner(membership, id)) return { standing: "joining", replaces: id };
+  if (standing !== undefined) return { standing, ...(replaces !== undefined && { replaces }) };
+  return wish === "return" ? {} : { standing: wish === "voter" ? "joining" : "spare" };
+}
+
+/** Returns the place of an applicant that is no member, or why it gets none. */
+function newPlace({ name, wish }: Applicant, { departures, configuration }: Membership): Place | string {
+  if (configuration.learners.length >= LEARNERS_MAX)
+    return `the cluster has ${LEARNERS_MAX} learners already`;
+  // A spare has its vote now. As one more voter it would enlarge the cluster.
+  const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
+  if (wasDisplaced || wish === "spare") return { standing: "spare" };
+  if (wish === "voter") return { standing: "joining" };
+  return `the cluster has no member named ${name}. To add one, start it with --join`;
+}
+
+/** A lost member can't say that it has been upgraded, so the version would never rise. */
+function raiseVersion(lost: readonly ClusterMember[], { membership, healthOf }: Situation): Step | Wait {
+  const old = membership.members.find((member) => {
+    const { isHealthy, clusterVersionMax } = healthOf(member.id);
+    return !lost.includes(member) && !(isHealthy && clusterVersionMax >= SINCE.healing);
+  });
+  if (old !== undefined)
+    return wait(
+      `healing begins once all members run a build that can heal, and ${label(old)} is older or down`,
+    );
+  const change = { kind: "raise-version", version: SINCE.healing } as const;
+  return { kind: "step", change, text: "the cluster version rises, because all remaining members can heal" };
+}
+
+function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait {
+  const { membership, healthOf, limits } = situation;
+  const voter = membership.members.find(({ id }) => id === learner.replaces);
+  const { stableMs, silentMs = 0 } = healthOf(learner.id);
+  if (voter !== undefined && answers(voter.id, situation)) {
+    if (silentMs < limits.spareAfterMs)
+      return wait(`${label(voter)} answers again, so ${label(learner)} does not replace it`);
+    const text = `${label(learner)} is removed, because ${label(voter)} is back with its data`;
+    return { kind: "step", change: { kind: "remove", id: learner.id }, text };
+  }
+  if (stableMs < limits.stableAfterMs)
+    return wait(`${label(learner)} must catch up and be stable before it gets a vote`);
+  if (voter === undefined)
+    return {
+      kind: "step",
+      change: { kind: "promote", id: learner.id },
+      text: `${label(learner)} becomes a voter`,
+    };
+  if (!isSilentFor(voter.id, limits.lostAfterMs, situation))
+    return wait(`the members make sure that ${label(voter)} is gone`);
+  const text = `${label(learner)} becomes a voter in place of ${label(voter)}`;
+  return { kind: "step", change: { kind: "replace", id: voter.id, by: learner }, text };
+}
+
+function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | undefined {
+  const { membership, healthOf, limits, now } = situation;
+  const spares = membership.members.filter(({ standing }) => standing === "spare");
+  const isComing = membership.members.some(
+    ({ id, replaces }) => replaces === voter.id && answers(id, situation),
+  );
+  if (spares.length === 0 || isComing || answers(voter.id, situation)) return undefined;
+  if (!isSilentFor(voter.id, limits.spareAfterMs, situation))
+    return wait(`${label(voter)} is silent. A spare takes its place after ${limits.spareAfterMs / 1000} s`);
+  const spare = spares.find(({ id }) => healthOf(id).stableMs >= limits.stableAfterMs);
+  if (spare === undefined) return wait(`${label(voter)} is silent, and no spare is stable`);
+  const text = `the spare ${label(spare)} becomes a voter in place of ${label(voter)}, which is silent`;
+  return (
+    overLimit(voter, situation) ?? {
+      kind: "step",
+      change: { kind: "displace", id: voter.id, by: spare.id, at: now },
+      text,
+    }
+  );
+}
+
+function judgeLeaving(id: MemberId, situation: Situation): Verdict | Step {
+  const { membership, now } = situation;
+  const staying = membership.configuration.incoming.filter((voter) => voter !== id);
+  if (staying.length === 0) return refused("it is the only voter");
+  const hindrance = obstacle(situation) ?? withoutMajority(staying, situation);
+  if (hindrance !== undefined) return hindrance;
+  if (membership.clusterVersion < SINCE.healing) return raiseVersion([], situation);
+  const text = `${label(membership.members.find((member) => member.id === id)!)} leaves the cluster`;
+  return { kind: "step", change: { kind: "leave", id, at: now }, text };
+}
+
+/** Returns why no step at all may be taken now. */
+function obstacle(situation: Situation): Wait | undefined {
+  const { configuration } = situation.membership;
+  if (isJoint(configuration)) return wait("another change of the members is not finished");
+  if (situation.isDisputed) return wait("the members' data differ, and no majority agrees");
+  return withoutMajority(configuration.incoming, situation);
+}
+
+function withoutMajority(voters: readonly MemberId[], { healthOf }: Situation): Wait | undefined {
+  const healthy = voters.filter((id) => healthOf(id).isHealthy).length;
+  if (healthy * 2 > voters.length) return undefined;
+  return wait(
+    `only ${healthy} of ${voters.length} voters are healthy and have equal hashes, which is no majority`,
+  );
+}
+
+function overLimit({ name }: ClusterMember, { membership, now, limits }: Situation): Wait | undefined {
+  // An earlier leader's clock may have been far ahead.
+  const recent = (membership.departures ?? []).filter(
+    (one) => one.name === name && one.why !== "left" && Math.abs(now - one.at) < HOUR_MS,
+  );
+  if (recent.length < limits.perHourMax) return undefined;
+  const until = new Date(recent.at(-limits.perHourMax)!.at + HOUR_MS).toISOString();
+  return wait(
+    `${name} was replaced ${recent.length} times within an hour (--auto-heal-limit), and not again before ${until}. ` +
+      "Check that its volume is mounted and sound",
+  );
+}
+
+function answers(member: MemberId, { healthOf }: Situation): boolean {
+  return healthOf(member).silentMs === undefined;
+}
+
+function isSilentFor(member: MemberId, ms: number, { healthOf }: Situation): boolean {
+  return (healthOf(member).silentMs ?? -1) >= ms;
+}
+
+function label({ id, name }: Pick<ClusterMember, "id" | "name">): string {
+  return name === "" ? `member ${hexId(id)}` : `${name} (${hexId(id)})`;
+}
+
+function granted({ clusterId }: Membership): Verdict {
+  return { kind: "granted", clusterId };
+}
+
+function wait(why: string): Wait {
+  return { kind: "wait", why };
+}
+
+function refused(why: string): Verdict {
+  return { kind: "refused", why };
+}

@@ -1,0 +1,264 @@
+import type { ActorRef, Clock } from "@quorate/base";
+import type { MemberId, RaftStatus, Term } from "@quorate/raft";
+import type { Logger } from "@quorate/service";
+import type { Membership } from "@quorate/state-machine";
+import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
+import { decodeNodeAnswer, type Subjects } from "@quorate/wire";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { askMember } from "./ask-leader";
+import {
+  decodeHealMessage,
+  encodeHealMessage,
+  type HealMessage,
+  type HealRequest,
+  type SurveyReport,
+} from "./heal-messages";
+import {
+  judgeRequest,
+  nextStep,
+  settledVerdict,
+  type HealLimits,
+  type Situation,
+  type Step,
+} from "./heal-rules";
+import { HealthRecord, type Sighting } from "./health-record";
+
+export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHourMax"> {
+  readonly memberId: MemberId;
+  readonly incarnation: number;
+  readonly electionTimeoutMs: number;
+  readonly clusterVersionMax: number;
+}
+
+export interface HealerDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly raft: ActorRef<RaftMessage>;
+  readonly view: () => NodeView;
+  readonly clock: Clock;
+  /** Returns the milliseconds since 1970. */
+  readonly wallClock: () => number;
+  readonly logger: Logger;
+  /** As of the applied state. */
+  readonly membership: Membership;
+  readonly isServing: () => boolean;
+  /** Whether a member has this one's hash. */
+  readonly agrees: (member: MemberId) => boolean;
+  readonly clusterVersionMaxOf: (member: MemberId) => number | undefined;
+}
+
+interface OpenRequest {
+  readonly request: HealRequest;
+  readonly answer: (message: HealMessage) => void;
+}
+
+/** In election timeouts. */
+const LOST_TIMEOUTS = 3;
+const STABLE_TIMEOUTS = 5;
+/** How long a member may take for a sign of life, in milliseconds. */
+const SIGN_MS = 500;
+const SURVEY_MS = 2 * SIGN_MS;
+/** Surveys go on for this long after a request, because the applicant will ask again. */
+const ASKED_MS = 3000;
+const GAP_MS_MAX = 2000;
+/** Further requests get no answer, and are repeated. */
+const REQUESTS_MAX = 64;
+
+/**
+ * Runs the rules of healing while this member leads, and answers surveys at all times. It sends nothing while there is nothing to
+ * heal. All that must outlast a leader is in the membership.
+ */
+export class Healer {
+  readonly #record = new HealthRecord(GAP_MS_MAX);
+  readonly #limits: HealLimits;
+  #membership: Membership;
+  #subscription: Subscription | undefined;
+  #requests: OpenRequest[] = [];
+  #askedAt = -Infinity;
+  #leadsTerm: Term | undefined;
+  #isSurveying = false;
+  #isProposing = false;
+  #status: string | undefined;
+
+  constructor(
+    private readonly options: HealerOptions,
+    private readonly dependencies: HealerDependencies,
+  ) {
+    const { spareAfterMs, perHourMax, electionTimeoutMs } = options;
+    const lostAfterMs = LOST_TIMEOUTS * electionTimeoutMs;
+    this.#limits = {
+      spareAfterMs,
+      perHourMax,
+      lostAfterMs,
+      stableAfterMs: STABLE_TIMEOUTS * electionTimeoutMs,
+    };
+    this.#membership = dependencies.membership;
+  }
+
+  /** What healing does or waits for. */
+  get status(): string | undefined {
+    return this.#status;
+  }
+
+  open(): void {
+    const { transport, subjects } = this.dependencies;
+    this.#subscription = transport.subscribe(subjects.founding(this.options.memberId), (message) =>
+      this.#receive(message),
+    );
+  }
+
+  close(): void {
+    this.#subscription?.unsubscribe();
+    this.#subscription = undefined;
+  }
+
+  applied(membership: Membership): void {
+    this.#membership = membership;
+  }
+
+  tick(): void {
+    const status = this.#leading();
+    if (status === undefined || this.#isSurveying) return;
+    if (this.#hasWork(status)) void this.#survey(status);
+    else this.#status = undefined;
+  }
+
+  /** Returns Raft's status if this member leads. Forgets what it knew in another term. */
+  #leading(): RaftStatus | undefined {
+    const { raft } = this.dependencies.view();
+    const leads = raft.role === "leader" && raft.established && this.#subscription !== undefined;
+    const term = leads ? raft.term : undefined;
+    if (term !== this.#leadsTerm) {
+      this.#leadsTerm = term;
+      this.#record.forget();
+      this.#isProposing = false;
+      this.#status = undefined;
+      for (const { answer } of this.#requests.splice(0))
+        answer({ kind: "wait", why: "the leader has changed" });
+    }
+    return leads ? raft : undefined;
+  }
+
+  #hasWork({ peers, configuration }: RaftStatus): boolean {
+    const standings = this.#membership.members.map(({ standing }) => standing);
+    const isVoterQuiet = peers.some(
+      ({ member, active }) => !active && configuration.incoming.includes(member),
+    );
+    const isAsked = this.#requests.length > 0 || this.dependencies.clock.now() - this.#askedAt < ASKED_MS;
+    return isAsked || standings.includes("joining") || (isVoterQuiet && standings.includes("spare"));
+  }
+
+  #receive({ payload, reply }: InboundMessage): void {
+    const message = decodeHealMessage(payload);
+    if (message === undefined || reply === undefined) return;
+    const answer = (content: HealMessage): void =>
+      void this.dependencies.transport.publish(reply, encodeHealMessage(content));
+    if (message.kind === "survey") return void this.#report(message.about).then(answer);
+    if (message.kind !== "admit" && message.kind !== "leave") return;
+    if (this.#leading() === undefined) return answer({ kind: "wait", why: "the leader has changed" });
+    const settled = settledVerdict(message, this.#membership);
+    if (settled !== undefined) return answer(settled);
+    this.#askedAt = this.dependencies.clock.now();
+    if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, answer });
+  }
+
+  async #report(about: readonly MemberId[]): Promise<SurveyReport> {
+    const { view, isServing } = this.dependencies;
+    const signs = await Promise.all(about.map((member) => this.#ask(member, [], SIGN_MS)));
+    const answering = about.filter((_, at) => signs[at] !== undefined);
+    const { incarnation } = this.options;
+    return { kind: "report", incarnation, applied: view().position.index, isServing: isServing(), answering };
+  }
+
+  async #ask(
+    member: MemberId,
+    about: readonly MemberId[],
+    withinMs: number,
+  ): Promise<SurveyReport | undefined> {
+    if (member === this.options.memberId) return this.#report([]);
+    const answer = await askMember(member, { kind: "survey", about }, withinMs, this.dependencies);
+    return answer?.kind === "report" ? answer : undefined;
+  }
+
+  /** Asks all members how they are, and whether they hear those that this one doesn't. Then applies the rules. */
+  async #survey({ term, peers, applied }: RaftStatus): Promise<void> {
+    const { clock } = this.dependencies;
+    const membership = this.#membership;
+    const members = membership.members.map(({ id }) => id);
+    const quiet = peers.filter(({ active }) => !active).map(({ member }) => member);
+    const beganAt = clock.now();
+    this.#isSurveying = true;
+    const reports = await Promise.all(
+      members.map((id) => this.#ask(id, quiet.includes(id) ? [] : quiet, SURVEY_MS)),
+    );
+    this.#isSurveying = false;
+    const status = this.#leading();
+    if (status?.term !== term) return;
+    const sightings = members.map((id, at) => this.#sighting(id, reports[at], !quiet.includes(id), status));
+    this.#record.note({ sightings, beganAt, endedAt: clock.now(), applied });
+    if (!this.#isProposing && membership === this.#membership) this.#decide();
+  }
+
+  #sighting(
+    member: MemberId,
+    report: SurveyReport | undefined,
+    isActive: boolean,
+    { peers }: RaftStatus,
+  ): Sighting {
+    const { agrees, clusterVersionMaxOf } = this.dependencies;
+    const isSelf = member === this.options.memberId;
+    const follows = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
+    const isSound = !this.#isAlarmed(member) && (isSelf || (follows && agrees(member)));
+    const clusterVersionMax = isSelf ? this.options.clusterVersionMax : (clusterVersionMaxOf(member) ?? 0);
+    return { member, report, isActive, isSound, clusterVersionMax };
+  }
+
+  /** The alarm names member 0 if no majority agrees. */
+  #isAlarmed(member: bigint): boolean {
+    const { alarms } = this.dependencies.view().condition;
+    return alarms.some(({ type, memberId }) => type === "corrupt" && memberId === member);
+  }
+
+  /** Takes one step at most. A request that is not answered stays for the next survey. */
+  #decide(): void {
+    const situation: Situation = {
+      membership: this.#membership,
+      healthOf: (member) => this.#record.healthOf(member),
+      isDisputed: this.#isAlarmed(0n),
+      now: this.dependencies.wallClock(),
+      limits: this.#limits,
+    };
+    const own = nextStep(situation);
+    let step = own?.kind === "step" ? own : undefined;
+    let why = own?.kind === "wait" ? own.why : undefined;
+    this.#requests = this.#requests.filter(({ request, answer }) => {
+      const outcome = judgeRequest(request, situation);
+      if (outcome.kind === "step") step ??= outcome;
+      else answer(outcome);
+      if (outcome.kind === "wait") why ??= outcome.why;
+      return outcome.kind === "step";
+    });
+    if (step !== undefined) return this.#propose(step);
+    if (why === undefined || `waits: ${why}` === this.#status) return;
+    this.#status = `waits: ${why}`;
+    this.dependencies.logger.info(`healing ${this.#status}`);
+  }
+
+  #propose({ change, text }: Step): void {
+    const { raft, logger } = this.dependencies;
+    this.#status = text;
+    if (change.kind === "raise-version")
+      return raft.tell({ kind: "raise-cluster-version", version: change.version });
+    this.#isProposing = true;
+    const answer = (bytes: Uint8Array): void => {
+      this.#isProposing = false;
+      const result = decodeNodeAnswer(bytes);
+      if (result.kind === "results" && result.results[0]?.ok === true) logger.warn(`healing: ${text}`);
+    };
+    const order = {
+      order: { kind: "change", request: { changeId: 0n, change } },
+      skipHealthCheck: false,
+    } as const;
+    raft.tell({ kind: "membership", order, requester: { answer, span: undefined } });
+  }
+}

@@ -1,0 +1,77 @@
+import type { MemberId } from "@quorate/raft";
+import type { SurveyReport } from "./heal-messages";
+import type { MemberHealth } from "./heal-rules";
+
+/** What the leader has learned about one member in a survey. */
+export interface Sighting {
+  readonly member: MemberId;
+  /** `undefined`: it has not answered the survey. */
+  readonly report: SurveyReport | undefined;
+  /** Raft on the leader hears it. */
+  readonly isActive: boolean;
+  /** It needs no snapshot, has the leader's hash, and no alarm names it. */
+  readonly isSound: boolean;
+  readonly clusterVersionMax: number;
+}
+
+export interface SurveyResult {
+  readonly sightings: readonly Sighting[];
+  readonly beganAt: number;
+  readonly endedAt: number;
+  /** The leader's applied index at the beginning. */
+  readonly applied: number;
+}
+
+interface Course {
+  readonly health: MemberHealth;
+  readonly silentSince: number | undefined;
+  readonly stableSince: number | undefined;
+  readonly incarnation: number | undefined;
+}
+
+const UNKNOWN: MemberHealth = { isHealthy: false, silentMs: undefined, stableMs: 0, clusterVersionMax: 0 };
+
+/** Turns an unbroken run of surveys into the health of each member. Time in which nobody asked counts for nothing. */
+export class HealthRecord {
+  #courses = new Map<MemberId, Course>();
+  #last: SurveyResult | undefined;
+
+  /** @param gapMsMax A longer pause between two surveys begins a new run. */
+  constructor(private readonly gapMsMax: number) {}
+
+  healthOf(member: MemberId): MemberHealth {
+    return this.#courses.get(member)?.health ?? UNKNOWN;
+  }
+
+  note(survey: SurveyResult): void {
+    const { sightings, beganAt, endedAt } = survey;
+    const last =
+      this.#last !== undefined && beganAt - this.#last.endedAt <= this.gapMsMax ? this.#last : undefined;
+    const heard = new Set(sightings.flatMap(({ report }) => report?.answering ?? []));
+    const courses = sightings.map(({ member, report, isActive, isSound, clusterVersionMax }) => {
+      const before = last && this.#courses.get(member);
+      const isSilent = report === undefined && !isActive && !heard.has(member);
+      const isHealthy = report?.isServing === true && isActive && isSound;
+      // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey ago.
+      const keepsUp = isHealthy && report.applied >= (last ?? survey).applied;
+      const isSameStart = before?.incarnation === report?.incarnation;
+      const silentSince = isSilent ? (before?.silentSince ?? endedAt) : undefined;
+      const stableSince = keepsUp ? ((isSameStart ? before?.stableSince : undefined) ?? endedAt) : undefined;
+      const health = {
+        isHealthy,
+        silentMs: silentSince === undefined ? undefined : Math.max(0, beganAt - silentSince),
+        stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
+        clusterVersionMax,
+      };
+      return [member, { health, silentSince, stableSince, incarnation: report?.incarnation }] as const;
+    });
+    this.#courses = new Map(courses);
+    this.#last = survey;
+  }
+
+  /** Called when a leadership begins or ends. */
+  forget(): void {
+    this.#last = undefined;
+    this.#courses.clear();
+  }
+}

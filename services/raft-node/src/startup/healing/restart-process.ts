@@ -1,0 +1,11 @@
+/** As the process got it. Some variables, such as systemd's, are taken out later. */
+const ENVIRONMENT = { ...process.env };
+
+/**
+ * Starts this program again in the same process, so that healing needs no supervisor. Damaged databases can't be closed in order.
+ * Returns only if that is not possible.
+ */
+export function restartProcess(): void {
+  const { execPath, execArgv, argv, argv0 } = process;
+  process.execve?.(execPath, [argv0, ...execArgv, ...argv.slice(1)], ENVIRONMENT);
+}

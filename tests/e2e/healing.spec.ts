@@ -1,0 +1,94 @@
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { EtcdClient } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
+import { damage } from "./disk-damage";
+
+const WITHIN_MS = 60_000;
+const key = Buffer.from("kept");
+
+// Goal: with --auto-heal, lost and damaged data need neither a person nor a supervisor. Method: real members, started once each.
+describe("three members with --auto-heal", () => {
+  let cluster: MemberCluster;
+
+  beforeAll(async () => {
+    cluster = await MemberCluster.plan({ members: 3, flags: ["--auto-heal", "--election-timeout", "500"] });
+    cluster.startFounders();
+    await cluster.leader();
+    await through("m1", (client) => client.put({ key, value: Buffer.from("acknowledged") }));
+  }, WITHIN_MS);
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  it("replace the first founder when it starts with an empty disk", async () => {
+    const before = await idOf("m1");
+    await cluster.kill("m1");
+    await cluster.wipe("m1");
+    cluster.start("m1");
+
+    expect(await healed("m1")).not.toBe(before);
+  }, 90_000);
+
+  it("replace a member whose log is damaged, and keep its data", async () => {
+    const before = await idOf("m2");
+    await cluster.kill("m2");
+    damage.logManifest(nodeDir("m2"));
+    cluster.start("m2");
+
+    expect(await healed("m2")).not.toBe(before);
+    expect(existsSync(join(nodeDir("m2"), "set-aside-1", "state", "CURRENT"))).toBe(true);
+  }, 90_000);
+
+  it("fetch a damaged state again under the same id", async () => {
+    const before = await idOf("m1");
+    await cluster.kill("m1");
+    writeFileSync(join(nodeDir("m1"), "state", "CURRENT"), "rubbish");
+    cluster.start("m1");
+
+    expect(await healed("m1")).toBe(before);
+    expect(existsSync(join(nodeDir("m1"), "state.damaged-1"))).toBe(true);
+  }, 90_000);
+
+  /** Waits until the member has the data and is one of three voters, without alarms. @returns Its id. */
+  function healed(name: string): Promise<string> {
+    return eventually(`${name} to be healed`, { withinMs: WITHIN_MS }, () =>
+      through(name, async (client) => {
+        const { header, isLearner, errors } = await client.status(1000);
+        const { members } = await client.memberList();
+        const { kvs } = await client.range({ key, serializable: true });
+        expect({ isLearner, errors, value: kvs[0]?.value?.toString() }).toEqual({
+          isLearner: false,
+          errors: [],
+          value: "acknowledged",
+        });
+        expect(members.map((member) => `${member.name} ${member.isLearner}`).sort()).toEqual([
+          "m1 false",
+          "m2 false",
+          "m3 false",
+        ]);
+        return `${header?.memberId}`;
+      }),
+    ).catch((error: unknown) => {
+      throw new Error(cluster.founders.map((each) => cluster.logOf(each)).join("\n"), { cause: error });
+    });
+  }
+
+  function idOf(name: string): Promise<string> {
+    return through(name, async (client) => `${(await client.status()).header?.memberId}`);
+  }
+
+  function nodeDir(name: string): string {
+    return join(cluster.planOf(name).dataDir, "member");
+  }
+
+  async function through<T>(name: string, use: (client: EtcdClient) => Promise<T>): Promise<T> {
+    const client = new EtcdClient({ address: cluster.planOf(name).address });
+    try {
+      return await use(client);
+    } finally {
+      client.close();
+    }
+  }
+});
