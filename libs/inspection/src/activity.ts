@@ -1,3 +1,5 @@
+import { totalLatencies, type Latencies } from "./latencies";
+
 /** Rankings count the requests of this many seconds. */
 export const RANKED_SECONDS = 10;
 /** Charts and slow requests reach back this many seconds. */
@@ -32,6 +34,8 @@ export interface Second {
   /** The sum of their latencies. */
   readonly totalMs: number;
   readonly longestMs: number;
+  /** Lacks the requests of gateways of earlier builds. */
+  readonly latencies?: Latencies | undefined;
 }
 
 /** The steps in which a request can wait, and what it waits for there. */
@@ -161,6 +165,7 @@ function mergeSeconds(seconds: readonly Second[]): Second[] {
     failed: sum(same, "failed"),
     totalMs: sum(same, "totalMs"),
     longestMs: same.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
+    latencies: totalLatencies(same.map(({ latencies }) => latencies)),
   }));
 }
 

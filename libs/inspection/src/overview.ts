@@ -1,9 +1,12 @@
 import type { Activity } from "./activity";
+import type { ProcessFacts, ServiceOverview } from "./processes";
 import type { QuotaGauge } from "./quotas";
 
 /** The state of a whole cluster, as one gateway finds it. It needs no majority. Times are milliseconds since 1970. */
 export interface Overview {
   readonly time: number;
+  /** The name of the cluster. Missing from earlier builds. */
+  readonly cluster?: string | undefined;
   /** Empty if no member has answered yet. */
   readonly members: readonly MemberOverview[];
   readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
@@ -17,6 +20,8 @@ export interface Overview {
 export interface OverviewDetails {
   readonly activity: Activity;
   readonly gateways: readonly GatewayFacts[];
+  /** Gateways, fan-outs, brokers and backup agents. Missing from earlier builds. */
+  readonly services?: readonly ServiceOverview[] | undefined;
   /** The prefix or key that has got most of the written bytes lately, if there is one. */
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
@@ -36,6 +41,8 @@ export interface MemberOverview {
   readonly isUnstarted?: boolean | undefined;
   /** Missing if the member doesn't answer. */
   readonly state?: MemberState | undefined;
+  /** Only without `state`: the first overview of this gateway that it didn't answer. It may be down for longer. */
+  readonly silentSince?: number | undefined;
 }
 
 /** What a member has answered. */
@@ -68,6 +75,8 @@ export interface MemoryFacts {
 
 /** What a member knows about its process and its machine. */
 export interface MachineFacts {
+  /** Missing from earlier builds. */
+  readonly process?: ProcessFacts | undefined;
   readonly memoryBytes: number;
   /** Missing from earlier builds. */
   readonly memory?: MemoryFacts | undefined;
@@ -144,6 +153,19 @@ export interface BackupFacts {
 /** What processes tell each other for overviews, by the kind of the note. A change that isn't an addition needs a new kind. */
 export interface NoteContents {
   readonly machine: MachineFacts & Pick<OverviewDetails, "growingPrefix">;
-  readonly gateway: GatewayFacts & { readonly activity: Activity };
-  readonly backups: BackupFacts;
+  readonly gateway: GatewayFacts &
+    Described & { readonly activity: Activity; readonly clientUrls?: readonly string[] };
+  readonly fanout: Described & { readonly name: string; readonly streams: number };
+  readonly backups: BackupFacts &
+    Described & { readonly active?: AgentFacts; readonly standby?: readonly AgentFacts[] };
+}
+
+interface Described {
+  /** Missing from earlier builds. */
+  readonly process?: ProcessFacts | undefined;
+}
+
+interface AgentFacts {
+  readonly name: string;
+  readonly startedAt: number;
 }

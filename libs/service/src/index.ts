@@ -94,3 +94,4 @@ export { QUORATE_VERSION } from "./telemetry/version";
 export { NO_TRACER, type Span, type Tracer } from "./telemetry/tracer";
 export { explained, systemReason } from "./options/system-reason";
 export { openFilesMax, PROCESS_FILES } from "./pages/open-files";
+export { processFacts } from "./process-facts";

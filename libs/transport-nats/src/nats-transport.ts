@@ -61,13 +61,18 @@ export const NatsTransport = {
       );
       const joined = shortWay?.join(link) ?? link;
       const core = new TransportCore(options, { clock, link: joined, scheduler: { post: queueMicrotask } });
-      return Object.assign(core, { brokerVersion: () => connection.info?.version });
+      return Object.assign(core, { broker: () => brokerOf(connection) });
     } catch (error) {
       await connection.close();
       throw error;
     }
   },
 };
+
+function brokerOf(connection: NatsConnection): ReturnType<NonNullable<Transport["broker"]>> {
+  const { info } = connection;
+  return info && { name: info.server_name, version: info.version, address: connection.getServer() };
+}
 
 async function dial(options: NatsTransportOptions, clock: Clock): Promise<NatsConnection> {
   const withinMs = connectTimeoutMsOf(options);

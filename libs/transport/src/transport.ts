@@ -8,8 +8,8 @@ export interface Transport extends AsyncDisposable {
   readonly status: TransportStatus;
   /** The largest message in bytes, headers included, that the broker carries in one piece. `undefined`: unknown. */
   readonly wholeBytesMax?: number | undefined;
-  /** The version of the broker of the last connection. */
-  brokerVersion?(): string | undefined;
+  /** The broker of the last connection. */
+  broker?(): { readonly name: string; readonly version: string; readonly address: string } | undefined;
   /** The listener is called on each change, in order. */
   onStatus(listener: (status: TransportStatus) => void): Subscription;
 

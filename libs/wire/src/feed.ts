@@ -78,6 +78,8 @@ export interface FeedRequest {
   readonly withoutPrev?: boolean;
   /** A subject that only this fan-out receives. "": it has named none. */
   readonly ownSubject: string;
+  /** What the fan-out tells about itself for overviews. */
+  readonly note?: { readonly sender: string; readonly json: string } | undefined;
 }
 
 export interface HistoryRequest {
@@ -157,14 +159,23 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
 }
 
 /** @param events True if there are watchers. Otherwise the node sends batches without events. */
-export function encodeFeedRequest(request: FeedRequest): Uint8Array {
-  return wire.FeedRequest.encode(request).finish();
+export function encodeFeedRequest({ note, ...request }: FeedRequest): Uint8Array {
+  return wire.FeedRequest.encode({
+    ...request,
+    ...(note && { noteSender: note.sender, noteJson: note.json }),
+  }).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeFeedRequest(bytes: Uint8Array): FeedRequest {
-  const { events, withoutPrev, ownSubject } = decodeMessage("FeedRequest", wire.FeedRequest, bytes);
-  return { events, withoutPrev, ownSubject };
+  const {
+    events,
+    withoutPrev,
+    ownSubject,
+    noteSender: sender,
+    noteJson: json,
+  } = decodeMessage("FeedRequest", wire.FeedRequest, bytes);
+  return { events, withoutPrev, ownSubject, ...(json !== "" && { note: { sender, json } }) };
 }
 
 export function encodeFeedPosition(position: FeedPosition): Uint8Array {

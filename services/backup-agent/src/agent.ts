@@ -6,8 +6,8 @@ import {
   type RetentionPolicy,
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer } from "@quorate/base";
-import type { BackupFacts } from "@quorate/inspection";
-import type { Logger, MetricRegistry } from "@quorate/service";
+import type { NoteContents } from "@quorate/inspection";
+import { processFacts, type Logger, type MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeStatusRequest, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
@@ -222,7 +222,7 @@ export class BackupAgent {
   /** Leaves the state of the backups with the members, where the page finds it. */
   #report(members: readonly Pick<NodeMember, "id">[]): void {
     const { transport, subjects } = this.dependencies;
-    const facts: BackupFacts = this.#status();
+    const facts: NoteContents["backups"] = { ...this.#status(), process: processFacts(transport) };
     const note = { sender: this.#self.id, kind: "backups", json: JSON.stringify(facts) };
     const request = encodeNodeStatusRequest({ metrics: false, note });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);

@@ -58,6 +58,8 @@ export interface GatewayOptions extends RoutingOptions {
   readonly maxTxnOps?: number;
   /** "off": changes of members may leave too few reachable ones for a majority. Default: "on". */
   readonly strictReconfigCheck?: "on" | "off";
+  /** The name of the cluster, for overviews. */
+  readonly cluster?: string;
   /** The largest number of learners in the cluster. */
   readonly learnersMax: number;
   /** Bytes of large answers that may be in memory at once. */
@@ -213,6 +215,7 @@ export class Gateway {
     const maintenance = (this.maintenance = new MaintenanceApi(options, queries, directory, tracker, clock));
     const { login } = this;
     this.inspection = new InspectionApi({
+      clusterName: options.cluster,
       queries,
       directory,
       maintenance,

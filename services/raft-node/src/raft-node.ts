@@ -211,7 +211,10 @@ export class RaftNode {
     this.#largeAnswers = new LargeAnswers({ clock });
     this.#server = this.#createServer(this.#space.guarding(raft));
     this.#maintenance = maintenanceServer(memberId, { transport, subjects, applier, view });
-    this.#feed = new FeedServer({ clusterId, memberId }, { ...bulk, raft, view, clock, logger, tracer });
+    this.#feed = new FeedServer(
+      { clusterId, memberId },
+      { ...bulk, raft, view, clock, logger, tracer, keepNote: (note) => this.#server.fanoutNotes.put(note) },
+    );
     this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
     this.#backups = backupServer(memberId, bulk);
     this.#slowTicker = new Ticker(

@@ -12,6 +12,7 @@ import {
   type Tracer,
   memoryBudget,
   parseDurationMs,
+  processFacts,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
@@ -139,7 +140,10 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     ...connections,
     waits,
     metrics: () => metrics.text(),
-    machine: () => machineFacts(options, meters, disk.last),
+    machine: () => ({
+      ...machineFacts(options, meters, disk.last),
+      process: processFacts(connections.transport),
+    }),
     historyAges: ages.read(),
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
   });

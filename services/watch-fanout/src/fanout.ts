@@ -66,6 +66,8 @@ export interface FanoutDependencies {
   readonly tracer: Tracer;
   /** Checks the tokens of applications, as gateways do. */
   readonly tokens: TokenProvider;
+  /** Returns the JSON that overviews get about this fan-out. */
+  readonly describe?: (streams: number) => string;
 }
 
 const QUEUE = SERVICE_QUEUE.fanout;
@@ -148,6 +150,11 @@ export class Fanout {
       clock,
       logger,
       fanout: this.#mailbox,
+      note: () =>
+        dependencies.describe && {
+          sender: options.source.toString(16),
+          json: dependencies.describe(this.streamCount),
+        },
     });
     this.#history = new HistoryReader(options.historyChunkBytes, {
       transport: feedTransport,

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
+import type { NoteContents } from "@quorate/inspection";
 import {
   brokerCheck,
   connectService,
@@ -7,6 +8,7 @@ import {
   type Logger,
   PageServer,
   pageServerOptions,
+  processFacts,
   StopNotice,
   type Tracer,
   memoryBudget,
@@ -96,6 +98,12 @@ export async function startFanout(
       logger,
       tracer,
       tokens,
+      describe: (streams) =>
+        JSON.stringify({
+          name: options.name,
+          streams,
+          process: processFacts(transport),
+        } satisfies NoteContents["fanout"]),
     },
   );
   stack.defer(() => fanout.stop());

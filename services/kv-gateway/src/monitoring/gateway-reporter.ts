@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { GatewaySecurity, NoteContents } from "@quorate/inspection";
+import type { NoteContents } from "@quorate/inspection";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";
@@ -26,7 +26,7 @@ export class GatewayReporter {
     private readonly options: GatewayReporterOptions,
     private readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">,
     private readonly certificates: Certificates,
-    private readonly security: () => GatewaySecurity,
+    private readonly facts: () => Pick<NoteContents["gateway"], "security" | "process" | "clientUrls">,
     private readonly clock: Clock,
   ) {
     this.#report();
@@ -45,7 +45,7 @@ export class GatewayReporter {
       watchers: this.gateway.watch.watcherCount,
       watchLag: this.gateway.watch.lag.revisions,
       certificates: this.certificates.expiries,
-      security: this.security(),
+      ...this.facts(),
       activity: this.gateway.activity.report(),
     } satisfies NoteContents["gateway"]);
     if (json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { systemClock as clock } from "@quorate/base";
 import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
-import { MetricRegistry } from "@quorate/service";
+import { MetricRegistry, processFacts } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { withoutCertificates } from "./open-addresses";
 import type { Gateway } from "../gateway";
@@ -22,7 +22,7 @@ export interface InspectionDependencies {
   readonly gateway: Gateway;
   readonly homeMember: MemberId | undefined;
   readonly registry: MetricRegistry;
-  readonly transport: Pick<Transport, "brokerVersion">;
+  readonly transport: Pick<Transport, "status" | "broker">;
   readonly otherCertificates?: CertificateFiles;
   readonly otherAddresses?: readonly string[];
   readonly openPeerAddresses?: readonly string[];
@@ -41,7 +41,7 @@ export async function startInspection(
     weaknesses: dependencies.weaknesses ?? [],
     hasAuditLog: options.auditLog !== undefined,
     nodeVersion: process.versions.node,
-    brokerVersion: transport.brokerVersion?.(),
+    brokerVersion: transport.broker?.()?.version,
   });
   const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
   await certificates.read();
@@ -54,7 +54,7 @@ export async function startInspection(
     { name: options.name, id, homeMember },
     gateway,
     certificates,
-    security,
+    () => ({ security: security(), process: processFacts(transport), clientUrls: options.listenClientUrl }),
     clock,
   );
   const sampler = new UsageSampler(options.prefixDepth, gateway.inspection, clock);

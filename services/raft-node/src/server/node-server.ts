@@ -28,7 +28,7 @@ import {
   type Subjects,
   tryDecode,
 } from "@quorate/wire";
-import { Notes } from "./notes";
+import { FANOUT_NOTE_CHARACTERS_MAX, Notes } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
 import type { LessorMessage } from "../leases/lessor-actor";
@@ -70,6 +70,8 @@ export class NodeServer {
   readonly #deliveries = new DeliveryWindow();
   readonly #batchLimit = new BatchLimit();
   readonly #notes: Notes;
+  /** Kept apart, so that fan-outs take no room from gateways and agents. */
+  readonly fanoutNotes: Notes;
   /** Reads that were requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
@@ -79,6 +81,7 @@ export class NodeServer {
     private readonly dependencies: NodeServerDependencies,
   ) {
     this.#notes = new Notes(dependencies.clock);
+    this.fanoutNotes = new Notes(dependencies.clock, FANOUT_NOTE_CHARACTERS_MAX);
   }
 
   /** Answers only status requests from now on. */
@@ -184,7 +187,9 @@ export class NodeServer {
       ...status(),
       statusResponse: { directPeers: directPeers().map(wireId) },
       ...(wanted?.metrics === true && { metrics: metrics() }),
-      ...(wanted?.notes === true && { notes: [this.#ownNote(), ...this.#notes.all()] }),
+      ...(wanted?.notes === true && {
+        notes: [this.#ownNote(), ...this.#notes.all(), ...this.fanoutNotes.all()],
+      }),
       ...(wanted?.expiredAfter !== undefined && { expired: expiredLeases.after(wanted.expiredAfter) }),
     };
     transport.publish(message.reply, encodeNodeStatus(answer));

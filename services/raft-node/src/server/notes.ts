@@ -5,6 +5,7 @@ import type { AgedNote, Note } from "@quorate/wire";
 const KEEP_MS = 25_000;
 const NOTES_MAX = 64;
 const NOTE_CHARACTERS_MAX = 256 * 1024;
+export const FANOUT_NOTE_CHARACTERS_MAX = 2048;
 
 /**
  * The newest note of each gateway and backup agent, for the gateway that makes an overview. These processes may not send
@@ -14,10 +15,13 @@ export class Notes {
   /** The oldest comes first. */
   readonly #bySender = new Map<string, { readonly note: Note; readonly at: number }>();
 
-  constructor(private readonly clock: Clock) {}
+  constructor(
+    private readonly clock: Clock,
+    private readonly charactersMax = NOTE_CHARACTERS_MAX,
+  ) {}
 
   put(note: Note): void {
-    if (note.sender.length + note.kind.length + note.json.length > NOTE_CHARACTERS_MAX) return;
+    if (note.sender.length + note.kind.length + note.json.length > this.charactersMax) return;
     this.#bySender.delete(note.sender);
     this.#bySender.set(note.sender, { note, at: this.clock.now() });
     const [oldest] = this.#bySender.keys();

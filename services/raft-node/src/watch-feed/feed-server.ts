@@ -22,6 +22,7 @@ import {
   encodeReadRequest,
   unconfirmedHistory,
   type FeedSpan,
+  type Note,
   type PublisherElectionAnswer,
   type Subjects,
   tryDecode,
@@ -66,6 +67,8 @@ export interface FeedServerDependencies {
   readonly applier: ActorRef<ApplierMessage>;
   readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
+  /** Keeps what a fan-out tells about itself. */
+  readonly keepNote?: (note: Note) => void;
 }
 
 interface PendingHistory {
@@ -172,7 +175,9 @@ export class FeedServer {
       events = false,
       withoutPrev = false,
       ownSubject = "",
+      note,
     } = tryDecode(decodeFeedRequest, payload) ?? {};
+    if (note !== undefined) this.dependencies.keepNote?.({ ...note, kind: "fanout" });
     this.#held.flush(); // before this fan-out may get events, which come after what is held
     const atOwnSubject = this.#readers.renew(ownSubject, events, now, until, !withoutPrev);
     this.#setMode();

@@ -12,6 +12,7 @@ import {
   decodeFeedBatch,
   decodeFeedPosition,
   encodeFeedRequest,
+  type FeedRequest,
   type FeedBatchMessage,
   type FeedPosition,
   type Subjects,
@@ -42,6 +43,7 @@ export interface FeedFollowerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
+  readonly note?: () => FeedRequest["note"];
 }
 
 /**
@@ -203,6 +205,7 @@ export class FeedFollower {
       events: this.#wantsEvents,
       withoutPrev: !this.#wantsPrevious,
       ownSubject: this.#inbox?.subject ?? "",
+      note: this.dependencies.note?.(),
     });
     transport.request(subjects.node(followed, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
       if (!this.#closed && followed === this.#followed) this.#answered(followed, result, asked);

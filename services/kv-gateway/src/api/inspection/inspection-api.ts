@@ -28,9 +28,11 @@ import { isReadable } from "../api-calls";
 import { newestOf, overviewOf } from "./overview";
 import type { QuotaSampler } from "./quota-sampler";
 import { eventsIn, timesIn } from "./timeline";
+import { RollCall } from "./roll-call";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
+  readonly clusterName: string | undefined;
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
   readonly maintenance: Pick<MaintenanceApi, "ask">;
@@ -51,6 +53,7 @@ const ZERO = Uint8Array.of(0);
 /** The Inspection service. */
 export class InspectionApi {
   readonly #growth = new UsageGrowth();
+  readonly #rollCall = new RollCall();
   /** The last known members, so that they keep their names while none answers. */
   #members: readonly NodeMember[] = [];
   /** Callers that come while the members are asked share the answer. */
@@ -159,7 +162,11 @@ export class InspectionApi {
     const overview = overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
     // Without any member no fan-out can work, and that is not its fault.
     const watchFault = statuses.length === 0 ? undefined : await probed;
-    return { ...overview, watchFault, details: { ...overview.details, quotas: quotas.fullest } };
+    const members = this.#rollCall.members(overview.members, overview.time);
+    const notes = [...statuses, ...ofNew].flatMap((status) => status.notes ?? []);
+    const services = this.#rollCall.services(notes, members, overview.time);
+    const details = { ...overview.details, quotas: quotas.fullest, services };
+    return { ...overview, cluster: this.dependencies.clusterName, members, watchFault, details };
   }
 
   async #ask(members: readonly MemberId[]): Promise<NodeStatus[]> {

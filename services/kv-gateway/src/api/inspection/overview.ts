@@ -1,12 +1,7 @@
 import { hexId, maxOf } from "@quorate/base";
-import {
-  mergeActivity,
-  type MemberState,
-  type NoteContents,
-  type Overview,
-  type OverviewDetails,
-} from "@quorate/inspection";
+import { mergeActivity, type MemberState, type Overview, type OverviewDetails } from "@quorate/inspection";
 import { ALARM_NAMES, type AgedNote, type NodeMember, type NodeStatus } from "@quorate/wire";
+import { contentsOf } from "./note-contents";
 
 /** Returns the status of the member that knows most. */
 export function newestOf(statuses: readonly NodeStatus[]): NodeStatus | undefined {
@@ -52,7 +47,11 @@ function stateOf(status: NodeStatus, committed: number): MemberState {
     usedBytes: status.storedBytes,
     quotaBytes,
     fault: faultOf(status),
-    machine: contentsOf("machine", notes).map(({ growingPrefix: _onlyForRoot, ...facts }) => facts)[0],
+    machine: contentsOf("machine", notes).map(({ growingPrefix: _onlyForRoot, process, ...facts }) => ({
+      ...facts,
+      // The brokers are listed for root alone.
+      process: process && { ...process, broker: undefined },
+    }))[0],
   };
 }
 
@@ -65,25 +64,10 @@ function detailsOf(notes: readonly AgedNote[]): OverviewDetails {
   const gateways = contentsOf("gateway", notes);
   return {
     activity: mergeActivity(gateways),
-    gateways: gateways.map(({ activity: _, ...facts }) => facts).sort(byName),
+    gateways: gateways.map(({ activity: _, process: _listedInServices, ...facts }) => facts).sort(byName),
     growingPrefix: contentsOf("machine", notes).find((each) => each.growingPrefix)?.growingPrefix,
     backups: contentsOf("backups", notes)[0],
   };
-}
-
-/** Returns the newest note of each sender, newest first. Several members may have notes of one sender. */
-function contentsOf<Kind extends keyof NoteContents>(
-  kind: Kind,
-  notes: readonly AgedNote[],
-): (NoteContents[Kind] & { readonly ageSeconds: number })[] {
-  return notes
-    .filter((note) => note.kind === kind)
-    .sort((a, b) => a.ageMs - b.ageMs)
-    .filter(({ sender }, at, all) => all.findIndex((other) => other.sender === sender) === at)
-    .map(({ json, ageMs }) => ({
-      ...(JSON.parse(json) as NoteContents[Kind]),
-      ageSeconds: Math.floor(ageMs / 1000),
-    }));
 }
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {

@@ -1,5 +1,5 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { mergeActivity, totalOf, totalSetbacks } from "@quorate/inspection";
+import { mergeActivity, percentileMs, totalOf, totalSetbacks } from "@quorate/inspection";
 import { waitHeaders } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
 import { RoutedCall } from "../../call/routed-call";
@@ -40,6 +40,24 @@ describe("ActivityMeter", () => {
     });
     clock.advance(290_000);
     expect(meter.report().seconds).toEqual([]);
+  });
+
+  it("gives percentiles of the requests of all gateways together", () => {
+    const reportOf = (...times: number[]) => {
+      const { clock, meter, begin } = build();
+      const calls = times.map((ms) => ({ ms, call: begin("a", "host:1") }));
+      for (const { ms, call } of calls) clock.setTimer(ms, () => call.succeed(utf8("")));
+      clock.advance(1000);
+      return { activity: meter.report(), ageSeconds: 0 };
+    };
+    const quick = reportOf(0, ...Array<number>(96).fill(3));
+    const { latencies } = mergeActivity([quick, reportOf(40, 40, 900)]).seconds[0]!;
+    for (const [percent, ms] of [
+      [50, 3],
+      [99, 40],
+      [100, 900],
+    ] as const)
+      expect(Math.abs(Math.log(percentileMs(latencies!, percent) / ms))).toBeLessThan(Math.log(1.26));
   });
 
   it("tells who was delayed or refused, with a bounded number of names", () => {

@@ -5,6 +5,9 @@ import {
   DELAYED_MS,
   KEPT_SECONDS,
   keyText,
+  latenciesOf,
+  LATENCY_RANGES,
+  latencyRangeOf,
   RANKED_SECONDS,
   ROWS_MAX,
   totalOf,
@@ -39,6 +42,7 @@ type Dated<T> = Omit<T, "secondsAgo"> & { readonly at: number };
 /** The second that is being counted. */
 class OpenSecond {
   readonly tallies = byRanking(() => new Tally());
+  readonly latencies = new Uint32Array(LATENCY_RANGES);
   requests = 0;
   writes = 0;
   bytes = 0;
@@ -87,6 +91,7 @@ export class ActivityMeter implements CallListener {
     second.writes += writes;
     second.bytes += bytes;
     second.totalMs += ms;
+    second.latencies[latencyRangeOf(ms)]! += 1;
     if (outcome?.kind !== "ok") second.failed += 1;
     if (ms > second.longestMs) {
       second.longestMs = ms;
@@ -152,13 +157,22 @@ export class ActivityMeter implements CallListener {
     return (this.#open = new OpenSecond(at));
   }
 
-  #close({ at, tallies, requests, writes, bytes, failed, totalMs, longestMs, slowest }: OpenSecond): void {
+  #close(open: OpenSecond): void {
+    const { at, tallies, requests, writes, bytes, failed, totalMs, longestMs, slowest } = open;
     const total = { requests, writes, bytes };
     const sorted = byRanking((ranking) => tallies[ranking].sorted());
     this.#totals.prefixes.add(at, sorted.prefixes, total);
     this.#totals.users.add(at, sorted.users, total);
     const rankings = byRanking((ranking) => sorted[ranking].slice(0, NAMES_MAX));
-    const second = { at, requests, writes, failed, totalMs: tenths(totalMs), longestMs: tenths(longestMs) };
+    const second = {
+      at,
+      requests,
+      writes,
+      failed,
+      totalMs: tenths(totalMs),
+      longestMs: tenths(longestMs),
+      latencies: latenciesOf(open.latencies),
+    };
     this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKED_SECONDS);
     this.#seconds = [second, ...this.#seconds].slice(0, KEPT_SECONDS);
     if (slowest !== undefined) this.#slow = [slowest, ...this.#slow].slice(0, ROWS_MAX);

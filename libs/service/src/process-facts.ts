@@ -1,0 +1,14 @@
+import { hostname } from "node:os";
+import type { ProcessFacts } from "@quorate/inspection";
+import type { Transport } from "@quorate/transport";
+import { QUORATE_VERSION } from "./telemetry/version";
+
+/** Returns what this process tells about itself for overviews. */
+export function processFacts(transport: Pick<Transport, "status" | "broker">): ProcessFacts {
+  return {
+    host: hostname(),
+    version: QUORATE_VERSION,
+    startedAt: Math.round(performance.timeOrigin),
+    broker: transport.status === "connected" ? transport.broker?.() : undefined,
+  };
+}

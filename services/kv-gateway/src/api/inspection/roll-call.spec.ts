@@ -1,0 +1,60 @@
+import type { MemberOverview, MemberState, NoteContents } from "@quorate/inspection";
+import type { AgedNote } from "@quorate/wire";
+import { RollCall } from "./roll-call";
+
+const T = 1_000_000;
+const up: MemberOverview = { id: "1", name: "m1", clientUrls: [], role: "leader", state: {} as MemberState };
+const down = { ...up, state: undefined };
+
+function fanout(name: string, ageMs = 0, startedAt = 0): AgedNote {
+  const broker = { name: "m1-private", version: "2.11", address: "127.0.0.1:4222" };
+  const process = { host: "north", version: "1.0", startedAt, broker };
+  const json = JSON.stringify({ name, streams: 1, process } satisfies NoteContents["fanout"]);
+  return { sender: `${name} ${startedAt}`, kind: "fanout", json, ageMs };
+}
+
+describe("RollCall", () => {
+  it("dates a member's silence from the first overview that it missed", () => {
+    const calls = new RollCall();
+    const since = (member: MemberOverview, time: number): unknown =>
+      calls.members([member], time)[0]!.silentSince;
+    expect([since(up, 0), since(down, 1000), since(down, 2000)]).toEqual([undefined, 1000, 1000]);
+    expect([since(up, 3000), since(down, 4000), since(down, T)]).toEqual([undefined, 4000, T]);
+  });
+
+  it("lists a silent service for ten minutes", () => {
+    const calls = new RollCall();
+    expect(calls.services([fanout("a")], [up], T)).toEqual([
+      { kind: "fan-out", name: "a", address: "north", version: "1.0", startedAt: 0, work: "1 stream" },
+      { kind: "broker", name: "m1", address: "127.0.0.1:4222", version: "2.11", work: "used by 1 service" },
+    ]);
+    const silences = (time: number): unknown[] =>
+      calls.services([], [up], time).map((each) => each.silentSince);
+    expect([T + 1000, T + 6000, T + 599_000, T + 600_000].map(silences)).toEqual([
+      [undefined, undefined],
+      [T, undefined],
+      [T, T],
+      [],
+    ]);
+  });
+
+  it("shows the services of a member as silent together with it", () => {
+    const calls = new RollCall();
+    calls.services([fanout("m1")], [up], T);
+    expect(calls.services([], [down], T + 1000).map((each) => each.silentSince)).toEqual([T, T]);
+  });
+
+  it("lists a service once after its restart, and two that run side by side", () => {
+    const starts = (...notes: AgedNote[]): unknown[] =>
+      new RollCall().services(notes, [up], T).flatMap(({ startedAt }) => startedAt ?? []);
+    expect(starts(fanout("a", 4000, 1), fanout("a", 0, T - 1000))).toEqual([T - 1000]);
+    expect(starts(fanout("a", 0, 1), fanout("a", 0, 2))).toEqual([1, 2]);
+  });
+
+  it("lists a gateway of an earlier build", () => {
+    const note = { sender: "g", kind: "gateway", json: '{"name":"old","watchers":2}', ageMs: 0 };
+    expect(new RollCall().services([note], [up], T)).toEqual([
+      { kind: "gateway", name: "old", work: "2 watchers" },
+    ]);
+  });
+});

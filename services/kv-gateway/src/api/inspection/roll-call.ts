@@ -1,0 +1,140 @@
+import {
+  numberText,
+  type MemberOverview,
+  type ProcessFacts,
+  type ServiceOverview,
+} from "@quorate/inspection";
+import type { AgedNote } from "@quorate/wire";
+import { contentsOf } from "./note-contents";
+
+/** In the order of the list. An idle gateway reports every ten seconds, and so does its broker through it. */
+const SILENT_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
+  gateway: 13_000,
+  "fan-out": 5000,
+  broker: 13_000,
+  "backup agent": 5000,
+};
+/** A process may have been stopped on purpose, so it leaves the list in the end. */
+const FORGET_MS = 10 * 60_000;
+const REMEMBERED_MAX = 256;
+/** A member may have been up and down again between two overviews that are further apart. */
+const GAP_MS = 60_000;
+
+interface Heard {
+  readonly service: ServiceOverview;
+  readonly at: number;
+}
+
+/** Remembers who has answered earlier overviews. So what fails stays in the list, with the time. */
+export class RollCall {
+  #services = new Map<string, Heard>();
+  #silentSince = new Map<string, number>();
+  #lastAt = -Infinity;
+
+  /** Adds `silentSince` to the members that haven't answered. */
+  members(members: readonly MemberOverview[], time: number): MemberOverview[] {
+    const before = time - this.#lastAt <= GAP_MS ? this.#silentSince : undefined;
+    const silent = members.filter(({ state }) => state === undefined);
+    this.#silentSince = new Map(silent.map(({ id }) => [id, before?.get(id) ?? time]));
+    this.#lastAt = time;
+    return members.map((member) => ({ ...member, silentSince: this.#silentSince.get(member.id) }));
+  }
+
+  /** Returns the services that the notes tell of, and those that have lately fallen silent. */
+  services(notes: readonly AgedNote[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
+    const heard = heardIn(notes, time);
+    // A member keeps the notes of its own services, so they end together.
+    const down = new Set(members.filter(({ state }) => state === undefined).map(({ name }) => name));
+    const current = new Set(heard.map(({ service }) => nameOf(service)));
+    const missing = [...this.#services.values()].filter(
+      ({ service, at }) => time - at < FORGET_MS && !current.has(nameOf(service)),
+    );
+    const all = [...heard, ...missing.slice(0, REMEMBERED_MAX)];
+    this.#services = new Map(all.map((each) => [nameOf(each.service), each]));
+    const kinds = Object.keys(SILENT_AFTER_MS);
+    return all
+      .map((each) => {
+        const { service, at } = each;
+        const isSilent =
+          time - at > SILENT_AFTER_MS[service.kind] || (down.has(service.name) && missing.includes(each));
+        return isSilent ? { ...service, work: "", silentSince: at } : service;
+      })
+      .sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.name.localeCompare(b.name));
+  }
+}
+
+function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
+  const gateways = contentsOf("gateway", notes);
+  const fanouts = contentsOf("fanout", notes);
+  const agents = contentsOf("backups", notes).slice(0, 1);
+  const nodes = notes.flatMap((note) => contentsOf("machine", [note]));
+  const heard = (
+    { ageSeconds, process }: { readonly ageSeconds: number; readonly process?: ProcessFacts | undefined },
+    service: ServiceOverview,
+  ): Heard => ({
+    service: { address: process?.host, version: process?.version, startedAt: process?.startedAt, ...service },
+    at: time - 1000 * ageSeconds,
+  });
+  const connected = [...nodes, ...gateways, ...fanouts, ...agents]
+    .flatMap(({ process, ageSeconds }) => (process?.broker ? [{ ...process.broker, ageSeconds }] : []))
+    .sort((a, b) => a.ageSeconds - b.ageSeconds);
+  const all = [
+    ...gateways.map((note) =>
+      heard(note, {
+        kind: "gateway",
+        name: note.name,
+        ...(note.clientUrls?.length && { address: onHost(note.clientUrls, note.process?.host) }),
+        work: counted(note.watchers, "watcher"),
+      }),
+    ),
+    ...fanouts.map((note) =>
+      heard(note, { kind: "fan-out", name: note.name, work: counted(note.streams, "stream") }),
+    ),
+    ...[...Map.groupBy(connected, ({ name }) => name).values()].map((same) => {
+      const { name, address, version, ageSeconds } = same[0]!;
+      const users = same.filter((each) => 1000 * each.ageSeconds <= SILENT_AFTER_MS.broker).length;
+      const work = `used by ${counted(users, "service")}`;
+      // The broker of a member has the member's name, with this ending.
+      return heard(
+        { ageSeconds },
+        { kind: "broker", name: name.replace(/-private$/, ""), address, version, work },
+      );
+    }),
+    ...agents.flatMap(({ active, standby = [], ageSeconds, process }) => [
+      ...(active
+        ? [
+            heard(
+              { ageSeconds, process },
+              { kind: "backup agent", name: active.name, work: "makes the backups" },
+            ),
+          ]
+        : []),
+      ...standby.map(({ name, startedAt }) =>
+        heard({ ageSeconds }, { kind: "backup agent", name, startedAt, work: "stands by" }),
+      ),
+    ]),
+  ];
+  return all.filter((each) => !all.some((other) => isSuccessor(other, each)));
+}
+
+/** A process that has started again has a new id, and its old note is kept for a while. */
+function isSuccessor(next: Heard, old: Heard): boolean {
+  const isLate = next.at - old.at > SILENT_AFTER_MS[old.service.kind];
+  return (
+    nameOf(next.service) === nameOf(old.service) && (isLate || (next.service.startedAt ?? 0) > old.at + 1000)
+  );
+}
+
+/** The processes of a broker may know it by different addresses. */
+function nameOf({ kind, name, address }: ServiceOverview): string {
+  return [kind, name, kind === "gateway" || kind === "fan-out" ? address : ""].join();
+}
+
+function counted(count: number, thing: string): string {
+  return `${numberText(count)} ${thing}${count === 1 ? "" : "s"}`;
+}
+
+/** An address that stands for all of a host says nothing without the host. */
+function onHost(urls: readonly string[], host: string | undefined): string {
+  return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, (all) => host ?? all);
+}
