@@ -1,0 +1,199 @@
+import { seededPrng, textOf, utf8, VirtualTime, type Prng } from "@quorate/base";
+import type { Configuration, MemberId } from "@quorate/raft";
+import type { Membership } from "@quorate/state-machine";
+import { etcdserverpb, parseClusterName, Subjects } from "@quorate/wire";
+import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
+import type { Wish } from "../../services/raft-node/src/healing/heal-messages";
+import { HistoryViolation } from "../checkers/violation";
+import { ClusterObserver } from "./cluster-observer";
+import { CommitChecker } from "./commit-checker";
+import { areLevel, expectAgreement } from "./convergence";
+import { HealingHost } from "./healing-host";
+import { QuorumChecker } from "./quorum-checker";
+import { SimulatedGateway } from "./simulated-gateway";
+import { SimulatedMember } from "./simulated-member";
+
+export interface HealingClusterOptions {
+  readonly seed: number;
+  readonly voters: number;
+  readonly perHourMax?: number;
+}
+
+export const SPARE_AFTER_MS = 8000;
+const STEP_MS = 50;
+const WRITE_EVERY_MS = 500;
+/** The promise to users. */
+const HEALED_MS = 60_000;
+const SPEED = { turnMsMax: 4, stallChance: 0, stallMsMax: 0 };
+const NO_MEMBERS: Configuration = { incoming: [], outgoing: [], learners: [] };
+
+/**
+ * Hosts with --auto-heal under steady writes. All the time it checks the safety of Raft, which two clusters would break, and that
+ * the number of voters never falls.
+ */
+export class HealingCluster {
+  readonly time = new VirtualTime();
+  readonly prng: Prng;
+  readonly network: MemoryNetwork;
+  readonly hosts: HealingHost[] = [];
+  /** The newest one that a member has applied. */
+  membership: Membership | undefined;
+  /** The number of voters that it must have. */
+  size: number;
+  readonly #subjects = new Subjects(parseClusterName("sim"));
+  /** Every member that ever ran. */
+  readonly #members: SimulatedMember[] = [];
+  readonly #commits: CommitChecker;
+  readonly #quorums: QuorumChecker;
+  readonly #observer: ClusterObserver;
+  readonly #gateway: SimulatedGateway;
+  readonly #acknowledged = new Set<string>();
+  #appliedIndex = 0;
+  #lastId = 100n;
+  #isWriting = true;
+
+  constructor(private readonly options: HealingClusterOptions) {
+    const { time } = this;
+    const subjects = this.#subjects;
+    const now = (): number => time.now();
+    this.size = options.voters;
+    this.prng = seededPrng(options.seed);
+    this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: this.prng });
+    const founders = { ...NO_MEMBERS, incoming: Array.from({ length: options.voters }, () => this.#drawId()) };
+    this.#commits = new CommitChecker(founders, (id) => this.#members.find((member) => member.id === id));
+    this.#quorums = new QuorumChecker({ now, subjects, commits: this.#commits });
+    this.#observer = new ClusterObserver(now, this.#commits, this.#quorums);
+    for (const [at, id] of founders.incoming.entries()) {
+      const name = `n${at + 1}`;
+      this.addHost(name, "return").volume = { id, member: this.#newMember(name, id, founders) };
+    }
+    const transport = this.network.connect("gateway");
+    this.#gateway = new SimulatedGateway({ id: 1n, timeoutMs: 3000 }, { time, subjects, transport });
+  }
+
+  get leader(): HealingHost | undefined {
+    return this.hosts.find(({ member }) => member !== undefined && member.node?.status().leader === member.id);
+  }
+
+  get voters(): HealingHost[] {
+    const voters = this.membership?.configuration.incoming ?? [];
+    return this.hosts.filter(({ member }) => member !== undefined && voters.includes(member.id));
+  }
+
+  /** Whether every host runs a member, no other is listed, and nothing is left to do. */
+  get isWhole(): boolean {
+    const { members = [], configuration = NO_MEMBERS } = this.membership ?? {};
+    const runs = (id: MemberId): boolean => this.hosts.some(({ member }) => member?.id === id && member.running);
+    const isSettled = members.every(({ id, standing, clusterVersionMax }) => runs(id) && standing !== "joining" && clusterVersionMax);
+    const hasSize = configuration.incoming.length === this.size && configuration.outgoing.length === 0;
+    return members.length === this.hosts.length && isSettled && hasSize;
+  }
+
+  /** Starts a host with an empty volume. @param machine Its name in the network, if another host has its name. */
+  addHost(name: string, wish: Wish, machine = name): HealingHost {
+    const host = new HealingHost({ name, wish, machine }, {}, {
+      time: this.time,
+      network: this.network,
+      subjects: this.#subjects,
+      drawId: () => this.#drawId(),
+      join: (id) => this.#newMember(name, id, NO_MEMBERS),
+    });
+    this.hosts.push(host);
+    host.start();
+    return host;
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    for (let passed = 0; passed < durationMs; passed += STEP_MS) {
+      for (const host of this.hosts) host.step();
+      if (this.#isWriting && this.time.now() % WRITE_EVERY_MS === 0) this.#write(`key${this.time.now()}`);
+      this.time.advance(STEP_MS);
+      await new Promise<void>((resolve) => setImmediate(resolve));
+      this.#observer.leaders(this.#members);
+    }
+  }
+
+  /** @throws {HistoryViolation} It takes more than a minute. */
+  async until(what: string, isReached: () => boolean): Promise<void> {
+    for (let passed = 0; !isReached(); passed += STEP_MS) {
+      if (passed >= HEALED_MS) {
+        const said = [this.leader?.member?.node?.status().healing, ...this.hosts.map(({ verdict }) => verdict?.kind === "granted" ? "" : verdict?.why)];
+        throw new HistoryViolation(`not within a minute: ${what}. ${said.filter(Boolean).join("; ")}`);
+      }
+      await this.pass(STEP_MS);
+    }
+  }
+
+  healed(): Promise<void> {
+    return this.until("the full number of voters", () => this.isWhole && this.leader !== undefined);
+  }
+
+  /** Ends the writes, and checks that all members are equal and have every acknowledged key. @throws {HistoryViolation} */
+  async expectNothingLost(): Promise<void> {
+    this.#isWriting = false;
+    await this.pass(3000);
+    await this.until("equal members", () => areLevel(this.#members));
+    expectAgreement(this.#members, [this.#observer.revision]);
+    const missing = new Set(this.#acknowledged);
+    const bytes = etcdserverpb.RangeRequest.encode({ key: utf8("key"), rangeEnd: utf8("kez") }).finish();
+    this.#gateway.read({ kind: "range", bytes }, (outcome) => {
+      if (outcome.kind !== "ok") return;
+      for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs) missing.delete(textOf(key!));
+    });
+    await this.pass(3000);
+    if (this.#acknowledged.size === 0 || missing.size > 0)
+      throw new HistoryViolation(`${missing.size} of ${this.#acknowledged.size} acknowledged keys are lost`);
+  }
+
+  #write(key: string): void {
+    const bytes = etcdserverpb.PutRequest.encode({ key: utf8(key), value: utf8("v") }).finish();
+    this.#gateway.write({ kind: "put", bytes }, ({ kind }) => void (kind === "ok" && this.#acknowledged.add(key)));
+  }
+
+  #drawId(): MemberId {
+    return (this.#lastId += 1n) as MemberId;
+  }
+
+  #newMember(name: string, memberId: MemberId, configuration: Configuration): SimulatedMember {
+    const { seed, perHourMax = 100 } = this.options;
+    const member = new SimulatedMember(
+      {
+        ...{ name, memberId, configuration, clusterId: 0xc1n, logSpeed: SPEED, applySpeed: SPEED },
+        ...{ cacheBytesMax: 300, autoCompaction: undefined, mixesBuilds: false, strictAnchor: false },
+        logKeepEntries: seed % 2 === 0 ? 5 : 5000, // so a new member gets a snapshot, or the whole log
+        logKeepBytesMax: 1024 * 1024,
+        snapshotChunkBytes: 20_000,
+        quota: { quotaBytes: Infinity, alarmClearing: "auto" },
+        healing: { spareAfterMs: SPARE_AFTER_MS, perHourMax },
+      },
+      {
+        ...{ time: this.time, prng: this.prng, network: this.network, subjects: this.#subjects },
+        applied: (...what) => {
+          this.#observer.applied(...what);
+          if (what[1].index > this.#appliedIndex) this.#applied(what[1].index, what[0].state!.stateMachine.membership);
+        },
+        voted: (...what) => this.#commits.votes(...what),
+        committed: (...what) => {
+          this.#commits.committed(...what);
+          this.#quorums.committed(...what);
+        },
+        quorums: this.#quorums,
+        spaceAlarm: () => undefined,
+        damaged: (damaged, why) => {
+          throw new HistoryViolation(`${damaged.name} differs: ${why}`);
+        },
+      },
+    );
+    this.#members.push(member);
+    return member;
+  }
+
+  #applied(index: number, membership: Membership): void {
+    if (!membership.founded) return;
+    const voters = membership.configuration.incoming.length;
+    if (voters < this.options.voters || voters > this.size)
+      throw new HistoryViolation(`the cluster has ${voters} voters at index ${index}`);
+    this.#appliedIndex = index;
+    this.membership = membership;
+  }
+}
