@@ -59,7 +59,10 @@ export class HealingCluster {
     this.size = options.voters;
     this.prng = seededPrng(options.seed);
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: this.prng });
-    const founders = { ...NO_MEMBERS, incoming: Array.from({ length: options.voters }, () => this.#drawId()) };
+    const founders = {
+      ...NO_MEMBERS,
+      incoming: Array.from({ length: options.voters }, () => this.#drawId()),
+    };
     this.#commits = new CommitChecker(founders, (id) => this.#members.find((member) => member.id === id));
     this.#quorums = new QuorumChecker({ now, subjects, commits: this.#commits });
     this.#observer = new ClusterObserver(now, this.#commits, this.#quorums);
@@ -72,7 +75,9 @@ export class HealingCluster {
   }
 
   get leader(): HealingHost | undefined {
-    return this.hosts.find(({ member }) => member !== undefined && member.node?.status().leader === member.id);
+    return this.hosts.find(
+      ({ member }) => member !== undefined && member.node?.status().leader === member.id,
+    );
   }
 
   get voters(): HealingHost[] {
@@ -83,21 +88,28 @@ export class HealingCluster {
   /** Whether every host runs a member, no other is listed, and nothing is left to do. */
   get isWhole(): boolean {
     const { members = [], configuration = NO_MEMBERS } = this.membership ?? {};
-    const runs = (id: MemberId): boolean => this.hosts.some(({ member }) => member?.id === id && member.running);
-    const isSettled = members.every(({ id, standing, clusterVersionMax }) => runs(id) && standing !== "joining" && clusterVersionMax);
+    const runs = (id: MemberId): boolean =>
+      this.hosts.some(({ member }) => member?.id === id && member.running);
+    const isSettled = members.every(
+      ({ id, standing, clusterVersionMax }) => runs(id) && standing !== "joining" && clusterVersionMax,
+    );
     const hasSize = configuration.incoming.length === this.size && configuration.outgoing.length === 0;
     return members.length === this.hosts.length && isSettled && hasSize;
   }
 
   /** Starts a host with an empty volume. @param machine Its name in the network, if another host has its name. */
   addHost(name: string, wish: Wish, machine = name): HealingHost {
-    const host = new HealingHost({ name, wish, machine }, {}, {
-      time: this.time,
-      network: this.network,
-      subjects: this.#subjects,
-      drawId: () => this.#drawId(),
-      join: (id) => this.#newMember(name, id, NO_MEMBERS),
-    });
+    const host = new HealingHost(
+      { name, wish, machine },
+      {},
+      {
+        time: this.time,
+        network: this.network,
+        subjects: this.#subjects,
+        drawId: () => this.#drawId(),
+        join: (id) => this.#newMember(name, id, NO_MEMBERS),
+      },
+    );
     this.hosts.push(host);
     host.start();
     return host;
@@ -117,7 +129,10 @@ export class HealingCluster {
   async until(what: string, isReached: () => boolean): Promise<void> {
     for (let passed = 0; !isReached(); passed += STEP_MS) {
       if (passed >= HEALED_MS) {
-        const said = [this.leader?.member?.node?.status().healing, ...this.hosts.map(({ verdict }) => verdict?.kind === "granted" ? "" : verdict?.why)];
+        const said = [
+          this.leader?.member?.node?.status().healing,
+          ...this.hosts.map(({ verdict }) => (verdict?.kind === "granted" ? "" : verdict?.why)),
+        ];
         throw new HistoryViolation(`not within a minute: ${what}. ${said.filter(Boolean).join("; ")}`);
       }
       await this.pass(STEP_MS);
@@ -138,7 +153,8 @@ export class HealingCluster {
     const bytes = etcdserverpb.RangeRequest.encode({ key: utf8("key"), rangeEnd: utf8("kez") }).finish();
     this.#gateway.read({ kind: "range", bytes }, (outcome) => {
       if (outcome.kind !== "ok") return;
-      for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs) missing.delete(textOf(key!));
+      for (const { key } of etcdserverpb.RangeResponse.decode(outcome.bytes).kvs)
+        missing.delete(textOf(key!));
     });
     await this.pass(3000);
     if (this.#acknowledged.size === 0 || missing.size > 0)
@@ -147,7 +163,10 @@ export class HealingCluster {
 
   #write(key: string): void {
     const bytes = etcdserverpb.PutRequest.encode({ key: utf8(key), value: utf8("v") }).finish();
-    this.#gateway.write({ kind: "put", bytes }, ({ kind }) => void (kind === "ok" && this.#acknowledged.add(key)));
+    this.#gateway.write(
+      { kind: "put", bytes },
+      ({ kind }) => void (kind === "ok" && this.#acknowledged.add(key)),
+    );
   }
 
   #drawId(): MemberId {
@@ -170,7 +189,8 @@ export class HealingCluster {
         ...{ time: this.time, prng: this.prng, network: this.network, subjects: this.#subjects },
         applied: (...what) => {
           this.#observer.applied(...what);
-          if (what[1].index > this.#appliedIndex) this.#applied(what[1].index, what[0].state!.stateMachine.membership);
+          if (what[1].index > this.#appliedIndex)
+            this.#applied(what[1].index, what[0].state!.stateMachine.membership);
         },
         voted: (...what) => this.#commits.votes(...what),
         committed: (...what) => {

@@ -74,7 +74,15 @@ export class HealingHost {
     const { volume } = this;
     const formerId = volume.member?.id;
     const id = formerId === undefined ? (volume.id ??= drawId()) : drawId();
-    const applicant = { id, formerId, name, wish, peerUrls: [], clientUrls: [], clusterVersionMax: CLUSTER_VERSION_MAX };
+    const applicant = {
+      id,
+      formerId,
+      name,
+      wish,
+      peerUrls: [],
+      clientUrls: [],
+      clusterVersionMax: CLUSTER_VERSION_MAX,
+    };
     this.#isAsking = true;
     const transport = network.connect(this.#machine);
     const request = { kind: "admit", applicant, isTrial: formerId !== undefined } as const;

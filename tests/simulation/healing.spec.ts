@@ -32,7 +32,11 @@ async function disturb(cluster: HealingCluster, healing: HealingHost): Promise<v
     const { membership } = cluster;
     // Half of the faults come right after a step of the healing.
     const isAimed = randomInteger(prng, 0, 1) === 0;
-    for (let wait = randomInteger(prng, 1, 160); wait > 0 && !(isAimed && cluster.membership !== membership); wait -= 1)
+    for (
+      let wait = randomInteger(prng, 1, 160);
+      wait > 0 && !(isAimed && cluster.membership !== membership);
+      wait -= 1
+    )
       await cluster.pass(50);
     const victim = [healing, cluster.leader ?? any(), any()][randomInteger(prng, 0, 2)]!;
     const fault = randomInteger(prng, 0, 2);
@@ -46,24 +50,29 @@ async function disturb(cluster: HealingCluster, healing: HealingHost): Promise<v
 }
 
 describe("a simulated cluster that heals", () => {
-  it.each(SEEDS)("loses nothing and ends with all voters, with seed %d", async (seed) => {
-    const cluster = await started({ seed, voters: seed % 4 === 3 ? 5 : 3 });
-    if (seed % 3 === 0) cluster.addHost("spare", "spare");
-    await cluster.healed();
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const host = cluster.hosts[randomInteger(cluster.prng, 0, cluster.hosts.length - 1)]!;
-      const former = mount(host);
-      await disturb(cluster, host);
-      // The volume had only failed to mount. Its return hides the new one, which is a second loss if that votes already.
-      if (randomInteger(cluster.prng, 0, 3) === 0 && (cluster.isWhole || !cluster.voters.includes(host))) {
-        const wasWhole = cluster.isWhole;
-        const isListed = cluster.membership!.members.some(({ id }) => id === former.id);
-        if (wasWhole || (isListed && cluster.membership!.configuration.outgoing.length === 0)) mount(host, former);
-      }
+  it.each(SEEDS)(
+    "loses nothing and ends with all voters, with seed %d",
+    async (seed) => {
+      const cluster = await started({ seed, voters: seed % 4 === 3 ? 5 : 3 });
+      if (seed % 3 === 0) cluster.addHost("spare", "spare");
       await cluster.healed();
-    }
-    await cluster.expectNothingLost();
-  }, 60_000);
+      for (let round = 0; round < ROUNDS; round += 1) {
+        const host = cluster.hosts[randomInteger(cluster.prng, 0, cluster.hosts.length - 1)]!;
+        const former = mount(host);
+        await disturb(cluster, host);
+        // The volume had only failed to mount. Its return hides the new one, which is a second loss if that votes already.
+        if (randomInteger(cluster.prng, 0, 3) === 0 && (cluster.isWhole || !cluster.voters.includes(host))) {
+          const wasWhole = cluster.isWhole;
+          const isListed = cluster.membership!.members.some(({ id }) => id === former.id);
+          if (wasWhole || (isListed && cluster.membership!.configuration.outgoing.length === 0))
+            mount(host, former);
+        }
+        await cluster.healed();
+      }
+      await cluster.expectNothingLost();
+    },
+    60_000,
+  );
 
   it("keeps a member that only the leader can't hear, despite a spare and a second process of its name", async () => {
     const cluster = await started({ seed: 1, voters: 3 });
@@ -91,7 +100,9 @@ describe("a simulated cluster that heals", () => {
     silent.start();
     await cluster.healed();
 
-    expect(cluster.membership!.members.filter(({ standing }) => standing === "spare")).toMatchObject([{ name: silent.name }]);
+    expect(cluster.membership!.members.filter(({ standing }) => standing === "spare")).toMatchObject([
+      { name: silent.name },
+    ]);
     await cluster.expectNothingLost();
   });
 
@@ -111,7 +122,9 @@ describe("a simulated cluster that heals", () => {
     for (const host of wiped) mount(host);
     await cluster.pass(15_000);
 
-    expect(wiped.map(({ verdict }) => verdict)).toEqual(Array(2).fill({ kind: "wait", why: expect.stringContaining("no leader") as string }));
+    expect(wiped.map(({ verdict }) => verdict)).toEqual(
+      Array(2).fill({ kind: "wait", why: expect.stringContaining("no leader") as string }),
+    );
     expect(cluster.membership).toBe(before);
   });
 
@@ -123,7 +136,10 @@ describe("a simulated cluster that heals", () => {
     for (const each of cluster.hosts) mount(each, each === host ? {} : each.volume);
     await cluster.pass(15_000);
 
-    expect(host.verdict).toEqual({ kind: "wait", why: expect.stringContaining("--auto-heal-limit") as string });
+    expect(host.verdict).toEqual({
+      kind: "wait",
+      why: expect.stringContaining("--auto-heal-limit") as string,
+    });
     expect(cluster.leader!.member!.node!.status().healing).toContain("--auto-heal-limit");
   });
 });

@@ -38,7 +38,7 @@ export interface SimulatedMemberOptions {
   readonly corruptCheckMs?: number;
   /** True if it compares its state with other members before it serves. */
   readonly initialCorruptCheck?: boolean;
-  /** Default: as in production. */
+  /** Set: it runs with --auto-heal. */
   readonly healing?: { readonly spareAfterMs: number; readonly perHourMax: number };
   readonly strictAnchor: boolean;
   /** Default: as in production. */

@@ -276,6 +276,7 @@ export class SimulatedProcess {
           corruptCheckMs: options.corruptCheckMs ?? undefined,
           initialCorruptCheck: options.initialCorruptCheck ?? false,
         },
+        autoHeal: options.healing !== undefined,
         healing: options.healing ?? { spareAfterMs: 60_000, perHourMax: 3 },
         publishBytesMax: limits.raft.appendBytesMax,
         autoCompaction: options.autoCompaction,

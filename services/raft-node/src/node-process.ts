@@ -13,6 +13,7 @@ import {
   explained,
   keepMemoryLimit,
 } from "@quorate/service";
+import { SINCE } from "@quorate/state-machine";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";
@@ -206,8 +207,10 @@ export class NodeProcess {
       this.dependencies.logger.info("healing: this member has left the cluster", { member: hexId(memberId) });
       return this.#end(0);
     }
+    // A leader of an older build never answers.
+    const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
     const verdict = autoHeal
-      ? await this.#running?.ask(trialOf(this.options, memberId), VERDICT_MS)
+      ? await this.#running?.ask(trialOf(this.options, memberId), withinMs)
       : undefined;
     if (this.#isStopping) return;
     if (verdict?.kind === "granted") {

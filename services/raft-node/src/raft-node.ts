@@ -35,6 +35,7 @@ import { maintenanceServer } from "./server/maintenance-server";
 import type { RelayServer } from "./messages/relay-server";
 import { Healer } from "./healing/healer";
 import type { HealLimits } from "./healing/heal-rules";
+import { RemovalCheck } from "./healing/removal-check";
 
 export interface RaftNodeOptions extends ConsensusOptions {
   /** How fast a snapshot is fetched. */
@@ -45,6 +46,8 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly leaseCheckpointMs?: number | undefined;
   readonly integrity: IntegrityOptions;
   readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
+  /** Whether this member comes back by itself after it was replaced. */
+  readonly autoHeal: boolean;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Shown in its status until the next start. */
@@ -70,7 +73,7 @@ export interface RaftNodeDependencies
     Pick<NodeServerDependencies, "machine" | "waits"> {
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
-  /** This member was removed, and no election needs its vote: the process must end. Called once at most. */
+  /** This member was removed, and no election needs its vote: the process must end. May be called again before the end. */
   readonly removed: (why: string) => void;
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
@@ -120,6 +123,7 @@ export class RaftNode {
   readonly #consensus: Consensus;
   readonly #membership: MembershipTasks;
   readonly #healer: Healer;
+  readonly #removalCheck: RemovalCheck | undefined;
   readonly #integrity: Integrity;
   readonly #applyFailures: ApplyFailures;
   readonly #largeAnswers: LargeAnswers;
@@ -203,6 +207,13 @@ export class RaftNode {
         clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
       },
     );
+    if (options.autoHeal) {
+      const receivedBytesOf = (member: MemberId): number => peers.traffic.of(member).receivedBytes;
+      this.#removalCheck = new RemovalCheck(
+        { memberId, clusterId },
+        { transport, subjects, clock, retire, receivedBytesOf, leader: () => view().raft.leader },
+      );
+    }
     const configuration = initialConfiguration(dependencies);
     this.#hasCluster = configuration.incoming.length > 0;
     this.#membership.configurationApplied(configuration, membership.removed);
@@ -289,6 +300,7 @@ export class RaftNode {
   stop(): void {
     this.#closeServers();
     this.#healer.close();
+    this.#removalCheck?.close();
     this.#consensus.disconnect();
     this.#largeAnswers.close();
     this.#snapshots.close();
@@ -481,6 +493,7 @@ export class RaftNode {
     this.#membership.tick();
     this.#integrity.tick();
     this.#healer.tick();
+    this.#removalCheck?.tick();
     this.#applyFailures.tick();
     this.#quota.receive({ kind: "tick" });
     this.#space.tick();

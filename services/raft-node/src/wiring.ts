@@ -253,6 +253,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       corruptCheckMs: options.corruptCheckMs,
       initialCorruptCheck: options.initialCorruptCheck === "on",
     },
+    autoHeal: options.autoHeal,
     healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,

@@ -35,6 +35,8 @@ export interface Applicant {
 export type HealRequest =
   /** `isTrial`: nothing changes, and "granted" says that the applicant would be admitted now. */
   | { readonly kind: "admit"; readonly applicant: Applicant; readonly isTrial: boolean }
+  /** The verdict is "expired" if this id was removed. */
+  | { readonly kind: "check"; readonly id: MemberId; readonly clusterId: bigint }
   /** The member leaves for good, and the cluster gets smaller. */
   | { readonly kind: "leave"; readonly id: MemberId };
 
@@ -42,7 +44,7 @@ export type HealRequest =
 export type Verdict =
   | { readonly kind: "granted"; readonly clusterId: bigint }
   | { readonly kind: "wait"; readonly why: string }
-  /** The applicant's id was admitted and removed again. It must ask with a new one. */
+  /** The id was removed. An applicant must ask with a new one. */
   | { readonly kind: "expired"; readonly why: string }
   /** Only a person can change this. */
   | { readonly kind: "refused"; readonly why: string };
@@ -96,6 +98,7 @@ function isComplete(message: HealMessage): boolean {
       );
       return id > 0n && name !== "" && hasTexts && WISHES.includes(wish) && clusterVersionMax > 0;
     }
+    case "check":
     case "leave":
       return message.id > 0n;
     case "granted":

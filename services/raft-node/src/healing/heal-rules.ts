@@ -65,7 +65,7 @@ const HOUR_MS = 3_600_000;
 export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {
   const settled = settledVerdict(request, situation.membership);
   if (settled !== undefined) return settled;
-  if (request.kind === "leave") return judgeLeaving(request.id, situation);
+  if (request.kind !== "admit") return judgeLeaving(request.id, situation);
   const outcome = judgeApplicant(request.applicant, situation);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   return request.isTrial && isAdmission ? granted(situation.membership) : outcome;
@@ -76,13 +76,16 @@ export function settledVerdict(request: HealRequest, membership: Membership): Ve
   const { members, removed, departures = [], clusterId } = membership;
   if (!membership.founded) return wait("the cluster is still being founded");
   const isMember = (member: MemberId): boolean => members.some(({ id }) => id === member);
+  if (request.kind === "check")
+    return request.clusterId === clusterId && removed.includes(request.id)
+      ? expired(request.id)
+      : granted(membership);
   if (request.kind === "leave") return isMember(request.id) ? undefined : granted(membership);
   const { id, formerId, clusterId: expected = clusterId, clusterVersionMax } = request.applicant;
   if (expected !== clusterId)
     return refused(`it belongs to cluster ${hexId(expected)}, and this is cluster ${hexId(clusterId)}`);
   if (isMember(id)) return granted(membership);
-  if (removed.includes(id))
-    return { kind: "expired", why: `the id ${hexId(id)} was removed before it was used` };
+  if (removed.includes(id)) return expired(id);
   if (clusterVersionMax < membership.clusterVersion) return refused("its build is too old for the cluster");
   if (formerId !== undefined && removed.includes(formerId) && !departures.some((one) => one.id === formerId))
     return refused(
@@ -292,6 +295,10 @@ function granted({ clusterId }: Membership): Verdict {
 
 function wait(why: string): Wait {
   return { kind: "wait", why };
+}
+
+function expired(id: MemberId): Verdict {
+  return { kind: "expired", why: `member ${hexId(id)} was removed` };
 }
 
 function refused(why: string): Verdict {

@@ -154,7 +154,7 @@ export class Healer {
     const answer = (content: HealMessage): void =>
       void this.dependencies.transport.publish(reply, encodeHealMessage(content));
     if (message.kind === "survey") return void this.#report(message.about).then(answer);
-    if (message.kind !== "admit" && message.kind !== "leave") return;
+    if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
     if (this.#leading() === undefined) return answer({ kind: "wait", why: "the leader has changed" });
     const settled = settledVerdict(message, this.#membership);
     if (settled !== undefined) return answer(settled);
