@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError } from "commander";
 
+import { INJURIES, type Injury } from "./healing/injuries";
 import { NEMESES, PLANTED, possibleFaults, type Fault } from "./nemeses";
 import type { Topology } from "./round";
 import { WORKLOADS, type Workload } from "./round-loads";
@@ -14,6 +15,8 @@ export interface ChaosOptions {
   readonly faultSecondsMax: number;
   /** Acknowledged writes to reach while one fault repeats. `undefined`: rounds with many faults. */
   readonly acknowledgedWrites: number | undefined;
+  /** Set with `--auto-heal`. The rounds then have these faults in place of `faults`. */
+  readonly healing?: { readonly injuries: readonly Injury[]; readonly atOnce: number };
 }
 
 /** Further names for `--acknowledged-writes`, and the fault of each. */
@@ -33,6 +36,8 @@ interface Given {
   readonly topology: Topology;
   readonly faultSeconds: number;
   readonly acknowledgedWrites?: number;
+  readonly autoHeal?: true;
+  readonly atOnce: number;
 }
 
 /** Prints a text and exits if the options are wrong or the user asked for help. */
@@ -57,11 +62,23 @@ export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
       "write until so many are acknowledged, under one fault",
       positive,
     )
+    .option("--auto-heal", `members heal themselves, and the faults are ${INJURIES.join(", ")}`)
+    .option("--at-once <count>", "with --auto-heal: how many members have a fault at once", positive, 1)
     .exitOverride((error) => {
       process.exit(error.exitCode === 0 ? 0 : 2);
     });
   const given = command.parse([...argv], { from: "user" }).opts<Given>();
-  const names = given.fault === "all" ? possibleFaults() : given.fault.split(",");
+  const asked = given.fault === "all" ? undefined : given.fault.split(",");
+  const injuries =
+    given.autoHeal &&
+    (asked ?? INJURIES).map(
+      (name) =>
+        INJURIES.find((injury) => injury === name) ??
+        command.error(`error: --fault: --auto-heal has no "${name}"`),
+    );
+  if (injuries && !(Number.isInteger(given.atOnce) && given.atOnce < given.topology.members))
+    command.error("error: --at-once must be a whole number below the number of members");
+  const names = injuries ? [] : (asked ?? possibleFaults());
   const alias = names.map((name) => ALIASES[name] ?? { fault: name });
   const unknown = alias.find(({ fault }) => !faults.includes(fault) && !(fault in PLANTED));
   if (unknown !== undefined) command.error(`error: --fault: there is no "${unknown.fault}"`);
@@ -74,6 +91,7 @@ export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
     topology: alias.find((one) => one.topology !== undefined)?.topology ?? given.topology,
     faultSecondsMax: given.faultSeconds,
     acknowledgedWrites: given.acknowledgedWrites,
+    ...(injuries && { healing: { injuries, atOnce: given.atOnce } }),
   };
 }
 

@@ -1,5 +1,6 @@
 import { runAcknowledgedWrites } from "./acknowledged-writes";
 import { parseChaosOptions, type ChaosOptions } from "./chaos-options";
+import { runHealingRound } from "./healing/healing-round";
 import { runRound, type RoundReport } from "./round";
 
 // Exit codes: 0 all promises kept, 1 a promise broken, 2 something could not be checked.
@@ -23,16 +24,7 @@ async function rounds(options: ChaosOptions): Promise<RoundReport["kind"]> {
   for (let at = 0; at === 0 || performance.now() < until; at += 1) {
     const seed = options.seed + at;
     print(`round ${at + 1}, seed ${seed}`);
-    const report = await attempted(
-      {
-        ...options,
-        seed,
-        seconds: options.roundSeconds,
-        faultMsMax: options.faultSecondsMax * 1000,
-        command: commandOf(options, seed),
-      },
-      print,
-    );
+    const report = await attempted(options, seed);
     print(`round ${at + 1}, seed ${seed}: ${report.kind}. ${report.text}`);
     reports.push(report);
   }
@@ -50,9 +42,13 @@ async function rounds(options: ChaosOptions): Promise<RoundReport["kind"]> {
 }
 
 /** A cluster that doesn't start proves nothing. */
-async function attempted(...round: Parameters<typeof runRound>): Promise<RoundReport> {
+async function attempted(options: ChaosOptions, seed: number): Promise<RoundReport> {
+  const { healing, topology, roundSeconds, faultSecondsMax } = options;
+  const round = { ...options, seed, seconds: roundSeconds, command: commandOf(options, seed) };
   try {
-    return await runRound(...round);
+    return await (healing === undefined
+      ? runRound({ ...round, faultMsMax: faultSecondsMax * 1000 }, print)
+      : runHealingRound({ ...round, ...healing, members: topology.members }, print));
   } catch (error) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     return { kind: "not checked", text, operations: 0, unknown: 0, faults: 0 };
@@ -79,6 +75,7 @@ async function writes(options: ChaosOptions): Promise<RoundReport["kind"]> {
 
 function commandOf(options: ChaosOptions, seed: number): string {
   const { members, brokers } = options.topology;
+  const { healing } = options;
   return [
     "npm run chaos --",
     ...(options.acknowledgedWrites === undefined
@@ -88,7 +85,8 @@ function commandOf(options: ChaosOptions, seed: number): string {
           `--workload ${options.workloads.join(",")}`,
         ]
       : [`--acknowledged-writes ${options.acknowledgedWrites}`]),
-    `--seed ${seed} --fault ${options.faults.join(",")} --fault-seconds ${options.faultSecondsMax}`,
+    `--seed ${seed} --fault ${(healing?.injuries ?? options.faults).join(",")}`,
+    healing ? `--auto-heal --at-once ${healing.atOnce}` : `--fault-seconds ${options.faultSecondsMax}`,
     `--topology members=${members},brokers=${brokers}`,
   ].join(" ");
 }

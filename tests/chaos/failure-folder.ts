@@ -4,7 +4,6 @@ import { join } from "node:path";
 
 import { historyLines } from "../checkers/history-file";
 import type { RecordedRun } from "../checkers/recorded-run";
-import type { LinkedCluster } from "../harness/linked-cluster";
 
 /**
  * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The folder is `QUORATE_CHAOS`,
@@ -12,7 +11,7 @@ import type { LinkedCluster } from "../harness/linked-cluster";
  * || @returns The folder of this run.
  */
 export function keepFailure(failure: {
-  readonly cluster: LinkedCluster;
+  readonly cluster: { readonly dataDir: string };
   readonly run: RecordedRun | undefined;
   readonly journal: readonly string[];
   readonly problems: readonly string[];

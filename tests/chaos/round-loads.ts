@@ -45,6 +45,7 @@ export class RoundLoads {
       readonly cluster: AddressedCluster;
       readonly history: ClusterHistory;
       readonly prng: Prng;
+      readonly callEveryMs?: number | undefined;
     },
   ) {}
 
@@ -54,6 +55,8 @@ export class RoundLoads {
       readonly cluster: AddressedCluster;
       readonly history: ClusterHistory;
       readonly prng: Prng;
+      /** Default: as often as the checkers can take. */
+      readonly callEveryMs?: number | undefined;
     },
   ): Promise<RoundLoads> {
     const loads = new RoundLoads(workloads, dependencies);
@@ -153,7 +156,7 @@ export class RoundLoads {
     this.#nextClient += clients;
     const load = await this.dependencies.history.load({
       ...{ mix, prefix, keys, clients, firstClient },
-      everyMs: CALL_EVERY_MS,
+      everyMs: this.dependencies.callEveryMs ?? CALL_EVERY_MS,
     });
     this.#mixes.push({ mix, load });
   }

@@ -6,6 +6,7 @@ import { isOk } from "../checkers/history";
 import type { RecordedRun } from "../checkers/recorded-run";
 import { NotCheckedError } from "../checkers/violation";
 import { LinkedCluster } from "../harness/linked-cluster";
+import type { AddressedCluster } from "../harness/quorate-cluster";
 import { ClusterHistory } from "../workloads/cluster-history";
 import { exitViolations } from "./exit-violations";
 import { keepFailure } from "./failure-folder";
@@ -19,16 +20,36 @@ export interface Topology {
   readonly brokers: number;
 }
 
-export interface RoundOptions {
+export interface JudgedOptions {
   readonly seed: number;
   readonly seconds: number;
   readonly workloads: readonly Workload[];
+  /** Repeats this round. */
+  readonly command: string;
+}
+
+export interface RoundOptions extends JudgedOptions {
   readonly faults: readonly Fault[];
   readonly topology: Topology;
   readonly faultMsMax: number;
   readonly inTurn?: boolean;
-  /** Repeats this round. */
-  readonly command: string;
+}
+
+export interface Play {
+  readonly history: ClusterHistory;
+  readonly loads: RoundLoads;
+  readonly note: (line: string) => void;
+}
+
+/** A cluster and its faults, which have names of the type `Name`. */
+export interface Stage<Name> {
+  readonly cluster: AddressedCluster & AsyncDisposable & { readonly dataDir: string };
+  /** Waits until the cluster serves. Default: it does already. */
+  readonly ready?: () => Promise<void>;
+  readonly callEveryMs?: number;
+  /** Resolves when the cluster is whole again. @returns How often each fault came. */
+  readonly play: (play: Play) => Promise<ReadonlyMap<Name, number>>;
+  readonly exitViolations: (done: ReadonlyMap<Name, number>) => string[];
 }
 
 export interface RoundReport {
@@ -48,47 +69,68 @@ const CALM_WITHIN_MS = 60_000;
 
 /**
  * Runs one round: a new cluster, loads and faults. Then all checkers read the records.
- * || @param note Called with a line for people at each event.
+ *
+ * @param note Called with a line for people at each event.
  */
-export async function runRound(options: RoundOptions, note: (line: string) => void): Promise<RoundReport> {
+export function runRound(options: RoundOptions, note: (line: string) => void): Promise<RoundReport> {
+  const { seed, faults, faultMsMax, inTurn = false } = options;
+  return judgeRound<Fault>(options, note, async () => {
+    const cluster = await LinkedCluster.start({
+      ...{ ...options.topology, gateways: GATEWAYS, fanouts: FANOUTS },
+      direct: seed % 2 === 0,
+      nodeFlags: NODE_FLAGS,
+      environmentOf: (membersDir, name) => nodeEnvironment(faults, membersDir, name),
+    });
+    return {
+      cluster,
+      play: ({ history, loads, note: noted }) => {
+        const scene: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
+        const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, inTurn };
+        return runSchedule(schedule, scene, { note: noted, whole: () => loads.renew() });
+      },
+      exitViolations: (done) => exitViolations(cluster, done),
+    };
+  });
+}
+
+/** Starts a stage, lets it play under the loads, and gives the records to all checkers. */
+export async function judgeRound<Name>(
+  options: JudgedOptions,
+  note: (line: string) => void,
+  start: () => Promise<Stage<Name>>,
+): Promise<RoundReport> {
   const journal: string[] = [];
   const from = performance.now();
   const noted = (line: string): void => {
     journal.push(`${((performance.now() - from) / 1000).toFixed(1)} s ${line}`);
     note(journal.at(-1)!);
   };
-  const { members, brokers } = options.topology;
-  await using cluster = await LinkedCluster.start({
-    ...{ members, brokers, gateways: GATEWAYS, fanouts: FANOUTS },
-    direct: options.seed % 2 === 0,
-    nodeFlags: NODE_FLAGS,
-    environmentOf: (membersDir, name) => nodeEnvironment(options.faults, membersDir, name),
-  });
+  const stage = await start();
+  await using cluster = stage.cluster;
+  await stage.ready?.();
   noted("the cluster runs");
   const title = `chaos ${options.workloads.join(" ")}`;
   const { seed } = options;
   await using history = await ClusterHistory.start({ title, seed, timeoutMs: CALL_TIMEOUT_MS }, cluster);
-  const loads = await RoundLoads.start(options.workloads, { cluster, history, prng: seededPrng(seed + 1) });
+  const loads = await RoundLoads.start(options.workloads, {
+    cluster,
+    history,
+    prng: seededPrng(seed + 1),
+    callEveryMs: stage.callEveryMs,
+  });
   noted("the loads run");
-  const scene: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
   const problems: string[] = [];
   let run: RecordedRun | undefined;
-  let done: ReadonlyMap<Fault, number> = new Map();
+  let done: ReadonlyMap<Name, number> = new Map();
   let vacuous: string | undefined;
   try {
-    const schedule = {
-      faults: options.faults,
-      durationMs: options.seconds * 1000,
-      faultMsMax: options.faultMsMax,
-      inTurn: options.inTurn ?? false,
-    };
     await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
-    done = await runSchedule(schedule, scene, { note: noted, whole: () => loads.renew() });
+    done = await stage.play({ history, loads, note: noted });
     noted("everything is whole: comes to rest");
     await loads.stop();
     run = await history.collected();
     noted("everything is collected");
-    problems.push(...loads.violations(run), ...exitViolations(cluster, done));
+    problems.push(...loads.violations(run), ...stage.exitViolations(done));
     const verdicts = checkRun(run);
     for (const { checker, kind, text } of verdicts)
       if (kind === "broken") problems.push(`${checker}: ${text}`);
@@ -114,7 +156,7 @@ export async function runRound(options: RoundOptions, note: (line: string) => vo
 }
 
 function effortOf(
-  options: RoundOptions,
+  options: JudgedOptions,
   run: RecordedRun,
   counts: Readonly<Record<string, { readonly seen: number; readonly min: number }>>,
 ): string {
@@ -138,7 +180,7 @@ function effortOf(
 
 function figures(
   run: RecordedRun | undefined,
-  done: ReadonlyMap<Fault, number>,
+  done: ReadonlyMap<unknown, number>,
 ): Omit<RoundReport, "kind" | "text"> {
   const operations = run?.operations ?? [];
   const unknown = operations.filter(({ outcome }) => outcome.kind === "unknown").length;

@@ -93,3 +93,11 @@ export function putBack(copy: string, memberDir: string, folder = "."): void {
   rmSync(join(memberDir, folder), { recursive: true, force: true });
   cpSync(join(copy, folder), join(memberDir, folder), { recursive: true });
 }
+
+/** Damage after which the state can't be opened or read. */
+export const stateDamage = {
+  stateTablesFlip: inFiles("state", tables, flipEverywhere),
+  stateTablesRemoved: inFiles("state", tables, remove),
+  stateManifest: inFiles("state", /^MANIFEST/, scramble),
+  stateCurrent: inFiles("state", /^CURRENT$/, scramble),
+};
