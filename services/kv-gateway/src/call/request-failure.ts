@@ -158,6 +158,8 @@ const STATUS = {
     "etcdserver: request timed out, possibly due to connection lost",
   ],
   "no-fanout": [GrpcCode.UNAVAILABLE, DETAIL],
+  // Go clients repeat UNAVAILABLE without a word. One that requires a leader has asked to be told.
+  "no-fanout-told": [GrpcCode.ABORTED, DETAIL],
   stopped: [GrpcCode.UNAVAILABLE, "etcdserver: server stopped"],
   "audit-log-behind": [
     GrpcCode.UNAVAILABLE,

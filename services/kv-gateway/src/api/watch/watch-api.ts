@@ -80,7 +80,10 @@ export class WatchApi {
         if (member === undefined) return tell(false);
         queries.status(member, timeoutMs, (status) => tell(status?.leader !== undefined));
       },
-      giveUp: (stream) => stream.fail(definite("no-fanout", `quorate: ${NO_FANOUT}`)),
+      giveUp: (stream) =>
+        stream.fail(
+          definite(stream.requiresLeader ? "no-fanout-told" : "no-fanout", `quorate: ${NO_FANOUT}`),
+        ),
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
     this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });

@@ -263,16 +263,22 @@ describe("WatchStream", () => {
     expect(bench.parts.gateway.watch.open(sink, true)).toBeUndefined();
   });
 
-  it("ends a stream that no fan-out serves while the cluster works", () => {
-    const bench = new Bench();
-    bench.create();
-    bench.received();
-    bench.parts.network.crash("fanout");
-    bench.received(7000);
-    expect(bench.failure).toBeUndefined();
-    bench.received(5000);
-    expect(bench.failure).toMatchObject({ code: "no-fanout" });
-  });
+  it.each([
+    [false, "no-fanout"],
+    [true, "no-fanout-told"],
+  ])(
+    "ends a stream that no fan-out serves while the cluster works (requires a leader: %s)",
+    (requireLeader, code) => {
+      const bench = new Bench({ requireLeader });
+      bench.create();
+      bench.received();
+      bench.parts.network.crash("fanout");
+      bench.received(7000);
+      expect(bench.failure).toBeUndefined();
+      bench.received(5000);
+      expect(bench.failure).toMatchObject({ code });
+    },
+  );
 
   it("keeps a stream without a fan-out while the cluster is away, too", () => {
     const bench = new Bench();

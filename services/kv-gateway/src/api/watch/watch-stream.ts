@@ -180,6 +180,10 @@ export class WatchStream {
     return this.#byId.size;
   }
 
+  get requiresLeader(): boolean {
+    return this.options.leaderCheckMs !== undefined;
+  }
+
   /** True while no fan-out serves it. */
   get isUnserved(): boolean {
     return this.#connection.isUnserved;
