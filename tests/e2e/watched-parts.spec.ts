@@ -3,6 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { dirname } from "node:path";
 
+import { QuorateClient } from "@quorate/client";
+
 import { run } from "../harness/child-process";
 import { diskFaultsEnvironment, release, stallSyncs } from "../harness/disk-faults";
 import { EtcdClient } from "../harness/etcd-client";
@@ -82,6 +84,10 @@ describe("each part is watched", () => {
       await using cluster = await QuorateCluster.start({ members: 1 });
       const pages = new HttpCaller(cluster.address());
       await untilPage(pages, "/readyz", /^ok/);
+      await using client = await QuorateClient.connect({ servers: cluster.brokerUrl, cluster: cluster.name });
+      const interrupted = Promise.withResolvers<void>();
+      const watch = client.watch("key", { onInterrupted: interrupted.resolve });
+      await watch.started;
       await cluster.tell("pause", "fanout1");
       const args = [serviceMain("quorate"), "doctor", "--endpoints", cluster.address()];
       const [doctor, ready, health, live] = await Promise.all([
@@ -94,7 +100,10 @@ describe("each part is watched", () => {
       });
       expect(ready!.text).toMatch(/^\[-\]watch failed: no fan-out serves watches$/m);
       expect([health!.status, live!.status]).toEqual([503, 200]);
+      await client.put("key", "meanwhile");
+      await interrupted.promise;
       await cluster.tell("resume", "fanout1");
+      expect((await watch.next()).value).toMatchObject({ keyValue: { text: "meanwhile" } });
       await untilPage(pages, "/readyz", /^ok/);
     },
     120_000,

@@ -93,5 +93,5 @@ export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorat
 export { QUORATE_VERSION } from "./telemetry/version";
 export { NO_TRACER, type Span, type Tracer } from "./telemetry/tracer";
 export { explained, systemReason } from "./options/system-reason";
-export { openFilesMax, PROCESS_FILES } from "./pages/open-files";
+export { openFilesMax, PROCESS_FILES } from "./metrics/open-files";
 export { processFacts } from "./process-facts";

@@ -14,6 +14,8 @@ export interface WatchListener {
   readonly receive: (items: readonly WatchItem[], delivery: number) => void;
   /** Called once if the cluster refuses the watch. Nothing follows. */
   readonly failed: (error: Error) => void;
+  /** Called when nobody has served the watch for some seconds. It goes on trying. */
+  readonly interrupted?: (() => void) | undefined;
 }
 
 /** A connection to a client address of the cluster, without a broker. Requests have the same subjects and answers as on one. */

@@ -68,11 +68,15 @@ export interface WatchConnectionDependencies {
   readonly refused?: (error: QuorateError) => void;
   /** Called when the stream has lost its fan-out or finds none, once until it works again. */
   readonly lost?: (() => void) | undefined;
+  /** Called after that, if several attempts to find one have failed. */
+  readonly interrupted?: (() => void) | undefined;
 }
 
 const BACK_OFF_MS = { first: 25, max: 1000 };
 /** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
 const OVER_QUOTA_ATTEMPTS = 15;
+/** They take 2 s if no fan-out runs, and 10 s if it hangs. */
+const INTERRUPTED_ATTEMPTS = 7;
 const ACK_DELIVERIES = 32;
 
 /**
@@ -299,6 +303,7 @@ export class WatchConnection {
     const delay = this.#attempts === 0 ? 0 : Math.min(max, first * 2 ** this.#attempts);
     this.#attempts += 1;
     if (this.#attempts === 1) this.dependencies.lost?.();
+    if (this.#attempts === INTERRUPTED_ATTEMPTS) this.dependencies.interrupted?.();
     this.#timer?.cancel();
     this.#timer = this.dependencies.clock.setTimer(delay, () => this.#open());
   }

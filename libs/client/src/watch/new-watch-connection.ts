@@ -56,6 +56,7 @@ export function newWatchConnection(ports: WatchPorts, listener: WatchListener): 
       newStreamId: () => randomId() as StreamId,
       consumer: listener.receive,
       refused: listener.failed,
+      interrupted: listener.interrupted,
     },
   );
 }

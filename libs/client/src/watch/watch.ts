@@ -24,6 +24,8 @@ export interface WatchOptions {
   readonly previous?: boolean;
   /** Leaves out all puts or all deletes. */
   readonly without?: "puts" | "deletes";
+  /** Called when nobody has served the watch for some seconds. It goes on trying, and misses no event. */
+  readonly onInterrupted?: () => void;
   /** Ends the watch without an error. */
   readonly signal?: AbortSignal;
 }
@@ -93,6 +95,7 @@ export class Watch
       this.#connection = newWatchConnection(dependencies, {
         receive: (items, delivery) => this.#receive(items, delivery),
         failed: (error) => this.#finish(error),
+        interrupted: options.onInterrupted,
       });
     } catch (error) {
       // Like every failure it is thrown where the caller waits.

@@ -3,7 +3,7 @@ import { networkInterfaces } from "node:os";
 import { systemClock, messageOf } from "@quorate/base";
 import { DirectConnections, isEveryAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
 import { hasOneReceiver, isReplySubject } from "@quorate/wire";
-import { PROCESS_FILES } from "../pages/open-files";
+import { PROCESS_FILES } from "../metrics/open-files";
 import type { Logger } from "../telemetry/logger";
 
 const SECRET_BYTES = 24;

@@ -1,4 +1,4 @@
-import { openFileCount, openFilesMax } from "../pages/open-files";
+import { openFileCount, openFilesMax } from "./open-files";
 import type { MetricRegistry } from "./metric-registry";
 import { processMemory } from "../memory/process-memory";
 

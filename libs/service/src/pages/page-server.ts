@@ -10,7 +10,7 @@ import { answer, type HttpHandler } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
 import { createHttp1Server } from "./http1-server";
 import { listenOn } from "./listen";
-import { PROCESS_FILES } from "./open-files";
+import { PROCESS_FILES } from "../metrics/open-files";
 import { pageHandler } from "./page-handler";
 import { healthPage, probePages, runChecks } from "./probe-pages";
 

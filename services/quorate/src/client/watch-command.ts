@@ -33,9 +33,12 @@ export function watchCommand(): Command {
       const shown = shownBy(flags, format);
       const range = keyRange(key, flags, end);
       const fromRevision = revisionOf(flags.rev);
+      const onInterrupted = (): void =>
+        void process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
+      const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted };
       await withClient(flags, async (client) => {
         try {
-          for await (const event of client.watch(range, { fromRevision, previous: flags.prevKv ?? false })) {
+          for await (const event of client.watch(range, options)) {
             process.stdout.write(renderEvent(shown(event), format));
           }
         } catch (error) {

@@ -120,6 +120,8 @@ export class EndpointWatch implements WatchStream {
     this.#stream = undefined;
     if (this.#isClosed) return;
     if (code !== 0 && code !== GrpcCode.UNAVAILABLE) return this.#fail(message);
+    // A gateway gives up a watch that no fan-out serves. Its other texts are etcd's, and tell of a stop or an election.
+    if (message.startsWith("quorate: ")) this.listener.interrupted?.();
     this.pool.leave(connection);
     this.#openLater();
   }
