@@ -1,6 +1,6 @@
 // Rules that the page and `quorate doctor` share. Each returns `undefined` if all is well.
 import { durationText, sizeText } from "./amounts";
-import type { BackupFacts, SpaceFacts } from "./overview";
+import type { BackupFacts, MemberOverview, SpaceFacts } from "./overview";
 
 /** Something that an operator should know, and the next step. */
 export interface Problem {
@@ -38,27 +38,66 @@ const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; re
   },
 };
 
+/** What decides which advice can work now. */
+export interface Situation {
+  /** Only a leader can change the members. */
+  readonly hasLeader: boolean;
+  /** `undefined`: no member tells, as in etcd and earlier builds. */
+  readonly heals: boolean | undefined;
+}
+
+const WITHOUT_PERSON = " With --auto-heal, a member that has lost its data replaces itself.";
+
 /** @param memberId In hexadecimal. */
-export function alarmProblem(type: string, memberId: string): Problem {
+export function alarmProblem(
+  type: string,
+  memberId: string,
+  { hasLeader, heals }: Situation = { hasLeader: true, heals: undefined },
+): Problem {
+  const mending =
+    heals === true
+      ? "It heals itself when it starts again, once the others are a healthy majority."
+      : `Run \`quorate member recover\` on its machine.${heals === false ? WITHOUT_PERSON : ""}`;
   return type === "NOSPACE"
     ? {
         subject: "space",
         state: "error",
         text: "the quota is used up, and writes that need space are refused",
-        remedy: "Delete keys and compact, or raise --quota-backend-bytes on all members.",
+        remedy: `${hasLeader ? "Delete" : "Once there is a leader, delete"} keys and compact, or raise --quota-backend-bytes on all members.`,
       }
     : {
         subject: "data",
         state: "error",
         text: `the data of member ${memberId} are damaged`,
-        remedy: "Run `quorate member recover` on its machine.",
+        remedy: hasLeader
+          ? mending
+          : `It needs a leader to fetch sound data from, so start the other members first. ${mending}`,
       };
 }
 
-export function silenceProblem(name: string, memberId: string, text = "it doesn't answer"): Problem {
-  const remedy = `Start it, or remove it: quorate member remove ${memberId}.`;
-  return { subject: name, state: "warning", text, remedy };
+/** For a member that the cluster itself doesn't hear. */
+export function silenceProblem(
+  { name, id, isUnstarted }: Pick<MemberOverview, "name" | "id" | "isUnstarted">,
+  { hasLeader, heals }: Situation,
+): Problem {
+  const text =
+    isUnstarted === true ? "it was added, and has never started" : "it doesn't answer the other members";
+  const problem = (remedy: string): Problem => ({ subject: name, state: "warning", text, remedy });
+  if (!hasLeader)
+    return problem(
+      `Start it with its data, or repair the network to it.${heals === true ? " Healing waits for a majority." : ""}`,
+    );
+  const removal = `remove it: quorate member remove ${id}.`;
+  if (heals !== true || isUnstarted === true)
+    return problem(`Start it, or ${removal}${heals === false && isUnstarted !== true ? WITHOUT_PERSON : ""}`);
+  return problem(
+    `The cluster heals itself, and waits for this member to start, even with an empty disk, or for a --spare to replace it. If neither will come, ${removal}`,
+  );
 }
+
+/** The last way out for a cluster without a leader. */
+export const RECOVERY_REMEDY =
+  "If a majority is lost for good, run `quorate recover` on a member that is left.";
 
 /** What one member or gateway knows about a voter. */
 export interface VoterFacts {

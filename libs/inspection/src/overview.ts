@@ -103,6 +103,9 @@ export interface SpaceFacts {
 export const COMPACTION_SETTING = "automatic compaction";
 export const NO_COMPACTION = "none";
 
+/** One of the `settings` of a member: "on" or "off". Earlier builds lack it. */
+export const HEALING_SETTING = "option --auto-heal";
+
 /** What a gateway knows about itself. */
 export interface GatewayFacts {
   readonly name: string;

@@ -1,4 +1,4 @@
-import type { MachineFacts, MemberOverview, Overview } from "./overview";
+import { HEALING_SETTING, type MachineFacts, type MemberOverview, type Overview } from "./overview";
 import { problemsOf, verdictOf } from "./problems";
 
 const GIB = 2 ** 30;
@@ -58,9 +58,22 @@ describe("problemsOf", () => {
     ],
     ["ffuu", /can't be removed without a majority.* greatest raft index once with --force-new-cluster/],
     ["Lfu", /^Start it, or remove it: quorate member remove 2\.$/],
-    ["fd", /^Start it, or remove it/],
+    ["fd", /^Start the missing members\. .*quorate recover/],
   ])("first tells the way out of %s", (roles, remedy) => {
     expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
+  });
+
+  it.each(["fd", "fdd", "Ldd", "ffd", "ddd"])("advises no removal in %s, where none can work", (roles) => {
+    expect(JSON.stringify(problemsOf(cluster(roles)))).not.toContain("remove");
+  });
+
+  it.each([
+    ["Lfd", "on", /^The cluster heals itself, and waits for this member/],
+    ["Lfd", "off", /member remove 2\. With --auto-heal/],
+    ["fdd", "on", /Healing waits for a majority/],
+  ])("tells for %s what happens with healing %s", (roles, healing, remedy) => {
+    const problems = problemsOf(cluster(roles, { settings: { [HEALING_SETTING]: healing } }));
+    expect(problems.find(({ subject }) => subject === "m3")?.remedy).toMatch(remedy);
   });
 
   it.each([

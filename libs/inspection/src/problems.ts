@@ -8,9 +8,17 @@ import {
   unstartedVoterProblem,
   versionProblem,
   type Problem,
+  type Situation,
+  RECOVERY_REMEDY,
 } from "./advice";
 import { durationText, numberText, sizeText } from "./amounts";
-import { type GatewayFacts, type MemberOverview, type Overview, type MemoryFacts } from "./overview";
+import {
+  HEALING_SETTING,
+  type GatewayFacts,
+  type MemberOverview,
+  type Overview,
+  type MemoryFacts,
+} from "./overview";
 import { fullQuotaProblems } from "./quota-problems";
 import { watchProblems } from "./watch-problems";
 
@@ -51,11 +59,13 @@ export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
 export function problemsOf(overview: Overview): Problem[] {
   const { members, alarms, details } = overview;
   const blocked = majorityProblem(overview);
+  const situation = situationOf(overview);
   return [
-    blocked,
-    ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId)),
-    // The usual advice for a silent member is to remove it, which needs a majority.
-    ...members.filter(({ isUnstarted }) => !(blocked && isUnstarted)).flatMap(memberProblems),
+    blocked ?? lostMajorityProblem(overview),
+    ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
+    ...members
+      .filter(({ isUnstarted }) => !(blocked && isUnstarted))
+      .flatMap((member) => memberProblems(member, situation)),
     ...machineProblems(overview),
     versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
     ...fullQuotaProblems(details?.quotas ?? []),
@@ -63,6 +73,33 @@ export function problemsOf(overview: Overview): Problem[] {
   ]
     .filter((problem) => problem !== undefined)
     .sort((a, b) => Number(b.state === "error") - Number(a.state === "error"));
+}
+
+/** A leader that has lost its majority takes a moment to notice, and can change nothing meanwhile. */
+export function situationOf({ members }: Overview): Situation {
+  const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
+  return {
+    hasLeader: members.some(({ role }) => role === "leader") && missingVoters(members) === 0,
+    heals: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
+  };
+}
+
+/** Returns how many more voters must answer for a majority. */
+function missingVoters(members: readonly MemberOverview[]): number {
+  const voters = members.filter(({ role }) => role !== "learner");
+  const answering = voters.filter(({ state }) => state !== undefined).length;
+  return Math.max(0, Math.floor(voters.length / 2) + 1 - answering);
+}
+
+function lostMajorityProblem({ members }: Overview): Problem | undefined {
+  const missing = missingVoters(members);
+  if (missing === 0 || members.every(({ state }) => state === undefined)) return undefined;
+  return {
+    subject: "majority",
+    state: "error",
+    text: `there is no majority, and so no leader: ${missing} more ${missing === 1 ? "voter" : "voters"} must answer`,
+    remedy: `Start the missing members. ${RECOVERY_REMEDY}`,
+  };
 }
 
 /** Returns the way out if a voter that has never started costs the majority. */
@@ -86,8 +123,9 @@ export function machineProblems({ members, details, time, watchFault }: Overview
   ];
 }
 
-export function memberProblems({ name, id, state }: MemberOverview): Problem[] {
-  if (state === undefined) return [silenceProblem(name, id)];
+export function memberProblems(member: MemberOverview, situation: Situation): Problem[] {
+  const { name, state } = member;
+  if (state === undefined) return [silenceProblem(member, situation)];
   if (state.fault !== undefined)
     return [{ subject: name, state: "error", text: state.fault, remedy: "See the log of this member." }];
   const isForecast = state.machine?.space !== undefined;

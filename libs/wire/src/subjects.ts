@@ -35,6 +35,9 @@ export const SERVICE_NAME = {
   backup: "quorate-backup",
 } as const;
 
+/** A login sends this in place of a token if a token that only tells the members' health will do while there is no leader. */
+export const HEALTH_IS_ENOUGH = "health";
+
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 

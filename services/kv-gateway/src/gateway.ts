@@ -190,7 +190,7 @@ export class Gateway {
       thread: join(__dirname, "threads", "password-thread.js"),
       cost: options.bcryptCost,
     }));
-    this.login = new Login(view, tokens, tracker);
+    this.login = new Login(view, tokens, tracker, wallClock);
     const { userRequestRate = 0, connectionRequestRate = 0 } = options;
     this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached, {
       quotas: guard.rates,
@@ -202,6 +202,7 @@ export class Gateway {
     this.auth = new AuthApi({
       calls,
       clock,
+      wallClock,
       proposer,
       view,
       tokens,

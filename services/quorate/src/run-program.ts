@@ -8,6 +8,8 @@ import { explained, systemReason } from "@quorate/service";
 import { exitCodeOf } from "./terminal/interruption";
 import { givenWords } from "./terminal/word-bytes";
 
+const LINGER_MS = 500;
+
 /** The flags of the command that runs. */
 let flags: ConnectionFlags = {};
 
@@ -17,7 +19,14 @@ type ProgramMaker = (name: string | undefined) => Command | Promise<Command>;
 /** Runs the command line of this process, and reports its failure. */
 export function runProgram(makeProgram: ProgramMaker): void {
   process.stdout.on("error", endForLostOutput);
-  parseAndRun(makeProgram).catch(reportFailure);
+  void parseAndRun(makeProgram).catch(reportFailure).then(endIfFailed);
+}
+
+/** A connection to a member that hangs must not keep a command alive that has given up. */
+function endIfFailed(): void {
+  if (!process.exitCode) return;
+  const end = (): void => void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
+  setTimeout(end, LINGER_MS).unref();
 }
 
 async function parseAndRun(makeProgram: ProgramMaker): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { decodeMessage, etcdserverpb } from "@quorate/wire";
+import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/wire";
 import type { ClientTransport } from "../calls/client-transport";
 import type { SecrecyCheck } from "../connection/broker-privacy";
 import { QuorateError, invalidArgument } from "../errors";
@@ -10,7 +10,14 @@ import { described } from "../values/bytes";
 import { RefusalError } from "../calls/access-error";
 
 /** A user of the cluster with the password, or a token that `authenticate` has returned or that you have signed yourself. */
-export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
+export type Credentials =
+  | {
+      readonly user: string;
+      readonly password: string;
+      /** Logs in also while there is no leader, but then only for `status` and `inspection.overview`. */
+      readonly healthIsEnough?: boolean;
+    }
+  | { readonly token: string };
 
 /** The credentials, or a function that is called at each login, so that they can be replaced while the client runs. */
 export type CredentialsSource = Credentials | (() => Credentials | Promise<Credentials>);
@@ -97,10 +104,12 @@ export class Login implements RequestLogin {
   async #tokenOf({
     user: name,
     password,
+    healthIsEnough,
   }: Extract<Credentials, { user: string }>): Promise<string | undefined> {
     const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
     const { subject, timeoutMs } = this.options;
     const payload = AuthenticateRequest.encode({ name, password }).finish();
+    const { headers } = healthIsEnough === true ? sessionOf(HEALTH_IS_ENOUGH) : ANONYMOUS;
     // Not among the calls that the client counts: all of those may be waiting for this one.
     const call = new PendingCall<string>(
       {
@@ -112,7 +121,7 @@ export class Login implements RequestLogin {
       {
         clock: this.clock,
         transmit: (pending) => {
-          const message = { subject, payload, timeoutMs: pending.remainingMs, headers: ANONYMOUS.headers };
+          const message = { subject, payload, timeoutMs: pending.remainingMs, headers };
           attempt(this.transport, message, (result) => pending.settle(result));
         },
         finished: () => undefined,

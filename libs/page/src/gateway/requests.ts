@@ -26,7 +26,9 @@ export const session = {
 
   async logIn(name: string, password: string): Promise<void> {
     this.logOut();
-    const { token } = await call<{ token: string }>("auth/authenticate", { name, password });
+    // With this in place of a token, a login also works without a leader. The page then shows only the members.
+    const response = await post("auth/authenticate", { name, password }, undefined, "health");
+    const { token } = (await response.json()) as { token: string };
     sessionStorage.setItem("token", token);
     sessionStorage.setItem("user", name);
   },
@@ -67,8 +69,12 @@ export async function* stream<Answer>(
   }
 }
 
-async function post(path: string, request: object, signal: AbortSignal | undefined): Promise<Response> {
-  const token = sessionStorage.getItem("token");
+async function post(
+  path: string,
+  request: object,
+  signal: AbortSignal | undefined,
+  token = sessionStorage.getItem("token"),
+): Promise<Response> {
   // The path is relative, so the page also works below a prefix of a proxy.
   const response = await fetch(`v3/${path}`, {
     method: "POST",

@@ -6,23 +6,26 @@ import {
   decodeMessage,
   encodeAuthCommand,
   etcdserverpb,
+  HEALTH_IS_ENOUGH,
   permissionOf,
   rangeOf,
   wirePermission,
 } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
+import { healthToken } from "../middleware/auth/health-token";
 import { PASSWORD_BYTES_MAX, type Passwords, hashForUnknown } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
 import type { LoginAttempts } from "../middleware/limits/login-attempts";
 import { type ApiMethod, type CallContext, type AnswerCallback, fail } from "../call/api-method";
-import { tooManyRequests, type FailureCode } from "../call/request-failure";
+import { tooManyRequests, type FailureCode, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { ApiCalls } from "./api-calls";
 
 export interface AuthApiDependencies {
   readonly calls: ApiCalls;
   readonly clock: Clock;
+  readonly wallClock: () => number;
   readonly proposer: ActorRef<WriteCall>;
   readonly view: AuthView;
   readonly tokens: TokenProvider;
@@ -153,7 +156,7 @@ export class AuthApi {
         return false;
       };
       if (isRefused()) return undefined;
-      view.current((result) => {
+      const check = (result: AuthSnapshot | RequestFailure, isCurrent = true): void => {
         if ("code" in result) return done({ kind: "failed", failure: result });
         const { state } = result.access;
         if (!state.isEnabled) return fail(done, "auth-not-enabled");
@@ -163,12 +166,21 @@ export class AuthApi {
         const comparison = { client, password, hash, requestBytes: bytes.length, isWanted };
         const isAsked = passwords.compare(comparison, (isRight) => {
           if (isRefused()) return;
-          if (isRight && hash === user?.passwordHash) return this.#issue(result, user, context, done);
+          if (isRight && hash === user?.passwordHash) {
+            if (isCurrent) return this.#issue(result, user, context, done);
+            const answer = {
+              header: result.header,
+              token: healthToken(state, user, this.dependencies.wallClock()),
+            };
+            return done({ kind: "ok", bytes: etcdserverpb.AuthenticateResponse.encode(answer).finish() });
+          }
           attempts.failed(name, client);
           fail(done, "authentication-failed");
         });
         if (!isAsked) this.#refuseWaiting(done);
-      });
+      };
+      if (context.token !== HEALTH_IS_ENOUGH) view.current(check);
+      else view.currentOrKnown(check);
       return { abandon: () => void (isAbandoned = true) };
     });
 

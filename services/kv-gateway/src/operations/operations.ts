@@ -71,14 +71,14 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     permission: "root",
     call: ({ membership }) => membership.memberUpdate,
   },
-  "etcdserverpb.Cluster/MemberList": { permission: "user", call: ({ cluster }) => cluster.memberList },
+  "etcdserverpb.Cluster/MemberList": { permission: "health", call: ({ cluster }) => cluster.memberList },
   "etcdserverpb.Cluster/MemberPromote": {
     permission: "root",
     call: ({ membership }) => membership.memberPromote,
   },
 
   "etcdserverpb.Maintenance/Alarm": { permission: "root-to-change", call: ({ alarms }) => alarms.alarm },
-  "etcdserverpb.Maintenance/Status": { permission: "user", call: ({ maintenance }) => maintenance.status },
+  "etcdserverpb.Maintenance/Status": { permission: "health", call: ({ maintenance }) => maintenance.status },
   "etcdserverpb.Maintenance/Defragment": {
     permission: "root",
     call: ({ maintenance }) => maintenance.defragment,
@@ -154,7 +154,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 
   // Some check more than this permission. Their subjects are in a group that the permissions of brokers already have.
   "quorate.api.v1.Inspection/Overview": {
-    permission: "user",
+    permission: "health",
     call: ({ inspection }) => inspection.overview,
     subject: "maintenance.overview",
   },

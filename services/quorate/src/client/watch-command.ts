@@ -3,6 +3,7 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
 import { type OutputFlags, rangeArguments, clusterCommand, keyOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
+import { mustBeThere } from "../connection/retries";
 import { keyValueFields } from "../output/kv-fields";
 import { keyValueJson } from "../output/kv-json";
 import { keyValueLines } from "../output/kv-output";
@@ -37,6 +38,7 @@ export function watchCommand(): Command {
         void process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
       const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted };
       await withClient(flags, async (client) => {
+        await mustBeThere(client);
         try {
           for await (const event of client.watch(range, options)) {
             process.stdout.write(renderEvent(shown(event), format));

@@ -12,6 +12,8 @@ export interface ConnectionFlags extends EndpointFlags {
   /** A name, or `NAME:PASSWORD`. */
   readonly user?: string;
   readonly password?: string;
+  /** Set by commands that must also log in while there is no leader. */
+  readonly healthIsEnough?: boolean;
 }
 
 export interface ClusterAddress {

@@ -1,5 +1,5 @@
 import type { Member, MemberStatus, QuorateClient } from "@quorate/client";
-import { majorityProblem } from "@quorate/inspection";
+import { majorityProblem, RECOVERY_REMEDY } from "@quorate/inspection";
 import { independentBrokers } from "@quorate/transport-nats";
 import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/service";
 import type { ReachedCluster } from "./connection";
@@ -12,7 +12,8 @@ const OVERVIEW_MS = 3000;
 export const NO_LEADER: Advice = {
   text: "the cluster has no leader, because a majority of its voters doesn't run, or they don't reach each other",
   remedy:
-    "Start the missing members. Until then the cluster takes no writes and answers only `get --consistency s`.",
+    "Start the missing members. Until then the cluster takes no writes and answers only `get --consistency s`. " +
+    RECOVERY_REMEDY,
 };
 
 /** Returns why there is no leader, as far as the cluster tells. etcd and earlier builds have no overview. */

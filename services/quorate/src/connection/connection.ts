@@ -37,12 +37,19 @@ export async function withClient<T>(
 ): Promise<T> {
   const endpoints = endpointFlagsOf(given, process.env);
   if (endpoints !== undefined) return await withEndpoints(endpoints, work);
-  const credentials = await credentialsOf(given, process.env);
+  const credentials = await loginOf(given);
   const address = await clusterAddressOf(given);
   const { servers, cluster, isDevelopment } = address;
   const denied = new DeniedRequest();
   await using client = await connect(address, { denied, credentials });
   return await denied.orResultOf(work(client, { servers: servers.split(","), isDevelopment, cluster }));
+}
+
+async function loginOf(flags: ConnectionFlags): Promise<Credentials | undefined> {
+  const credentials = await credentialsOf(flags, process.env);
+  return credentials && flags.healthIsEnough === true
+    ? { ...credentials, healthIsEnough: true }
+    : credentials;
 }
 
 /** Runs `work` with a client of the cluster at `--endpoints`. */
@@ -52,7 +59,7 @@ async function withEndpoints<T>(
 ): Promise<T> {
   using pool = new EndpointPool(endpointSettings(flags));
   const timeoutMs = timeoutOf(flags);
-  const credentials = await credentialsOf(flags, process.env);
+  const credentials = await loginOf(flags);
   await pool.connection();
   // Requests to a client address have no use for the cluster's name.
   await using client = new QuorateClient(

@@ -1,15 +1,20 @@
-import type { QuorateClient } from "@quorate/client";
+import { AccessError, type QuorateClient } from "@quorate/client";
 import { leaderlessAdvice } from "./cluster-advice";
 import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf, withClient } from "./connection";
 import { withoutLogin } from "./unreachable-broker";
 
-const STATUS_MS = 1000;
+const STATUS_MS = 2000;
 
 /** Returns why a call had no answer in time, and what to do, after looking at the cluster once more. */
-export async function reasonForNoAnswer(flags: ConnectionFlags): Promise<string> {
-  const leaderId = await leaderOf(flags).catch(() => undefined);
+export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {
+  const flags = { ...given, healthIsEnough: true };
+  const leaderId = await leaderOf(flags).catch((error: unknown) =>
+    error instanceof AccessError ? "refused" : undefined,
+  );
+  if (leaderId === "refused")
+    return "A member answers, but the cluster may have no leader. `status` tells that to a --user with a valid password.";
   if (leaderId === 0n) {
     const { text, remedy } = await withClient(flags, leaderlessAdvice);
     return `${capitalized(text)}. ${remedy}`;
@@ -17,7 +22,8 @@ export async function reasonForNoAnswer(flags: ConnectionFlags): Promise<string>
   if (leaderId !== undefined)
     return "The cluster works, but this call took too long. Try again, or wait longer with --timeout SECONDS.";
   const endpoints = endpointFlagsOf(flags, process.env)?.endpoints;
-  if (endpoints !== undefined) return `Nothing answers at ${endpoints}. Is the member running?`;
+  if (endpoints !== undefined)
+    return `Nothing answers at ${endpoints}. The member may be stopped or hang, or this machine may not reach it.`;
   const address = await clusterAddressOf(flags);
   const heard = await clustersHeard(address).catch((): string[] => []);
   const { cluster, servers } = address;

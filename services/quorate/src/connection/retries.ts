@@ -1,5 +1,5 @@
 import { pause } from "@quorate/base";
-import { QuorateError, QuotaError, type CallOptions } from "@quorate/client";
+import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
 
 /** Time limit for each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
@@ -21,6 +21,19 @@ export async function forEachConcurrently<T>(
     for (let next = iterator.next(); next.done !== true; next = iterator.next()) await work(next.value);
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, worker));
+}
+
+/** Fails by the command's deadline if the cluster doesn't serve. Only work that has begun is worth the long retries. */
+export async function mustAnswer(client: Pick<QuorateClient, "members">): Promise<void> {
+  await client.members();
+}
+
+/** The same for a watch, which needs no majority, and would try to open for ever. Other failures are left to the watch. */
+export async function mustBeThere(client: Pick<QuorateClient, "status">): Promise<void> {
+  await client.status().catch((error: unknown) => {
+    if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
+      throw error;
+  });
 }
 
 /** Repeats a call after a temporary error. Only for calls that may be repeated. The options have the time limit. */

@@ -1,5 +1,6 @@
 import {
   COMPACTION_SETTING,
+  HEALING_SETTING,
   NO_COMPACTION,
   sizeText,
   type MachineFacts,
@@ -25,6 +26,7 @@ export function machineFacts(
       "election timeout": `${electionTimeoutMs} ms`,
       [COMPACTION_SETTING]: retentionText(autoCompaction),
       "clearing of alarms": alarmClear,
+      [HEALING_SETTING]: options.autoHeal ? "on" : "off",
     },
   };
 }

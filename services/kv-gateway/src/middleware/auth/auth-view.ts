@@ -26,6 +26,8 @@ interface Waiter {
 const RECENT_MS = 250;
 /** How long a watch in a cluster without users waits for a majority. */
 const WITHOUT_USERS_MS = 1000;
+/** How long a login for health waits for a majority. */
+const LOGIN_MS = 1000;
 const RETRY_MS = 100;
 /** How often the users and roles are read. A gateway learns of a change by another gateway within this time. */
 const REFRESH_MS = 2000;
@@ -50,7 +52,7 @@ export class AuthView {
     private readonly clock: Clock,
     private readonly linearizable: ActorRef<ReadCall>,
     private readonly serializable: ActorRef<ReadCall>,
-    private readonly tracker: Pick<LeaderTracker, "leader">,
+    private readonly tracker: Pick<LeaderTracker, "leader" | "isLeaderless">,
   ) {}
 
   /** Begins to follow changes. */
@@ -84,6 +86,15 @@ export class AuthView {
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
   current(done: AuthCallback): void {
     this.#read("linearizable", this.requestTimeoutMs, done);
+  }
+
+  /** Like {@link recent}, for a login: it waits longer, and says whether a majority has answered. */
+  currentOrKnown(done: (result: AuthSnapshot | RequestFailure, isCurrent: boolean) => void): void {
+    const known = (): void =>
+      this.known((result) => done("code" in result ? result : { ...result, header: {} }, false));
+    if (this.tracker.isLeaderless) return known();
+    // A leader that was killed counts as the leader until a write misses it.
+    this.#read("linearizable", LOGIN_MS, (result) => ("code" in result ? known() : done(result, true)));
   }
 
   /** Reads the users and roles at any member. */

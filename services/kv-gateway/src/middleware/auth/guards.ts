@@ -45,6 +45,11 @@ class GuardedCall implements Abandonable {
 
   start(): void {
     const { login, context } = this.fields;
+    if (this.permission === "health" && login.admitsToHealth(context)) {
+      // Without a caller, the method tells nothing that is for root.
+      this.#call = this.method(this.fields.request, context, this.fields.done);
+      return;
+    }
     const freshness = freshnessOf(this.permission);
     this.#isCurrent = freshness === "current";
     login.of(context, freshness, (result) => this.#run(result));
@@ -76,7 +81,11 @@ class GuardedCall implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       refusal = definite("malformed", error.message);
     }
-    if (refusal !== undefined) return this.#isCurrent ? refuse(refusal) : this.#again();
+    if (refusal !== undefined) {
+      // A majority was asked already for "health". Without one, the refusal must not wait for it.
+      const isFinal = this.#isCurrent || this.permission === "health";
+      return isFinal ? refuse(refusal) : this.#again();
+    }
     const { caller } = result;
     const known = caller === undefined ? context : { ...context, caller };
     this.#call = this.method(request, known, (outcome) => this.#answered(outcome));

@@ -4,6 +4,7 @@ import type { CallContext, WatchableRanges } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
+import { userOfHealthToken } from "./health-token";
 import { freshnessOf, type Freshness, type LoggedIn, type Permission } from "./permissions";
 
 /** Finds out who sent a request. */
@@ -12,6 +13,7 @@ export class Login {
     private readonly view: AuthView,
     private readonly tokens: TokenProvider,
     private readonly tracker: Pick<LeaderTracker, "isLeaderless">,
+    private readonly wallClock: () => number,
   ) {}
 
   /** False if the caller claims to be nobody, and members will refuse the request if authentication is on. */
@@ -21,6 +23,15 @@ export class Login {
     const { access } = this.view;
     // A leader of an earlier build checks no query about a lease.
     return access === undefined ? permission === "lease-keys" : access.state.isEnabled;
+  }
+
+  /** True if the caller has a valid token for health. */
+  admitsToHealth({ token, observer }: CallContext): boolean {
+    const state = this.view.access?.state;
+    if (token === undefined || state === undefined) return false;
+    const user = userOfHealthToken(state, token, this.wallClock());
+    if (user !== undefined) observer?.identified(user);
+    return user !== undefined;
   }
 
   /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */

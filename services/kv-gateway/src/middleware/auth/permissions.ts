@@ -14,6 +14,7 @@ export interface LoggedIn {
  *
  * - `anyone`: callers without a token too
  * - `user`: every user
+ * - `health`: the same, and also a caller with a token for health, which needs no leader
  * - `user-at-member`: the same for a write, which members check
  * - `keys`: a user who may read or write the keys that the request names. Members check this
  * - `recipe`: the same for locks and elections, whose errors have no gRPC code of their own
@@ -26,6 +27,7 @@ export interface LoggedIn {
 export type Permission =
   | "anyone"
   | "user"
+  | "health"
   | "user-at-member"
   | "keys"
   | "recipe"
@@ -48,6 +50,7 @@ const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
   "lease-keys": "known",
   // Operators need these most when there is no majority.
   user: "recent",
+  health: "recent",
   // Only the gateway checks these.
   watch: "current",
   "own-user": "current",
@@ -79,6 +82,7 @@ export function refusalOf(
     case "recipe":
     case "lease-keys":
     case "user":
+    case "health":
     case "user-at-member":
       return access.refusalOfUser(caller);
     case "root":

@@ -39,7 +39,7 @@ describe("quorate doctor", () => {
     expect(troubles({})).toEqual([]);
     expect(troubles({ members: [member(1), member(2), member(3, "no route")] })).toEqual([
       "warning majority: 2 of 3 voters answer, and the cluster survives the loss of no more",
-      "warning m3: no route",
+      "warning m3: it can't be asked from here: no route",
     ]);
     expect(troubles({ members: [member(1)] })).toEqual([]);
   });
@@ -56,6 +56,8 @@ describe("quorate doctor", () => {
     const seen = { id: "1", name: "m1", clientUrls: [], role: "leader", state } as const;
     const findings = diagnose({ ...sound, members: [{ ...member(1, "unknown CA"), seen }] });
     expect(findings[0]).toMatchObject({ subject: "m1", remedy: expect.stringContaining("--cacert") });
+    const withoutOverview = [member(1), member(2, "unknown CA"), member(3, "unknown CA")];
+    expect(JSON.stringify(diagnose({ ...sound, members: withoutOverview }))).not.toContain("remove");
   });
 
   it("puts what stops writes first", () => {

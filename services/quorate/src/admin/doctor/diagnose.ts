@@ -11,6 +11,7 @@ import {
   versionProblem,
   type BackupFacts,
   type MemberOverview,
+  type Situation,
   memoryText,
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
@@ -27,6 +28,8 @@ export interface ExaminedMember {
 }
 
 export interface ClusterFacts {
+  /** See `Situation`. */
+  readonly heals?: boolean | undefined;
   readonly members: readonly ExaminedMember[];
   readonly alarms: readonly Alarm[];
   /** `silence`: why no agent tells. `undefined`: nobody was asked. */
@@ -41,10 +44,11 @@ const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning
 
 /** Returns what is wrong with a cluster that has a leader, the worst first. */
 export function diagnose(facts: ClusterFacts): Finding[] {
+  const situation = { hasLeader: true, heals: facts.heals };
   const findings = [
     majorityFinding(facts.members),
-    ...facts.alarms.map(({ type, memberId }) => alarmProblem(type, hexId(memberId))),
-    ...facts.members.flatMap((one) => memberFindings(one, facts.members)),
+    ...facts.alarms.map(({ type, memberId }) => alarmProblem(type, hexId(memberId), situation)),
+    ...facts.members.flatMap((one) => memberFindings(one, facts.members, situation)),
     ...facts.members.flatMap(memoryFindings),
     versionProblem(facts.members.flatMap(({ status }) => status?.version ?? [])),
     ...backupFindings(facts.backups),
@@ -77,7 +81,7 @@ function majorityFinding(members: readonly ExaminedMember[]): Finding {
     });
   const survives = `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more`;
   if (spare > 0 || voters.length === 1) return ok("majority", survives);
-  return warning("majority", { text: survives, remedy: "Bring back the members that don't answer first." });
+  return warning("majority", { text: survives, remedy: "First see to the members that don't answer." });
 }
 
 /** True if the member runs without a gateway of its own, and nothing else tells about it. */
@@ -86,12 +90,16 @@ function isUnasked({ member, status, silence, seen }: ExaminedMember): boolean {
   return member.name !== "" && !hasGateway && seen === undefined;
 }
 
-function memberFindings(one: ExaminedMember, all: readonly ExaminedMember[]): Finding[] {
+function memberFindings(
+  one: ExaminedMember,
+  all: readonly ExaminedMember[],
+  situation: Situation,
+): Finding[] {
   const { member, status, silence, seen } = one;
   const name = member.name === "" ? `member ${hexId(member.id)}` : member.name;
   if (isUnasked(one)) return [ok(name, "it has no client address to ask")];
   if (seen?.state !== undefined && (status ?? silence) === undefined) {
-    const problems = memberProblems(seen);
+    const problems = memberProblems(seen, situation);
     return problems.length > 0 ? problems : [wellFinding(name, seen.role === "leader", seen.state)];
   }
   if (status === undefined && seen?.state !== undefined)
@@ -100,15 +108,19 @@ function memberFindings(one: ExaminedMember, all: readonly ExaminedMember[]): Fi
         text: `it runs, but can't be asked at its client address: ${silence}`,
         remedy: "If clients need TLS, give --endpoints with --cacert, --cert and --key.",
       }),
-      ...memberProblems(seen),
+      ...memberProblems(seen, situation),
     ];
+  const isUnstarted = member.name === "";
+  // Only the cluster's own overview tells that a member is down.
+  if (status === undefined && (seen !== undefined || isUnstarted))
+    return [silenceProblem({ name, id: hexId(member.id), isUnstarted }, situation)];
   if (status === undefined)
     return [
-      silenceProblem(
-        name,
-        hexId(member.id),
-        member.name === "" ? "it was added, and has never started" : silence,
-      ),
+      warning(name, {
+        text: `it can't be asked from here: ${silence}`,
+        remedy:
+          "Look on its machine whether it runs. If clients need TLS, give --endpoints with --cacert, --cert and --key.",
+      }),
     ];
   const newest = maxOf(all.map((other) => other.status?.raftIndex ?? 0));
   const lag = newest - status.appliedIndex;

@@ -1,6 +1,13 @@
 import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type Member, type QuorateClient } from "@quorate/client";
-import { fullQuotaProblems, machineProblems, problemsOf, type Overview } from "@quorate/inspection";
+import {
+  fullQuotaProblems,
+  machineProblems,
+  problemsOf,
+  RECOVERY_REMEDY,
+  situationOf,
+  type Overview,
+} from "@quorate/inspection";
 import type { Command } from "commander";
 import { checkClocks, failure, type Finding } from "@quorate/member";
 import { AgentConnection } from "../backup/agent-connection";
@@ -21,11 +28,17 @@ export function doctorCommand(): Command {
     .description("examine a running cluster, and tell what to do first")
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const findings = await withClient(flags, async (client, reached) => {
+      const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, reached) => {
         const { leaderId } = await client.status();
         const overview = await overviewOf(client);
-        if (leaderId !== 0n) return await examine(client, overview, flags, reached);
-        return [failure("leader", NO_LEADER), ...(overview ? problemsOf(overview) : [])];
+        // A leader that has just lost its majority still calls itself so, but answers nothing more.
+        if (leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader))
+          return await examine(client, overview, flags, reached);
+        const problems = overview ? problemsOf(overview) : [];
+        return [
+          failure("leader", NO_LEADER),
+          ...problems.filter(({ remedy }) => !remedy.includes(RECOVERY_REMEDY)),
+        ];
       });
       process.stdout.write(renderFindings(findings, format === "json" ? "json" : "table"));
       process.exitCode = exitCodeOf(findings);
@@ -76,7 +89,17 @@ async function examine(
       .map(({ name }) => name),
     lastBackup: backups !== undefined && "last" in backups ? backups.last : undefined,
   });
-  return [...diagnose({ members, alarms, backups, shape, others: [...others, ...quotas] }), ...security];
+  return [
+    ...diagnose({
+      heals: overview && situationOf(overview).heals,
+      members,
+      alarms,
+      backups,
+      shape,
+      others: [...others, ...quotas],
+    }),
+    ...security,
+  ];
 }
 
 /** etcd 3.4 doesn't tell, and newer ones tell only root. */

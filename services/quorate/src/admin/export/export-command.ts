@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { everyKey, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
-import { withRetries, forEachConcurrently } from "../../connection/retries";
+import { mustAnswer, withRetries, forEachConcurrently } from "../../connection/retries";
 import { wordBytes } from "../../terminal/word-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
 import { clusterCommand, keyOptions, type OutputFlags } from "../../connection/cluster-command";
@@ -48,6 +48,7 @@ export function exportCommand(): Command {
       const revision = wholeNumber("--rev", flags.rev);
       await withClient(flags, (client) =>
         exportTo(flags, async (output) => {
+          await mustAnswer(client);
           const users = key === undefined ? await readUsers(client) : undefined;
           const quotas = key === undefined ? await readQuotas(client) : [];
           return exportKeys(client, { range, revision, users, quotas }, output);
