@@ -9,6 +9,7 @@ export { applicationLogins, keepOrWriteCredentials, writeNewCredentials } from "
 export { NatsEntrance } from "./entrance/nats-entrance";
 export { reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
+export { Callers } from "./peers/callers";
 export { Greetings } from "./peers/greeting";
 export { reasonInFiles, directRoutes } from "./peers/direct-routes";
 export {

@@ -1,3 +1,4 @@
+import { readdir } from "node:fs/promises";
 import { promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
@@ -21,6 +22,7 @@ import { writeMember, type MemberIdentity } from "./folder/member-file";
 import { MemberIdentification } from "./identity/member-identification";
 import type { StartOptions } from "./identity/plan-cluster";
 import { etcdClusterTag } from "./joining/broker-names";
+import { ScaleIn } from "./joining/scale-in";
 import { OtherNameError } from "./joining/shared-name";
 import { givenDirectory } from "./folder/member-directory";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
@@ -149,6 +151,17 @@ export class MemberProcess {
         logger: this.#logger,
       }),
     );
+    const { memberFiles, autoHeal, name } = this.options;
+    if (autoHeal && memberFiles !== undefined)
+      stack.use(
+        new ScaleIn(name, {
+          status: () => node.status(),
+          files: () => readdir(memberFiles),
+          removeIfSilent: (id) => node.ask({ kind: "leave", id, ifSilent: true }, 0),
+          clock: systemClock,
+          logger: this.#logger,
+        }),
+      );
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),

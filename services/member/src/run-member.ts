@@ -14,6 +14,7 @@ import { settleFolder } from "./takeover/settle-folder";
 import { parseMemberOptions, type MemberOptions } from "./options/member-options";
 import { MemberProcess, type MemberProcessDependencies } from "./member-process";
 import { named, planCluster } from "./identity/plan-cluster";
+import { JoinError } from "./joining/find-cluster";
 import { OtherNameError } from "./joining/shared-name";
 import { NatsPorts } from "./broker/nats-port";
 import { checkOwnAddresses } from "./check/addresses";
@@ -82,6 +83,8 @@ async function startMember(
 function refuseStart(reason: unknown, logger: Logger): never {
   const error = asError(reason);
   logger.error(`cannot start: ${explained(error)}`, { code: (error as { code?: string }).code });
+  if (error instanceof JoinError)
+    process.exit(error.code === "join-refused" ? EXIT.brokerDenied : EXIT.brokerUnavailable);
   process.exit(error instanceof StoredMemberError ? EXIT.dataDirectory : startExitCode(error));
 }
 

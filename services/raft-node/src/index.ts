@@ -40,3 +40,4 @@ export { loadEngine } from "@quorate/storage-rocksdb";
 export { askLeader, awaitVerdict, type PeerAccess } from "./healing/ask-leader";
 export type { Applicant, HealRequest, Verdict, Wish } from "./healing/heal-messages";
 export { OwnHealing } from "./startup/healing/own-healing";
+export { readAdmission } from "./startup/healing/admission-file";

@@ -193,6 +193,7 @@ export class RaftNode {
     this.#healer = new Healer(
       {
         ...options.healing,
+        admitsNoOthers: !options.autoHeal,
         memberId,
         incarnation: start.incarnation,
         electionTimeoutMs,

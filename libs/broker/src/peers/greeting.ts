@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { isEncryptedUrl } from "@quorate/service";
 import { startTimer } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
@@ -10,6 +11,8 @@ export interface Greeting {
   /** It accepts only brokers with the same name of their cluster. */
   readonly cluster: string;
   readonly server: string;
+  /** The address is that for applications, and no peer URL. */
+  readonly isForClients?: true;
 }
 
 /** A greeting has a few hundred bytes. */
@@ -30,16 +33,13 @@ export class Greetings {
   /** Resolves with an error if no broker greets there. etcd says nothing, so that takes `withinMs`. */
   of(peerUrl: string, withinMs: number): Promise<Greeting | Error> {
     return new Promise((resolve) => {
-      const url = this.#encryptsAll ? peerUrl.replace(/^http:/, "https:") : peerUrl;
-      const socket = dialPeer(url, this.#tls, () => undefined);
+      const socket = this.#dial(peerUrl, () => undefined);
       const end = (found: Greeting | Error): void => {
         timer.cancel();
         socket.destroy();
         resolve(found);
       };
-      const timer = startTimer(withinMs, () =>
-        end(socket.connecting ? timedOut() : new Error("it says nothing: it may be etcd, or expect TLS")),
-      );
+      const timer = startTimer(withinMs, () => end(socket.connecting ? timedOut() : silent()));
       let text = "";
       socket.on("error", end).once("close", () => end(new Error("it closed the connection")));
       socket.on("data", (words: Buffer) => {
@@ -49,6 +49,28 @@ export class Greetings {
       });
     });
   }
+
+  /** Tells a client URL from a broker that hangs: neither greets. */
+  speaksHttp(url: string, withinMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const request = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+      const socket = this.#dial(url, () => socket.write(request));
+      socket.setTimeout(withinMs, () => socket.destroy());
+      socket.on("error", () => undefined).once("close", () => resolve(false));
+      socket.once("data", (words: Buffer) => {
+        resolve(words.toString("latin1").startsWith("HTTP/"));
+        socket.destroy();
+      });
+    });
+  }
+
+  #dial(peerUrl: string, connected: () => void): Socket {
+    return dialPeer(this.#encryptsAll ? peerUrl.replace(/^http:/, "https:") : peerUrl, this.#tls, connected);
+  }
+}
+
+function silent(): Error {
+  return Object.assign(new Error("it says nothing: it may be etcd, or expect TLS"), { code: "silent" });
 }
 
 function timedOut(): Error {
@@ -60,8 +82,12 @@ function greetingIn(text: string): Greeting | Error {
     const info = JSON.parse(/^INFO (.*)/.exec(text)?.[1] ?? "") as Readonly<
       Record<string, string | undefined>
     >;
-    return { cluster: String(info["cluster"] ?? ""), server: String(info["server_name"] ?? "") };
+    return {
+      cluster: String(info["cluster"] ?? ""),
+      server: String(info["server_name"] ?? ""),
+      ...("client_id" in info && { isForClients: true }),
+    };
   } catch {
-    return new Error("it is no NATS server");
+    return Object.assign(new Error("it is no NATS server"), { code: "no-broker" });
   }
 }

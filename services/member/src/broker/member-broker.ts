@@ -134,9 +134,7 @@ async function routesOf(
   { settings, peers, logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
-  const founders = settings.founders.filter(({ name }) => name !== options.name);
-  const known = [...founders.flatMap(({ peerUrls }) => peerUrls), ...peers];
-  const others = [...new Set(known)].filter((url) => !advertised.includes(url));
+  const others = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
   const reason = reasonForRelay(options, others) ?? reasonInFiles(options);
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });

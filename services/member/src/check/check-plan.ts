@@ -121,14 +121,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
       })),
     ],
     brokers: natsUrl ?? [],
-    peers: startsBroker
-      ? {
-          urls: settings.founders
-            .filter((founder) => founder.name !== name)
-            .flatMap(({ peerUrls }) => peerUrls),
-          options,
-        }
-      : undefined,
+    peers: startsBroker ? { urls: settings.givenPeers, options } : undefined,
     startsBroker,
     voters: initialCluster === undefined ? 1 : parseInitialCluster(initialCluster).length,
     cluster: { name: cluster, natsUrl: settings.natsUrl },

@@ -92,6 +92,8 @@ export class MemberIdentification implements AsyncDisposable {
     return new OwnHealing(
       {
         ...this.options,
+        ...(this.options.hasCalled && { wish: "return" }),
+        mayBeExpected: this.options.join === undefined,
         dataDir: this.settings.nodeDir,
         peerUrls: advertisedPeerUrls(this.options),
         clientUrls: advertiseClientUrls ?? listenClientUrls,

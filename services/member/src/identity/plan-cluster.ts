@@ -1,11 +1,12 @@
 import { messageOf, parseHexId, pause, systemClock } from "@quorate/base";
-import { Greetings } from "@quorate/broker";
+import { Callers, Greetings } from "@quorate/broker";
 import { hasBegun } from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
 import { etcdDirectory } from "../folder/member-directory";
 import { readMember, StoredMemberError, type MemberIdentity } from "../folder/member-file";
 import { foundedClusterId, founderId } from "../folder/member-ids";
 import { brokerClusterOf, clusterOfBrokers, drawClusterId } from "../joining/broker-names";
+import { findCluster } from "../joining/find-cluster";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf } from "../settings/service-options";
 import { readTakeover } from "../takeover/takeover-record";
@@ -19,6 +20,8 @@ export interface ClusterPlan {
   readonly forcedClusterId?: bigint;
   /** See `OtherNameError`. */
   readonly hasYielded?: boolean;
+  /** See `FoundCluster`. */
+  readonly hasCalled?: true;
 }
 
 export type StartOptions = MemberOptions & ClusterPlan;
@@ -36,7 +39,7 @@ const LOG_EVERY_MS = 30_000;
  */
 export async function planCluster(options: MemberOptions, logger: Logger): Promise<ClusterPlan> {
   const { cluster, givenCluster, forceNewCluster, initialClusterState, natsUrl } = options;
-  const { dataDir, nodeDir, founders } = memberSettingsOf(options);
+  const { dataDir, nodeDir, givenPeers: urls } = memberSettingsOf(options);
   const stored = readMember(dataDir);
   if (stored !== undefined && (stored.hasRun || hasBegun(nodeDir))) {
     if (forceNewCluster && !isLeftInPlace(stored, options)) return forced(options, stored);
@@ -60,7 +63,7 @@ export async function planCluster(options: MemberOptions, logger: Logger): Promi
       `--force-new-cluster needs a member that has run before, and ${dataDir} is empty.`,
     );
   if (forceNewCluster) logger.warn("--force-new-cluster has no effect: this member joins a cluster");
-  const urls = founders.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
+  if (natsUrl === undefined && options.join !== undefined) return findToJoin(options, urls, logger);
   if (natsUrl !== undefined || urls.length === 0) return named(cluster);
   const greetings = new Greetings(options, urls);
   if (!isFounder) return learnName(greetings, urls, { given: givenCluster, logger });
@@ -70,6 +73,19 @@ export async function planCluster(options: MemberOptions, logger: Logger): Promi
     .flatMap((one) => ("server" in one ? [one.cluster] : []))
     .find((name) => name !== cluster && clusterOfBrokers(name) === cluster);
   return { cluster, brokerCluster: own ?? cluster };
+}
+
+async function findToJoin(
+  options: MemberOptions,
+  urls: readonly string[],
+  logger: Logger,
+): Promise<ClusterPlan> {
+  using callers = new Callers();
+  await callers.listen(options, logger);
+  return await findCluster(
+    { urls, given: options.givenCluster, waitMs: options.brokerWaitMs },
+    { greetings: new Greetings(options, urls), callers, clock: systemClock, logger },
+  );
 }
 
 export function named(cluster: string): ClusterPlan {

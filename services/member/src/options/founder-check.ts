@@ -15,6 +15,8 @@ export function checkFounders(options: FounderOptions, hasData: boolean): string
   if (hasData) return [];
   const { name, initialCluster } = options;
   const problems = checkLeftOut(options);
+  if (options.join !== undefined && (initialCluster ?? options.discoverySrv) !== undefined)
+    return ["--join takes the place of --initial-cluster and --discovery-srv: give only one of them"];
   if (initialCluster === undefined) return problems;
   if (options.discoverySrv !== undefined)
     problems.push("--initial-cluster and --discovery-srv exclude each other");

@@ -67,6 +67,22 @@ export const MEMBER_OPTIONS = {
     description:
       "All founding members or, for a member that joins, the members of the running cluster; this member alone unless given",
   },
+  join: {
+    schema: listOf(listenUrl).optional(),
+    description:
+      "Peer URLs of running members, in place of --initial-cluster. Without data, this member adds itself to their cluster, which needs --auto-heal. It is then on here, too",
+  },
+  spare: {
+    schema: onOrOff(),
+    description:
+      "With --join: stay a learner until a voter has been silent for --auto-heal-after, and then take its place",
+    default: false,
+  },
+  memberFiles: {
+    schema: text().optional(),
+    description:
+      "For a StatefulSet with --auto-heal: directory with a file NAME.yaml for each pod. A pod with a file adds itself to the cluster, and one that has lost its file and is silent is removed",
+  },
   discoverySrv: {
     schema: text().optional(),
     description:

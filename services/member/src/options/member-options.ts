@@ -10,7 +10,7 @@ import {
   flagName,
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
-import { checkNodeSettings } from "@quorate/raft-node";
+import { checkNodeSettings, type Wish } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { withoutClientVariables } from "./client-variables";
 import { clusterNameOf } from "../folder/member-ids";
@@ -63,6 +63,7 @@ const parse = defineOptions({
       );
     if (options.listenNatsUrl === "off" && options.natsClients !== undefined)
       problems.push("--nats-clients needs an address for applications, but --listen-nats-url is off");
+    if (options.spare && options.join === undefined) problems.push("--spare needs --join");
     pushAll(problems, checkLogOutputs(options.logOutputs));
     return problems;
   },
@@ -74,6 +75,8 @@ export type MemberOptions = ReturnType<typeof parse> &
     readonly cluster: string;
     /** The name that `initialClusterToken` stands for, if it was given. */
     readonly givenCluster: string | undefined;
+    /** What it asks to be if the cluster has no member of its name. */
+    readonly wish: Wish;
   };
 
 export interface ParsedMemberOptions {
@@ -90,6 +93,11 @@ const SWITCHES = new Set(
     .filter(([, option]) => "default" in option && typeof option.default === "boolean")
     .map(([name]) => flagName(name)),
 );
+
+/**
+ * These count where a configuration file is silent. Pods of two builds share a file during an upgrade, but each has its own variables.
+ */
+const BESIDE_A_FILE = ["QUORATE_AUTO_HEAL", "QUORATE_MEMBER_FILES", "QUORATE_DEFAULT_AUTO_COMPACTION_MODE"];
 
 function isFlag(name: string): boolean {
   return OWN_FLAGS.has(name) || etcdFlag(name) !== undefined || name === "feature-gates";
@@ -138,12 +146,15 @@ export function parseMemberOptions(
   const { given, unknown } = flagsOfFile(file, isFlag);
   if (unknown.length > 0)
     warnings.push(`${file} has unknown settings without an effect: ${unknown.join(", ")}`);
-  const overridden = [...ofLine, ...variables.given, ...ownVariables(env)].map(({ source }) => source);
+  const overridden = [...ofLine, ...variables.given, ...ownVariables(env)]
+    .map(({ source }) => source)
+    .filter((source) => !BESIDE_A_FILE.includes(source));
   if (overridden.length > 0)
     warnings.push(
       `only the configuration file ${file} counts, so these have no effect: ${overridden.join(", ")}`,
     );
-  return finish(given.filter(counts), line.rest, {}, warnings);
+  const beside = Object.fromEntries(BESIDE_A_FILE.map((variable) => [variable, env[variable]]));
+  return finish(given.filter(counts), line.rest, beside, warnings);
 }
 
 function finish(
@@ -165,12 +176,14 @@ function finish(
   return {
     options: {
       ...options,
+      ...(options.join !== undefined && { initialClusterState: "existing", autoHeal: true }),
       initialAdvertisePeerUrls:
         (hasData(options) ? undefined : foundingPeerUrls(options)) ??
         options.initialAdvertisePeerUrls ??
         reachableUrls(options.listenPeerUrls),
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
       dataDir: dataDirOf(options),
+      wish: wishOf(options),
       ...natsAccessOf(options),
       cluster: storedCluster(options) ?? clusterNameOf(options.initialClusterToken),
       givenCluster: hasToken ? clusterNameOf(options.initialClusterToken) : undefined,
@@ -178,6 +191,11 @@ function finish(
     choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
     warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],
   };
+}
+
+function wishOf({ join, spare, memberFiles, autoHeal }: ReturnType<typeof parse>): Wish {
+  if (spare) return "spare";
+  return join !== undefined || (autoHeal && memberFiles !== undefined) ? "voter" : "return";
 }
 
 /** Asks DNS for the founding members if `--discovery-srv` is given and counts. */

@@ -36,6 +36,8 @@ export interface MemberSettings {
   readonly brokerCredentials: string | undefined;
   /** All founding members, with the ids that etcd would give them. */
   readonly founders: readonly FounderIdentity[];
+  /** The peer URLs of other members that the options name. */
+  readonly givenPeers: readonly string[];
 }
 
 /** The smallest interval that a gateway accepts. */
@@ -53,18 +55,24 @@ const CHECK_MS_MIN = 1000;
 export function memberSettingsOf(options: MemberOptions): MemberSettings {
   const { name, initialCluster } = options;
   const dataDir = memberDirectory(options);
+  const advertised = advertisedPeerUrls(options);
+  const founders = foundersOf(
+    initialCluster === undefined
+      ? [{ name, peerUrls: advertised.toSorted() }]
+      : parseInitialCluster(initialCluster),
+    options.initialClusterToken,
+  );
   return {
     dataDir,
     nodeDir: join(dataDir, "member"),
     brokerCredentials:
       options.natsUrl === undefined ? brokerCredentialsPath(dataDir, "member") : options.brokerCredentials,
     natsUrl: options.natsUrl ?? [reachable(options.listenNatsUrl)],
-    founders: foundersOf(
-      initialCluster === undefined
-        ? [{ name, peerUrls: [...advertisedPeerUrls(options)].sort() }]
-        : parseInitialCluster(initialCluster),
-      options.initialClusterToken,
-    ),
+    founders,
+    givenPeers: [
+      ...founders.filter((founder) => founder.name !== name).flatMap(({ peerUrls }) => peerUrls),
+      ...(options.join ?? []).filter((url) => !advertised.includes(url)),
+    ],
   };
 }
 
@@ -104,6 +112,7 @@ export function nodeOptionsOf(
     initialClusterState: hasRun ? "existing" : origin === "joined" ? "join" : "new",
     forceNewCluster: options.forceNewCluster,
     isInMember: true,
+    wish: options.wish,
     clientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
     peerUrls: advertisedPeerUrls(options),
     listenMetricsUrl: [],

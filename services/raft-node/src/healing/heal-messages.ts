@@ -37,8 +37,8 @@ export type HealRequest =
   | { readonly kind: "admit"; readonly applicant: Applicant; readonly isTrial: boolean }
   /** The verdict is "expired" if this id was removed. */
   | { readonly kind: "check"; readonly id: MemberId; readonly clusterId: bigint }
-  /** The member leaves for good, and the cluster gets smaller. */
-  | { readonly kind: "leave"; readonly id: MemberId };
+  /** The member leaves for good, and the cluster gets smaller. `ifSilent`: only once nobody hears it. */
+  | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
 /** `why` is a text for people. */
 export type Verdict =

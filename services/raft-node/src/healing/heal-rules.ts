@@ -26,6 +26,8 @@ export interface HealLimits {
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly perHourMax: number;
+  /** Only a member's successor gets in. */
+  readonly admitsNoOthers?: boolean;
 }
 
 export interface MemberHealth {
@@ -65,7 +67,7 @@ const HOUR_MS = 3_600_000;
 export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {
   const settled = settledVerdict(request, situation.membership);
   if (settled !== undefined) return settled;
-  if (request.kind !== "admit") return judgeLeaving(request.id, situation);
+  if (request.kind !== "admit") return judgeLeaving(request, situation);
   const outcome = judgeApplicant(request.applicant, situation);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   return request.isTrial && isAdmission ? granted(situation.membership) : outcome;
@@ -117,8 +119,17 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   const place =
     former === undefined ? newPlace(applicant, membership) : placeOf(former, applicant, membership);
   if (typeof place === "string") return refused(place);
+  if (former === undefined && limits.admitsNoOthers === true)
+    return refused(
+      "the leader runs without --auto-heal, so nobody may add itself. Start the members with it, or use `member add`",
+    );
   for (const self of selves) {
-    const { silentMs } = healthOf(self.id);
+    const { silentMs, stableMs } = healthOf(self.id);
+    // If it waited, it would take the member's place at its next restart.
+    if (stableMs >= limits.lostAfterMs && self.peerUrls.join() !== peerUrls.join())
+      return refused(
+        `${label(self)} runs at ${self.peerUrls.join()}, so this name is taken. Choose another --name`,
+      );
     if (silentMs === undefined)
       return wait(
         `${label(self)} still answers, so it is not replaced. Two processes may have the same name`,
@@ -237,14 +248,20 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
   );
 }
 
-function judgeLeaving(id: MemberId, situation: Situation): Verdict | Step {
-  const { membership, now } = situation;
+function judgeLeaving(
+  { id, ifSilent }: { readonly id: MemberId; readonly ifSilent?: boolean },
+  situation: Situation,
+): Verdict | Step {
+  const { membership, limits, now } = situation;
+  const leaving = label(membership.members.find((member) => member.id === id)!);
+  if (ifSilent === true && !isSilentFor(id, limits.lostAfterMs, situation))
+    return wait(`${leaving} leaves the cluster once it is silent`);
   const staying = membership.configuration.incoming.filter((voter) => voter !== id);
   if (staying.length === 0) return refused("it is the only voter");
   const hindrance = obstacle(situation) ?? withoutMajority(staying, situation);
   if (hindrance !== undefined) return hindrance;
   if (membership.clusterVersion < SINCE.healing) return raiseVersion([], situation);
-  const text = `${label(membership.members.find((member) => member.id === id)!)} leaves the cluster`;
+  const text = `${leaving} leaves the cluster`;
   return { kind: "step", change: { kind: "leave", id, at: now }, text };
 }
 

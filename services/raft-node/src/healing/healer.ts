@@ -23,7 +23,7 @@ import {
 } from "./heal-rules";
 import { HealthRecord, type Sighting } from "./health-record";
 
-export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHourMax"> {
+export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHourMax" | "admitsNoOthers"> {
   readonly memberId: MemberId;
   readonly incarnation: number;
   readonly electionTimeoutMs: number;
@@ -84,11 +84,12 @@ export class Healer {
     private readonly options: HealerOptions,
     private readonly dependencies: HealerDependencies,
   ) {
-    const { spareAfterMs, perHourMax, electionTimeoutMs } = options;
+    const { spareAfterMs, perHourMax, admitsNoOthers = false, electionTimeoutMs } = options;
     const lostAfterMs = LOST_TIMEOUTS * electionTimeoutMs;
     this.#limits = {
       spareAfterMs,
       perHourMax,
+      admitsNoOthers,
       lostAfterMs,
       stableAfterMs: STABLE_TIMEOUTS * electionTimeoutMs,
     };

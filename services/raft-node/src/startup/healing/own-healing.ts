@@ -30,6 +30,8 @@ export interface OwnHealingOptions extends Pick<Applicant, "name" | "peerUrls" |
   readonly autoHeal: boolean;
   readonly autoHealLimit: number;
   readonly wish?: Applicant["wish"] | undefined;
+  /** Despite a wish, an empty directory may be that of a founder, or of a member that a person has added. */
+  readonly mayBeExpected?: boolean;
 }
 
 export interface OwnHealingDependencies {
@@ -50,9 +52,11 @@ export class OwnHealing {
 
   /** Whether the directory has no member, and must never found a cluster or start under an id that it had before. */
   get mustApply(): boolean {
-    const { dataDir, wish = "return" } = this.options;
+    const { dataDir, wish = "return", mayBeExpected = false } = this.options;
     if (hasBegun(dataDir) || isHalfRestored(dataDir) || hasLostLog(dataDir)) return false;
-    return wish !== "return" || readAdmission(dataDir) !== undefined || hasSetAside(dataDir);
+    return (
+      (wish !== "return" && !mayBeExpected) || readAdmission(dataDir) !== undefined || hasSetAside(dataDir)
+    );
   }
 
   /**
