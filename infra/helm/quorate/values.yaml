@@ -17,10 +17,10 @@ cluster:
 members:
   # Members that found the cluster: 1, 3 or 5. Don't change it with replicas. It may become 0 once the cluster has run.
   founders: 3
-  # Members that run. Add each one beyond the founders to the cluster first (see the chart's README).
+  # Members that run. They join and leave by themselves. Lower it by less than half at a time.
   replicas: 3
   # Flags of `quorate member` by their names, as text: quota-backend-bytes: "4294967296"
-  # auto-compaction-mode is space, unless it or auto-compaction-retention is given.
+  # auto-compaction-mode is space, unless it or auto-compaction-retention is given. auto-heal is on.
   settings: {}
   storage:
     size: 10Gi

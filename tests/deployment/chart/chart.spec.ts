@@ -1,16 +1,20 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Ajv from "ajv";
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
+import { storeOptionsOf } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 
 import { parseInitialCluster, type Founder } from "../../../services/member/src/folder/member-ids";
-import { parseMemberOptions } from "../../../services/member/src/options/member-options";
+import {
+  parseMemberOptions,
+  type ParsedMemberOptions,
+} from "../../../services/member/src/options/member-options";
 import { run } from "../../harness/child-process";
 import { findProgram } from "../../harness/etcd-server";
 import { temporaryFolder } from "../../harness/temporary-folder";
-import { podsOf, type Container, type PodOwner } from "./pods";
+import { podsOf, startOf, type Container, type PodOwner } from "./pods";
 import {
   chartFolder,
   manifestsOf,
@@ -65,14 +69,34 @@ function settingsOf(values: Mapping): Readonly<Record<string, string>> {
   )!.data!;
 }
 
+/** What each member makes of its file and the variables of its pod. */
+async function optionsOfPods(values: Mapping): Promise<(ParsedMemberOptions & { readonly file: string })[]> {
+  await using folder = await temporaryFolder("chart");
+  const member = containerNamed(podsOf(renderChart(values)), "member");
+  return Object.entries(settingsOf(values)).map(([file, text]) => {
+    const path = join(folder.path, file);
+    writeFileSync(path, text);
+    const { environment } = startOf(member, file.replace(".yaml", ""));
+    return { file, ...parseMemberOptions([`--config-file=${path}`], environment) };
+  });
+}
+
 describe("the values of the chart", () => {
   it.each([
-    [{}, ["auto-compaction-mode: space"]],
-    [{ "auto-compaction-retention": "0" }, ['auto-compaction-retention: "0"']],
-    [{ "auto-compaction-mode": "revision" }, ['auto-compaction-mode: "revision"']],
-  ])("give the mode space unless they say how to compact: %j", (settings, expected) => {
-    const [file] = Object.values(settingsOf({ ...PLAIN, members: { settings } }));
-    expect(file!.match(/^auto-compaction.*/gm)).toEqual(expected);
+    [{}, "space"],
+    [{ "auto-compaction-retention": "0" }, undefined],
+    [{ "auto-compaction-mode": "revision", "auto-compaction-retention": "7" }, "revision"],
+  ])("give the mode space unless they say how to compact: %j", async (settings, expected) => {
+    const [first] = await optionsOfPods({ ...PLAIN, members: { settings } });
+    expect(storeOptionsOf(first!.options).autoCompaction?.mode).toBe(expected);
+  });
+
+  it.each([
+    [{}, true],
+    [{ "auto-heal": false }, false],
+  ])("let members heal unless they forbid it: %j", async (settings, autoHeal) => {
+    const [first] = await optionsOfPods({ ...PLAIN, members: { settings } });
+    expect(first!.options).toMatchObject({ autoHeal, memberFiles: "/etc/quorate" });
   });
 
   it.each(CASES)("fit the schema: %s", (_, values) => {
@@ -134,17 +158,24 @@ describe("the values of the chart", () => {
 
 describe("the members of the chart", () => {
   it.each(CASES)("get options that `quorate member` accepts without a warning: %s", async (_, values) => {
-    await using folder = await temporaryFolder("chart");
-    mkdirSync(folder.path, { recursive: true });
-    for (const [file, text] of Object.entries(settingsOf(values))) {
-      const path = join(folder.path, file);
-      writeFileSync(path, text);
-      const { options, warnings } = parseMemberOptions([`--config-file=${path}`], {});
+    for (const { file, options, warnings } of await optionsOfPods(values)) {
       expect(warnings).toEqual([]);
       expect(file).toBe(`${options.name}.yaml`);
       expect(options.dataDir).toBe("/data/quorate");
       expect(options.listenMetricsUrls).toEqual(["http://0.0.0.0:2381"]);
     }
+  });
+
+  // A pod of that release which restarts during an upgrade reads the new file.
+  it("find only settings in their files that the first release knows", () => {
+    const files = [PLAIN, EXTERNAL].flatMap((values) => Object.values(settingsOf(values)));
+    const lines = files.flatMap((text) => text.match(/^[a-z-]+(?=:)/gm) ?? []);
+    expect([...new Set(lines)].sort()).toEqual([
+      ...["advertise-client-urls", "client-transport-security", "data-dir", "direct-connections"],
+      ...["initial-advertise-peer-urls", "initial-cluster", "initial-cluster-state", "initial-cluster-token"],
+      ...["listen-client-urls", "listen-metrics-urls", "listen-peer-urls", "name", "nats-url"],
+      "shutdown-delay-ms",
+    ]);
   });
 
   it("form the cluster together, and later members join it", () => {

@@ -6,7 +6,9 @@ export interface Probe {
 
 export interface Container {
   readonly name: string;
+  readonly command?: readonly string[];
   readonly args?: readonly string[];
+  readonly env?: readonly { readonly name: string; readonly value?: string }[];
   readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
   readonly securityContext: Mapping;
@@ -46,6 +48,17 @@ interface OwnerSpec {
       readonly containers: readonly Container[];
       readonly volumes?: PodOwner["volumes"];
     };
+  };
+}
+
+/** A container's command line and variables in a pod of this name. */
+export function startOf(
+  { command = [], args = [], env = [] }: Container,
+  pod: string,
+): { readonly command: readonly string[]; readonly environment: Readonly<Record<string, string>> } {
+  return {
+    command: [...command, ...args].map((word) => word.replace("$(POD_NAME)", pod)),
+    environment: Object.fromEntries(env.map(({ name, value = pod }) => [name, value])),
   };
 }
 

@@ -16,7 +16,10 @@ initial-cluster: {{ include "quorate.initialCluster" (dict "root" .root "count" 
 {{ include "quorate.sharedSettings" .root }}
 {{- end -}}
 
-{{- /* What all members are told alike. When this changes they are restarted one by one; not when their number does. */ -}}
+{{- /*
+What all members are told alike. When this changes they are restarted one by one; not when their number does.
+During an upgrade, pods of the earlier build read it too. So a new option belongs into the variables of members.yaml.
+*/ -}}
 {{- define "quorate.sharedSettings" -}}
 {{- $tls := .Values.tls -}}
 initial-cluster-token: {{ .Values.cluster.token }}
@@ -48,12 +51,7 @@ peer-transport-security:
 # Kubernetes needs about a second to stop sending requests to a pod that ends.
 shutdown-delay-ms: 1000
 {{- end }}
-{{- $hasCompaction := false }}
 {{- range $name, $value := .Values.members.settings }}
-{{- $hasCompaction = or $hasCompaction (contains "auto-compaction-" $name) }}
 {{ $name }}: {{ $value | toString | quote }}
-{{- end }}
-{{- if not $hasCompaction }}
-auto-compaction-mode: space
 {{- end }}
 {{- end -}}

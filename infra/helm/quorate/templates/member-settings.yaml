@@ -1,7 +1,7 @@
 {{- include "quorate.rules" . }}
 {{- $root := . }}
 {{- $name := include "quorate.name" . }}
-# One file for each member, because founders and later members need different settings.
+# One file for each member, because founders and later members need different settings. A member without a file is removed.
 apiVersion: v1
 kind: ConfigMap
 metadata:

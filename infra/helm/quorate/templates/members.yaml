@@ -67,6 +67,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            # These three count unless members.settings says otherwise. Pods of an earlier build never see them.
+            - name: QUORATE_AUTO_HEAL
+              value: "true"
+            - name: QUORATE_MEMBER_FILES
+              value: /etc/quorate
+            - name: QUORATE_DEFAULT_AUTO_COMPACTION_MODE
+              value: space
             # For `kubectl exec {{ $name }}-0 -- quorate member list`; the member itself does not read it.
             - name: QUORATE_CLUSTER
               value: {{ .Values.cluster.token }}
