@@ -52,6 +52,8 @@ x-inner: &inner
 
 x-founding: &founding
   <<: *inner
+  # A node whose volume is lost or damaged replaces itself, with a new id. Its command stays as it is.
+  QUORATE_AUTO_HEAL: "true"
   # The oldest history is compacted before the store is full, unless you set another mode or a retention.
   QUORATE_DEFAULT_AUTO_COMPACTION_MODE: space
   # Chosen once, and never given to another cluster or member on these brokers.

@@ -143,6 +143,8 @@ export class QuorateCluster implements AsyncDisposable {
       // Two clusters that start at the same time would both see port 4222 as free. An earlier version may not support
       // the option. Tests ask members and start services on the broker, without a secret.
       ...(options.build === undefined ? ["--broker-port", `${brokerPort}`, "--open-broker"] : []),
+      // Most tests of damage are about what a member does without healing.
+      ...(options.build === undefined ? ["--auto-heal", "off"] : []),
       ...flags,
     ]);
     await this.untilWritable(20_000);

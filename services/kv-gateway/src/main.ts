@@ -1,5 +1,5 @@
 import { runStateless } from "@quorate/service";
+import { startFollowingHome } from "./follow-home";
 import { parseGatewayOptions } from "./options";
-import { startGateway } from "./wiring";
 
-runStateless("quorate-kv-gateway", parseGatewayOptions, startGateway);
+runStateless("quorate-kv-gateway", parseGatewayOptions, startFollowingHome);

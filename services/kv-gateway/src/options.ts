@@ -166,7 +166,7 @@ export const parseGatewayOptions = defineOptions({
     homeMember: {
       schema: matching(/[0-9a-fA-F]{0,16}/, "up to 16 hexadecimal digits"),
       description:
-        "Id of the home member: Status describes it, and serializable reads ask it first. Empty: the leader",
+        "Id of the home member: Status describes it, and serializable reads ask it first. Once it is gone, the voter with this gateway's --advertise-client-url follows it. Empty: the leader",
       default: "",
     },
     tokenTtlMs: TOKEN_SETTINGS.tokenTtlMs,

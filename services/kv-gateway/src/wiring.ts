@@ -67,6 +67,7 @@ export interface RunningGateway {
   readonly clientUrls: readonly string[];
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
+  readonly routing: Pick<Gateway, "directory" | "queries" | "tracker">;
   /**
    * Fails `/readyz`, and still serves for `shutdownDelayMs`. Then refuses new calls, waits up to `shutdownGraceMs` for running ones, and
    * closes everything. Idempotent.
@@ -307,7 +308,12 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     await transport[Symbol.asyncDispose]();
   };
   let stopped: Promise<void> | undefined;
-  return { clientUrls: ports.urls.client, liveChecks: api.liveChecks, stop: () => (stopped ??= stop()) };
+  return {
+    clientUrls: ports.urls.client,
+    liveChecks: api.liveChecks,
+    routing: gateway,
+    stop: () => (stopped ??= stop()),
+  };
 }
 
 /** The cluster's name, and the limits that callers should know. */

@@ -20,6 +20,7 @@ export interface DevFlags {
   readonly alarmClear?: string;
   readonly autoCompactionMode?: string;
   readonly autoCompactionRetention?: string;
+  readonly autoHeal?: string | true;
   readonly ballastBytes?: string;
   readonly memoryLimit?: string;
   readonly corruptCheckTime?: string;
@@ -62,6 +63,7 @@ export interface DevOptions {
   readonly openBroker: boolean;
   /** `undefined`: the name in the data directory, or "dev" for a new cluster. */
   readonly cluster: string | undefined;
+  readonly autoHeal: boolean;
   /** Further flags for every raft-node. */
   readonly nodeFlags: Readonly<Record<string, string>>;
   /** `undefined`: no backup agent. */
@@ -105,12 +107,18 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
       flags.brokerPort === undefined ? undefined : count("--broker-port", flags.brokerPort, PORT_MAX),
     openBroker: flags.openBroker ?? false,
     cluster: flags.cluster,
+    autoHeal: autoHealOf(flags),
     nodeFlags: nodeFlagsOf(flags),
     backups: backupsOf(flags),
     fresh: flags.fresh ?? false,
     detach: flags.detach ?? false,
     logs: flags.logs ?? false,
   };
+}
+
+function autoHealOf({ autoHeal = true }: DevFlags): boolean {
+  if (autoHeal === true || autoHeal === "on" || autoHeal === "off") return autoHeal !== "off";
+  throw usageError(`--auto-heal is on or off, not "${autoHeal}".`);
 }
 
 /** Checks the flags for the raft-nodes here, so that there is one error and not one from each member. @throws {CommandError} */

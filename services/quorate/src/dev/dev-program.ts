@@ -42,6 +42,7 @@ export function devProgram(): Command {
       "--auto-compaction-retention <retention>",
       "history to keep: a time such as 10m, or a number of hours or revisions; 0: all. Mode space: the least time (5m)",
     )
+    .option("--auto-heal [on|off]", "a member whose folder is lost or damaged replaces itself (on)")
     .option("--data-dir <dir>", `data directory of the cluster (${DATA_DIR_DEFAULT})`)
     .option("--nats-url <url>", "use this running broker instead of a new one")
     .option("--broker-port <port>", "port of the new broker (4222, or any free one)")

@@ -8,7 +8,7 @@ export interface ManagedProcessDependencies {
   readonly log: ProcessLog;
   /** Where the broker itself listens. */
   readonly brokerUrl: string;
-  /** Called after each change of status or pid. */
+  /** Called after each change of status, pid or member id. */
   readonly changed: () => void;
   /** The command by which the user starts the process again. */
   readonly startHint: string;
@@ -43,9 +43,15 @@ export class ManagedProcess {
   }
 
   describe(): ClusterProcess {
-    const { command: _program, args: _args, ...facts } = this.plan;
+    const { command: _program, args: _args, presentId, ...facts } = this.plan;
     const { pid, status } = this.process;
-    return { ...facts, ...(pid !== undefined && { pid }), status, command: this.#command };
+    return {
+      ...facts,
+      ...(presentId && { memberId: presentId() }),
+      ...(pid !== undefined && { pid }),
+      status,
+      command: this.#command,
+    };
   }
 
   start(): void {
@@ -79,7 +85,11 @@ export class ManagedProcess {
     const { service, command, args } = this.plan;
     this.#command = [command, ...args];
     const env = service === "nats-server" ? brokerEnvironment() : process.env;
-    return { command: this.#command, env, output: (line) => this.log.write(line), isDetached: true };
+    const output = (line: string): void => {
+      this.log.write(line);
+      if (line.includes("healing: ")) this.dependencies.changed(); // the id may be new
+    };
+    return { command: this.#command, env, output, isDetached: true };
   }
 
   /** @returns The milliseconds until the next start, if there is one. */

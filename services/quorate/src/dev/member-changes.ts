@@ -64,9 +64,10 @@ export async function removeMember(
     throw new CommandError(`There is no member "${name}" here. Choose from ${names}.`);
   }
   await using client = await connect(options);
+  // A member that has healed has another id, and two while it heals.
   const id = parseHexId(member.memberId);
-  const isMember = (await client.members()).some((listed) => listed.id === id);
-  if (isMember) await client.membership.remove(id);
+  const selves = (await client.members()).filter((listed) => listed.id === id || listed.name === name);
+  for (const self of selves) await client.membership.remove(self.id);
   writeTopology(dataDir, withoutMember(readTopology(dataDir), name));
   await stopProcess();
   rmSync(join(dataDir, name), { recursive: true, force: true });

@@ -1,4 +1,6 @@
 import { join } from "node:path";
+import { hexId } from "@quorate/base";
+import { readAdmission } from "@quorate/raft-node";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
@@ -10,6 +12,8 @@ export interface ProcessPlan {
   readonly command: string;
   readonly args: readonly string[];
   readonly memberId?: string;
+  /** Returns `memberId`, unless the member has got another id by healing. */
+  readonly presentId?: () => string;
   readonly clientUrl?: string;
   readonly url?: string;
 }
@@ -19,6 +23,7 @@ export interface PlanOptions extends Pick<
   "dataDir" | "clientUrls" | "fanouts" | "nodeFlags" | "eventSubjects" | "backups"
 > {
   readonly topology: Topology;
+  readonly autoHeal?: boolean;
   /** Address of the broker for applications. */
   readonly natsUrl: string;
   /** How the services reach the broker. */
@@ -84,7 +89,13 @@ function planNode(options: PlanOptions, member: TopologyMember, homed: string[])
     ...options.nodeFlags,
   };
   if (homed.length > 0) flags["client-urls"] = homed.join(",");
-  return { ...planService(options, "raft-node", member.name, flags), memberId: member.memberId };
+  const plan = planService(options, "raft-node", member.name, flags);
+  const args = options.autoHeal === true ? [...plan.args, "--auto-heal"] : plan.args;
+  const presentId = (): string => {
+    const admission = readAdmission(join(dataDir, member.name));
+    return admission?.isGranted === true ? hexId(admission.memberId) : member.memberId;
+  };
+  return { ...plan, args, memberId: member.memberId, presentId };
 }
 
 function planGateway(

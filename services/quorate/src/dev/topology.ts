@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
-/** The members of a development cluster and their ids, which never change. Stored in `topology.json`. */
+/** The members of a development cluster and their first ids. One that heals keeps its new id in its own folder. Stored in `topology.json`. */
 export interface Topology {
   readonly cluster: string;
   readonly clusterId: string;

@@ -41,7 +41,10 @@ export function brokerConfigCommand(): Command {
       "--out <dir>",
       "directory for permissions.conf and for the secrets (credentials/); existing secrets are kept",
     )
-    .option("--nodes <list>", "raft-nodes: NAME=ID,NAME=ID with their --member-id")
+    .option(
+      "--nodes <list>",
+      "raft-nodes: NAME=ID,NAME=ID with their --member-id; NAME=* for --auto-heal, which draws new ids",
+    )
     .option(
       "--members <list>",
       "quorate member processes that use these brokers: NAME=ID,... as member list shows",
@@ -102,14 +105,14 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
     const list = flags[flag];
     if (list === undefined) return [];
     return list.split(",").map((given) => {
-      const [, name = "", id = ""] = /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}))?$/.exec(given) ?? [];
+      const [, name = "", id = ""] = /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}|\*))?$/.exec(given) ?? [];
       if (name === "" || (id !== "") !== (hasMember === true))
         throw usageError(
-          `--${flag} "${given}" is not ${hasMember === true ? "NAME=ID with a hexadecimal id" : "a name"}.`,
+          `--${flag} "${given}" is not ${hasMember === true ? "NAME=ID with a hexadecimal id or *" : "a name"}.`,
         );
       // The kind is part of the name, because a node and a gateway may both be called n1.
       const login = { name: `${flag.slice(0, -1)}-${name}`, roles };
-      return id === "" ? login : { ...login, member: hexId(parseHexId(id)) };
+      return id === "" ? login : { ...login, member: id === "*" ? id : hexId(parseHexId(id)) };
     });
   });
   if (planned.length === 0)
