@@ -14,9 +14,23 @@ export interface ContainerPlan {
   readonly keepsData?: boolean;
   /** Files to copy into the container: from, to. */
   readonly files?: readonly (readonly [source: string, target: string])[];
+  /** Folders that it may read, and whose changes it sees: from, to. */
+  readonly folders?: readonly (readonly [source: string, target: string])[];
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Its host name, if that is not `name`. */
+  readonly host?: string;
+  /** As the compose files and the chart run it: without privileges, on a read-only file system, and started again if it ends. */
+  readonly isDeployed?: boolean;
 }
 
 const STOP_SECONDS = 20;
+const DEPLOYED = {
+  RestartPolicy: { Name: "unless-stopped" },
+  ReadonlyRootfs: true,
+  Tmpfs: { "/tmp": "" },
+  CapDrop: ["ALL"],
+  SecurityOpt: ["no-new-privileges:true"],
+};
 
 /** A container of a cluster. Faults may overlap, so a call that doesn't fit the container's state does nothing. */
 export class ClusterContainer {
@@ -44,10 +58,11 @@ export class ClusterContainer {
   /** Creates and starts the container. It may not serve yet. */
   async create(): Promise<void> {
     const { name, image, command, ports = [], keepsData = false, files = [] } = this.plan;
+    const { folders = [], environment = {}, host = name, isDeployed = false } = this.plan;
     const networks = this.networks;
     const container = new (class extends GenericContainer {
       // Connected before the start, so that the process finds the others at its first attempt.
-      protected override containerCreated = (id: string): Promise<void> => networks.connect(id, name);
+      protected override containerCreated = (id: string): Promise<void> => networks.connect(id, host);
 
       /**
        * Docker's health check is off: it would start a program every few seconds in many containers, and no test reads
@@ -57,8 +72,15 @@ export class ClusterContainer {
         this.createOpts.Healthcheck = { Test: ["NONE"] };
         return this;
       }
+
+      withHost(config: object): this {
+        Object.assign(this.hostConfig, config);
+        return this;
+      }
     })(image)
       .withoutHealthCheck()
+      .withHost(isDeployed ? DEPLOYED : {})
+      .withEnvironment(environment)
       .withCommand([...command])
       .withNetworkMode(networks.clientsName)
       .withExposedPorts(...ports.map(([inside, host]) => ({ container: inside, host })))
@@ -66,7 +88,10 @@ export class ClusterContainer {
       .withName(networks.nameOf(name))
       .withWaitStrategy(new NoWait())
       .withCopyFilesToContainer(files.map(([source, target]) => ({ source, target, mode: 0o644 })))
-      .withBindMounts(keepsData ? [{ source: await this.#volume(), target: "/data" }] : []);
+      .withBindMounts([
+        ...(keepsData ? [{ source: await this.#volume(), target: "/data" }] : []),
+        ...folders.map(([source, target]) => ({ source, target, mode: "ro" as const })),
+      ]);
     this.#started = await container.start();
     this.#isCutOff = false;
   }
@@ -118,7 +143,7 @@ export class ClusterContainer {
   /** Connects it under its name. Its address may change. */
   async rejoin(): Promise<void> {
     if (!this.#isCutOff) return;
-    await this.networks.connect(this.#id, this.name);
+    await this.networks.connect(this.#id, this.plan.host ?? this.name);
     this.#isCutOff = false;
   }
 
@@ -133,6 +158,11 @@ export class ClusterContainer {
   /** Deletes the volume of a removed container. */
   async wipe(): Promise<void> {
     await (await docker()).getVolume(this.networks.nameOf(this.name)).remove({});
+  }
+
+  /** The path of its volume on this machine. */
+  async volumePath(): Promise<string> {
+    return (await (await docker()).getVolume(this.networks.nameOf(this.name)).inspect()).Mountpoint;
   }
 
   async remove(): Promise<void> {

@@ -88,12 +88,12 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
     }));
   }
 
-  /** Removes a container with its data. */
-  async drop(name: string): Promise<void> {
+  /** Removes a container, and its data unless they are to be kept. */
+  async drop(name: string, { keepsVolume = false } = {}): Promise<void> {
     const container = this.container(name);
     this.#parts = this.#parts.filter((part) => part.container !== container);
     await container.remove();
-    await container.wipe();
+    if (!keepsVolume) await container.wipe();
   }
 
   /** Ends all faults of containers and networks. @returns The number of dropped packets. */
@@ -120,6 +120,30 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
     await Promise.all(this.members.map((name) => memberAt(this, name, appliedIndex, withinMs)));
   }
 
+  /**
+   * Waits until the cluster has one voter for each container of a member, and no other members.
+   *
+   * @param without An id that must be gone.
+   * @returns The ids by name.
+   */
+  async untilAllVote(without?: string): Promise<Readonly<Record<string, string>>> {
+    const names = this.members.toSorted().join();
+    const ids = await this.administer(`${names} to vote`, async (client) => {
+      const { members } = await client.memberList();
+      const listed = members.map(({ name, ID, isLearner }) => ({
+        name: name ?? "",
+        id: hexOf(ID),
+        isLearner,
+      }));
+      const listedNames = listed.map(({ name }) => name).sort();
+      if (listedNames.join() !== names || listed.some(({ id, isLearner }) => isLearner || id === without))
+        throw new Error(`the members are ${JSON.stringify(listed)}`);
+      return Object.fromEntries(listed.map(({ name, id }) => [name, id]));
+    });
+    for (const [name, memberId] of Object.entries(ids)) this.describe(name, { memberId });
+    return ids;
+  }
+
   /** Changes the membership through any gateway, and repeats until the cluster accepts it. */
   async administer<T>(what: string, order: (client: EtcdClient) => Promise<T>): Promise<T> {
     const clients = this.namesOf("kv-gateway").map(
@@ -143,4 +167,8 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (!isToBeKept()) await Promise.all(this.containers.map((container) => container.remove()));
   }
+}
+
+export function hexOf(id: { toString(): string } | number | null | undefined): string {
+  return BigInt(String(id ?? 0)).toString(16);
 }

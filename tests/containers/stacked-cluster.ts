@@ -2,39 +2,35 @@ import { brokerAccess } from "@quorate/transport-nats";
 import { brokerUserOptions, parseClusterName } from "@quorate/wire";
 import Long from "long";
 
+import { readComposeFile, type ComposeService } from "../deployment/compose-file";
 import { etcdMethods } from "../harness/etcd-client";
 import { NatsCaller } from "../harness/nats-caller";
 import { freePorts } from "../harness/ports";
 import { ClusterContainer } from "./cluster-container";
 import { ClusterNetworks } from "./cluster-networks";
-import { ContainerCluster, type Part } from "./container-cluster";
+import { ContainerCluster, hexOf, type Part } from "./container-cluster";
 import { orKeepEvidence } from "./evidence";
 import { QUORATE_IMAGE } from "./images";
 
 const NAME = "stacked";
+const SERVICES = readComposeFile("stacked.yaml", { QUORATE_CLUSTER: NAME }).services;
 const CLIENTS = 2379;
-const PEERS = 2380;
 const NATS = 4222;
 
-/** Members that run `quorate member`, each with its own broker in one container. */
+/** The members of `stacked.yaml`, with its commands and variables. Each has its own broker in its container. */
 export class StackedCluster extends ContainerCluster {
-  readonly #ports = new Map<string, readonly [clients: number, nats: number]>();
-
   /** @throws {NotInTimeError} The cluster takes no writes. */
-  static async start(members: number): Promise<StackedCluster> {
-    const names = Array.from({ length: members }, (_, at) => `m${at + 1}`);
+  static async start(): Promise<StackedCluster> {
+    const names = Object.keys(SERVICES);
     const cluster = new StackedCluster(NAME, await ClusterNetworks.create(NAME), {
       gateways: names.map((name) => `${name}:${CLIENTS}`),
       brokerUrls: names.map((name) => `nats://${name}:${NATS}`),
     });
     const parts: Part[] = [];
-    for (const name of names) parts.push(await cluster.#part(name, names, "new"));
+    for (const name of names) parts.push(await cluster.#part(name));
     await cluster.add(...parts);
     await orKeepEvidence(cluster, async () => {
-      const { members: listed } = await cluster.administer("the list of members", (client) =>
-        client.memberList(),
-      );
-      for (const { name, ID } of listed) cluster.describe(name ?? "", { memberId: hexOf(ID) });
+      await cluster.untilAllVote();
       await cluster.untilWhole();
     });
     return cluster;
@@ -49,25 +45,12 @@ export class StackedCluster extends ContainerCluster {
     return await NatsCaller.logIn(url, { authenticator: authenticator!, inboxPrefix });
   }
 
-  /** Adds a member and returns once it votes. */
-  async join(name: string): Promise<void> {
-    const peerURLs = [peerUrl(name)];
-    // An earlier attempt may have succeeded without an answer.
-    const ID = await this.administer(`${name} to be added`, async (client) => {
-      const { members } = await client.memberList();
-      const listed = members.find((one) => one.peerURLs?.includes(peerUrl(name)));
-      if (listed !== undefined) return listed.ID ?? 0;
-      const { member } = await client.call(etcdMethods.memberAdd, { peerURLs, isLearner: true });
-      return member?.ID ?? 0;
-    });
-    const part = await this.#part(name, [...this.members, name], "existing");
-    await this.add(part);
-    this.describe(name, { memberId: hexOf(ID) });
-    await this.administer(`${name} to be promoted`, async (client) => {
-      const { members } = await client.memberList();
-      const own = members.find((one) => hexOf(one.ID) === hexOf(ID));
-      if (own === undefined || own.isLearner === true) await client.call(etcdMethods.memberPromote, { ID });
-    });
+  /** Starts further members at once, which know only the address of the first. Returns once they vote. */
+  async join(...names: readonly string[]): Promise<void> {
+    const parts: Part[] = [];
+    for (const name of names) parts.push(await this.#part(name));
+    await this.add(...parts);
+    await this.untilAllVote();
   }
 
   /** Removes a member from the cluster, and its container with the data. */
@@ -81,29 +64,22 @@ export class StackedCluster extends ContainerCluster {
     await this.drop(name);
   }
 
-  async #part(name: string, names: readonly string[], state: "new" | "existing"): Promise<Part> {
-    const [clients, nats] = this.#ports.get(name) ?? ((await freePorts(2)) as [number, number]);
-    // The replacement has the address of the member that it replaces.
-    this.#ports.set(name, [clients, nats]);
+  async #part(name: string): Promise<Part> {
+    const [clients, nats] = (await freePorts(2)) as [number, number];
     const clientUrl = `http://127.0.0.1:${clients}`;
-    const founders = names.map((each) => `${each}=${peerUrl(each)}`).join();
-    const flags = [
-      ...["--name", name, "--data-dir", "/data", "--initial-cluster-token", NAME],
-      ...["--listen-client-urls", `http://0.0.0.0:${CLIENTS}`, "--advertise-client-urls", clientUrl],
-      ...["--listen-peer-urls", `http://0.0.0.0:${PEERS}`, "--initial-advertise-peer-urls", peerUrl(name)],
-      ...["--initial-cluster", founders, "--initial-cluster-state", state],
-      ...["--listen-nats-url", `nats://0.0.0.0:${NATS}`, "--ballast-bytes", "0"],
-    ];
+    const { command, environment } = SERVICES[name] ?? joiner(name);
     const container = new ClusterContainer(
       {
         name,
         image: QUORATE_IMAGE,
-        command: ["quorate", "member", ...flags],
+        command: [...command, `--advertise-client-urls=${clientUrl}`, "--ballast-bytes=0"],
+        environment: environment ?? {},
         ports: [
           [CLIENTS, clients],
           [NATS, nats],
         ],
         keepsData: true,
+        isDeployed: true,
       },
       this.networks,
     );
@@ -118,10 +94,12 @@ export class StackedCluster extends ContainerCluster {
   }
 }
 
-function peerUrl(name: string): string {
-  return `http://${name}:${PEERS}`;
-}
-
-function hexOf(id: { toString(): string } | number | null | undefined): string {
-  return BigInt(String(id ?? 0)).toString(16);
+/** The first member's settings, with `--join` in place of the founders and the cluster's name. */
+function joiner(name: string): Pick<ComposeService, "command" | "environment"> {
+  const { command, environment = {} } = SERVICES["m1"]!;
+  const kept = Object.entries(environment).filter(([key]) => !key.startsWith("QUORATE_INITIAL_CLUSTER"));
+  return {
+    command: [...command.map((word) => word.replace("m1", name)), "--join=http://m1:2380"],
+    environment: Object.fromEntries(kept),
+  };
 }

@@ -1,3 +1,4 @@
+import { damageFiles, hangBroker, loseVolume } from "./ailments";
 import { checkSetUp, skippedBecause } from "./docker-access";
 import { cutOff, deafen, freeze, followers, kill, allOf, lossy, slow, split, theLeader } from "./faults";
 import { NEXT_IMAGE } from "./images";
@@ -6,7 +7,7 @@ import { Trial } from "./trial";
 
 const START_MS = 180_000;
 const STEP_MS = 180_000;
-const FAULTS = 12;
+const FAULTS = 14;
 
 // Goal: members with their own brokers lose nothing and give only right answers under faults of containers and of their
 // network. Method: one cluster goes through all faults while clients outside and inside record their calls. All
@@ -18,7 +19,7 @@ const FAULTS = 12;
 
   beforeAll(async () => {
     checkSetUp();
-    cluster = await StackedCluster.start(3);
+    cluster = await StackedCluster.start();
     const workloads = ["register", "list-append", "txn"] as const;
     trial = await Trial.start({ title: "stacked", seed, workloads }, cluster);
   }, START_MS);
@@ -77,18 +78,21 @@ const FAULTS = 12;
     }),
   );
 
-  step("serves while a member that has lost everything is replaced", () =>
-    trial.undergo("a member wiped and replaced", async () => {
-      const [lost] = await followers(1)(cluster);
-      await cluster.container(lost!).kill();
-      await cluster.leave(lost!);
-      await cluster.join(lost!);
-    }),
+  step("heals after a member has lost its volume", () =>
+    trial.undergo("a lost volume", async () => loseVolume(cluster, await cluster.leader())),
+  );
+
+  step("heals after a member's files were damaged", () =>
+    trial.undergo("damaged files", async () => damageFiles(cluster, (await followers(1)(cluster))[0]!, ".")),
+  );
+
+  step("heals after the leader's broker has begun to hang", () =>
+    trial.undergo("a hung broker", async () => hangBroker(cluster, await cluster.leader())),
   );
 
   step("serves while it grows to five members, and shrinks to three again", () =>
     trial.undergo("five members, and three again", async () => {
-      for (const name of ["m4", "m5"]) await cluster.join(name);
+      await cluster.join("m4", "m5");
       await cluster.untilWhole();
       for (const name of ["m4", "m5"]) await cluster.leave(name);
     }),

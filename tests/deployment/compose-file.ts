@@ -5,6 +5,8 @@ import { repositoryRoot } from "../harness/repository";
 
 export const COMPOSE_FOLDER = join(repositoryRoot, "infra/compose");
 
+type Variables = Readonly<Record<string, string>>;
+
 /** The parts of a service that tests read. */
 export interface ComposeService {
   readonly image: string;
@@ -25,22 +27,24 @@ export interface ComposeFile {
 }
 
 /**
- * Reads a compose file like Docker Compose with no variable set.
+ * Reads a compose file like Docker Compose with only these variables set.
  * || @throws {Error} A variable has no default.
  */
-export function readComposeFile(name: string): ComposeFile {
+export function readComposeFile(name: string, variables: Variables = {}): ComposeFile {
   const content: unknown = parse(readFileSync(join(COMPOSE_FOLDER, name), "utf8"), { merge: true });
-  return withDefaults(name, content) as ComposeFile;
+  return withVariables(name, content, variables) as ComposeFile;
 }
 
-function withDefaults(name: string, value: unknown): unknown {
-  if (Array.isArray(value)) return value.map((item) => withDefaults(name, item));
+function withVariables(name: string, value: unknown, variables: Variables): unknown {
+  if (Array.isArray(value)) return value.map((item) => withVariables(name, item, variables));
   if (typeof value === "object" && value !== null)
-    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withDefaults(name, item)]));
+    return Object.fromEntries(
+      Object.entries(value).map(([key, item]) => [key, withVariables(name, item, variables)]),
+    );
   if (typeof value !== "string") return value;
   return value.replace(/\$\{([^}]*)\}/g, (_, inner: string) => {
-    const [, fallback] = /^[A-Z][A-Z0-9_]*:-(.*)$/.exec(inner) ?? [];
+    const [, variable = "", fallback] = /^([A-Z][A-Z0-9_]*):-(.*)$/.exec(inner) ?? [];
     if (fallback === undefined) throw new Error(`${name}: \${${inner}} has no default`);
-    return fallback;
+    return variables[variable] ?? fallback;
   });
 }
