@@ -109,6 +109,23 @@ describe("HistoryGuard", () => {
     expect(bench.write({ port: 2, bytes: new Uint8Array(2000) })).toBeUndefined();
   });
 
+  it("takes larger writes under other prefixes beside a flood over many connections", () => {
+    const bench = new Bench();
+    const bytes = new Uint8Array(2000);
+    const refusal = bench.flood((count) => ({ port: 10 + (count % 50), bytes }));
+    expect(statusOf(refusal!).message).toContain("this client writes too much under /reports/");
+    expect(bench.write({ port: 2, key: "/pods/one" })).toBeUndefined();
+  });
+
+  it("doesn't blame a client whose write is refused only for its size", () => {
+    const bench = new Bench();
+    bench.room.freeBytes = 0.05 * QUOTA_BYTES;
+    bench.room.historyBytes = 0.95 * QUOTA_BYTES;
+    expect(statusOf(bench.write({})!).message).toBe(
+      "quorate: the store is nearly full of history, and takes only smaller writes: history younger than 5 minutes is not compacted. Try again in 5 minutes",
+    );
+  });
+
   it("counts writes on their way until they end", () => {
     const bench = new Bench();
     const sent = Array.from({ length: 300 }, () => bench.send({}));

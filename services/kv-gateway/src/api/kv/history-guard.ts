@@ -14,6 +14,8 @@ import { RecentWrites, type Written } from "./recent-writes";
 const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
 /** The limit never falls below this size, unless that is more than this part of the free space. */
 const TINY = { bytes: 1024, partMax: 1 / 256 };
+/** With less than this part of the reserve left, the first refusals were not enough. */
+const SHRINKING_DEPTH = 0.8;
 /** Shorter times would forget a client between two of its bursts. */
 const RECENT_MS_MIN = 10_000;
 /** The leader tells only large changes. So an answered write counts until its notice, but no longer than this. */
@@ -30,6 +32,8 @@ const PREFIX_DEPTH = 2;
  */
 export class HistoryGuard {
   readonly #recent = new RecentWrites();
+  /** The same for the hosts of nameless clients. */
+  readonly #recentOfHosts = new RecentWrites();
   readonly #prefixes = new PrefixNames(PREFIX_DEPTH);
   /** The space for the writes that the leader's figures lack: those on their way, and those in `#untold`. */
   #pendingBytes = 0;
@@ -58,14 +62,21 @@ export class HistoryGuard {
       Math.max(room.freeBytes - this.#pendingBytes, Math.min(room.freeBytes, reserveBytes / 2)) - bytes;
     // Nobody is counted until history takes half of its space.
     if (historyBytes > leftBytes) {
-      const client = clientOf(context);
+      const [client, host] = clientOf(context);
       const prefix = this.#prefixes.of(call.key);
-      this.#recent.age(call.startedAt, Math.max(RECENT_MS_MIN, room.keptMs));
+      const periodMs = Math.max(RECENT_MS_MIN, room.keptMs);
+      this.#recent.age(call.startedAt, periodMs);
+      this.#recentOfHosts.age(call.startedAt, periodMs);
       const depth = leftBytes / reserveBytes;
-      const isShort = depth < 1 && isHistoryToBlame(historyBytes, room.quotaBytes);
-      if (isShort && isLargeWriter(this.#recent.of(client, prefix), bytes, leftBytes, depth))
-        return this.#refusal(room, prefix);
+      if (depth < 1 && isHistoryToBlame(historyBytes, room.quotaBytes)) {
+        const isToBlame =
+          isLargeWriter(this.#recent.of(client, prefix), bytes, leftBytes, depth) ||
+          (host !== undefined &&
+            isPartOfFlood(this.#recentOfHosts.of(host, prefix), bytes, leftBytes, depth));
+        if (isToBlame || isTooLarge(bytes, leftBytes, depth)) return this.#refusal(room, prefix, isToBlame);
+      }
       this.#recent.add(client, prefix, bytes);
+      if (host !== undefined) this.#recentOfHosts.add(host, prefix, bytes);
     }
     call.pendingBytes = bytes;
     this.#pendingBytes += bytes;
@@ -88,13 +99,15 @@ export class HistoryGuard {
     }
   }
 
-  #refusal({ keptMs, waitMs, since }: KnownRoom, prefix: string): RequestFailure {
+  #refusal({ keptMs, waitMs, since }: KnownRoom, prefix: string, isToBlame: boolean): RequestFailure {
     this.limitReached("history");
     const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
     const where = prefix === NO_NAME ? "" : ` under ${prefix}`;
-    const text =
-      `quorate: this client writes too much${where}: history younger than ${durationText(keptMs / 1000)} ` +
-      `is not compacted, and would fill the store. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
+    const young = `history younger than ${durationText(keptMs / 1000)} is not compacted`;
+    const why = isToBlame
+      ? `this client writes too much${where}: ${young}, and would fill the store`
+      : `the store is nearly full of history, and takes only smaller writes: ${young}`;
+    const text = `quorate: ${why}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
     return { ...definite("too-much-history", text), retryMs };
   }
 }
@@ -106,16 +119,26 @@ export class HistoryGuard {
  */
 function isLargeWriter(written: Written, bytes: number, leftBytes: number, depth: number): boolean {
   if (written.prefixBytes + bytes > leftBytes) return true;
-  // The reserve goes on shrinking if a client spreads its writes over many prefixes, or has a new connection for each.
+  // The reserve goes on shrinking if a client spreads its writes over many prefixes.
   const isUsualPrefix = 2 * (written.prefixBytes + bytes) * written.prefixes >= written.clientBytes;
-  if (depth < 0.8 && written.clientBytes > leftBytes && isUsualPrefix) return true;
+  return depth < SHRINKING_DEPTH && written.clientBytes > leftBytes && isUsualPrefix;
+}
+
+/** A host may spread a flood over many connections. Writes that are much smaller than the flood's are taken to be another program's. */
+function isPartOfFlood(ofHost: Written, bytes: number, leftBytes: number, depth: number): boolean {
+  const { prefixBytes, prefixWrites } = ofHost;
+  return depth < SHRINKING_DEPTH && prefixBytes > leftBytes && 2 * bytes * prefixWrites >= prefixBytes;
+}
+
+/** If nobody is found to blame and the reserve goes on shrinking, only the size of a write decides. */
+function isTooLarge(bytes: number, leftBytes: number, depth: number): boolean {
   return bytes > Math.max(RESERVE_WRITE_BYTES * depth ** 6, Math.min(TINY.bytes, TINY.partMax * leftBytes));
 }
 
-/** A user or the name in a certificate, else the connection. */
-function clientOf(context: CallContext): string {
+/** A user or the name in a certificate, else the connection with its host. */
+function clientOf(context: CallContext): readonly [client: string, host?: string] {
   const [client, connection] = shareOf(context);
-  return context.caller?.user || context.certifiedName ? client : connection;
+  return context.caller?.user || context.certifiedName ? [client] : [connection, client];
 }
 
 /** A small value is stored twice until its event is compacted. */

@@ -3,11 +3,16 @@ export interface Written {
   readonly clientBytes: number;
   /** The part of them under one prefix. */
   readonly prefixBytes: number;
+  /** The number of writes under that prefix. */
+  readonly prefixWrites: number;
   /** About the number of prefixes that it has written under. */
   readonly prefixes: number;
 }
 
-type Period = Map<string, { bytes: number; readonly byPrefix: Map<string, number> }>;
+type Period = Map<
+  string,
+  { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
+>;
 
 /** Pairs of client and prefix in one period. More begin the next period early. */
 const ENTRIES_MAX = 10_000;
@@ -32,17 +37,23 @@ export class RecentWrites {
   add(client: string, prefix: string, bytes: number): void {
     let written = this.#present.get(client);
     if (written === undefined) this.#present.set(client, (written = { bytes: 0, byPrefix: new Map() }));
-    const known = written.byPrefix.get(prefix);
-    if (known === undefined) this.#entries += 1;
+    let known = written.byPrefix.get(prefix);
+    if (known === undefined) {
+      written.byPrefix.set(prefix, (known = { bytes: 0, writes: 0 }));
+      this.#entries += 1;
+    }
     written.bytes += bytes;
-    written.byPrefix.set(prefix, (known ?? 0) + bytes);
+    known.bytes += bytes;
+    known.writes += 1;
   }
 
   of(client: string, prefix: string): Written {
     const [present, before] = [this.#present.get(client), this.#before.get(client)];
+    const [now, earlier] = [present?.byPrefix.get(prefix), before?.byPrefix.get(prefix)];
     return {
       clientBytes: (present?.bytes ?? 0) + (before?.bytes ?? 0),
-      prefixBytes: (present?.byPrefix.get(prefix) ?? 0) + (before?.byPrefix.get(prefix) ?? 0),
+      prefixBytes: (now?.bytes ?? 0) + (earlier?.bytes ?? 0),
+      prefixWrites: (now?.writes ?? 0) + (earlier?.writes ?? 0),
       prefixes: (present?.byPrefix.size ?? 0) + (before?.byPrefix.size ?? 0),
     };
   }
