@@ -57,10 +57,11 @@ describe("RequestRates", () => {
       quotas,
       activity: { refused },
     });
-    const passes = (name: string, success: etcdserverpb.RequestOp.$Properties[] = []): boolean => {
+    type Operations = etcdserverpb.RequestOp.$Properties[];
+    const passes = (name: string, success: Operations = [], failure: Operations = []): boolean => {
       const done = jest.fn<void, [CallOutcome]>();
       limits.method(name, answer)(
-        etcdserverpb.TxnRequest.encode({ success }).finish(),
+        etcdserverpb.TxnRequest.encode({ success, failure }).finish(),
         contextOf("ann", 1),
         done,
       );
@@ -75,6 +76,10 @@ describe("RequestRates", () => {
     const txns = [[{ requestDeleteRange: {} }], [{ requestDeleteRange: {} }, { requestPut: {} }], []];
     expect(txns.map((success) => passes("etcdserverpb.KV/Txn", success))).toEqual([true, false, false]);
     expect(refused).toHaveBeenCalledTimes(3);
+    const key = Uint8Array.of(1);
+    const passesWithRead = (requestRange: etcdserverpb.RangeRequest.$Properties): boolean =>
+      passes("etcdserverpb.KV/Txn", [{ requestDeleteRange: { key } }], [{ requestRange }]);
+    expect([{ key }, { key, rangeEnd: Uint8Array.of(0) }].map(passesWithRead)).toEqual([true, false]);
   });
 
   it("leave alone what isn't limited", () => {

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
-import type { TxnRequest } from "@quorate/mvcc";
+import { isSingleKey, type TxnRequest } from "@quorate/mvcc";
 import { decodeTxnRequest, tryDecode } from "@quorate/wire";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
@@ -105,7 +105,7 @@ function isDelete(txn: TxnRequest | undefined): boolean {
   if (txn === undefined || txn.success.length === 0) return false;
   return (
     txn.success.every(({ kind }) => kind === "delete-range") &&
-    txn.failure.every(({ kind }) => kind === "delete-range" || kind === "range")
+    txn.failure.every((op) => op.kind === "delete-range" || (op.kind === "range" && isSingleKey(op.request)))
   );
 }
 
