@@ -29,10 +29,10 @@ const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
   "too-large": "A request has at most 1.5 MiB, unless --max-request-bytes of the members allows more.",
   "too-many-operations":
     "Divide the transaction: each list has at most 128 operations, unless --max-txn-ops allows more.",
-  "user-needed": "This cluster wants a user: --user NAME, or the variable QUORATE_USER.",
+  "user-needed": "This cluster wants a user: --user NAME:PASSWORD, or the variable QUORATE_USER.",
   "invalid-password": "Check --user and its password.",
   "permission-denied":
-    "`quorate user get NAME --detail` shows what a user may do. Only a user with the role root may change users, roles and members.",
+    "`quorate user get NAME --detail` shows what a user may do. Only a user with the role root may change users, roles, quotas and members.",
   "root-user-missing": "Add it first: `quorate user add root`.",
   "duplicate-key": "A transaction writes each key only once.",
   "key-not-found": "--ignore-value and --ignore-lease need a key that exists.",
