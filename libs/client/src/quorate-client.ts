@@ -31,6 +31,7 @@ import { QuorateError } from "./errors";
 import { ExpiringLeases, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { deletedKeysOf, type DeletedKeys } from "./history/deleted-keys";
 import { historyOf, type HistoryOptions, type KeyHistory, type Past } from "./history/key-history";
+import { withTimes } from "./history/with-times";
 import { PastEvents } from "./history/past-events";
 import { Informer, type InformerOptions } from "./informer/informer";
 import { exactly, type KeyRange, rangeOf } from "./values/key-range";
@@ -637,7 +638,9 @@ export class QuorateClient implements AsyncDisposable {
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
     checkOptions("history", options);
-    return historyOf(key, options, this.#past());
+    const history = await historyOf(key, options, this.#past());
+    if (options.times !== true) return history;
+    return { ...history, versions: await withTimes(history.versions, this.inspection, options.signal) };
   }
 
   /**
@@ -648,7 +651,9 @@ export class QuorateClient implements AsyncDisposable {
    */
   async deletedKeys(range: Bytes | KeyRange, options: HistoryOptions = {}): Promise<DeletedKeys> {
     checkOptions("deletedKeys", options);
-    return deletedKeysOf(rangeOf(range), options, this.#past());
+    const deleted = await deletedKeysOf(rangeOf(range), options, this.#past());
+    if (options.times !== true) return deleted;
+    return { ...deleted, keys: await withTimes(deleted.keys, this.inspection, options.signal) };
   }
 
   #past(): Past {

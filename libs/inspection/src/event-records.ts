@@ -14,6 +14,9 @@ export type RevisionSpan = readonly [first: number, last: number, earliest: numb
 
 /** What a process tells a member, and asks it, about the timeline. */
 export interface TimelineQuery {
+  /** In hexadecimal. A member of another cluster ignores the query. */
+  readonly clusterId?: string | undefined;
+  readonly spans?: readonly RevisionSpan[] | undefined;
   readonly told?: readonly EventRecord[] | undefined;
   /** Asks for the events that lasted until this time or later. */
   readonly since?: number | undefined;

@@ -61,3 +61,22 @@ export function downSince(events: readonly ClusterEvent[], memberId: string): nu
   );
   return last?.kind === "member-down" ? last.time : undefined;
 }
+
+/** In UTC, to the second. */
+export function clockText(time: number): string {
+  return new Date(time).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+/** Returns the middle of the time, and how far off it may be: "2026-01-31T12:00:00Z ±1 s". */
+export function revisionTimeText({ earliest, latest }: Pick<RevisionTime, "earliest" | "latest">): string {
+  const middle = Math.round((earliest + latest) / 2000) * 1000;
+  const seconds = Math.max(1, Math.max(middle - earliest, latest - middle) / 1000);
+  const [size, unit] = UNITS.find(([size]) => seconds >= 2 * size) ?? [1, "s"];
+  return `${clockText(middle)} ±${Math.ceil(seconds / size)} ${unit}`;
+}
+
+const UNITS = [
+  [86_400, "days"],
+  [3600, "h"],
+  [60, "min"],
+] as const;

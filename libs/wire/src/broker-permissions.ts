@@ -89,7 +89,10 @@ const API_METHODS: Readonly<Record<ApiService, { readonly client: readonly strin
     election: { client: ["*"], by: "gateway" },
     cluster: { client: ["memberlist"], by: "gateway" },
     // As with `auth`, the cluster itself lets only root change quotas.
-    maintenance: { client: ["status", "quotaset", "quotaremove", "quotalist"], by: "gateway" },
+    maintenance: {
+      client: ["status", "revisiontimes", "quotaset", "quotaremove", "quotalist"],
+      by: "gateway",
+    },
     watch: { client: ["create"], by: "fanout" },
     backup: { client: [], by: "backup" },
   };

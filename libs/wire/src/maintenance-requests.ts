@@ -54,6 +54,16 @@ export function decodeMaintenanceRequest(bytes: Uint8Array): MaintenanceRequest 
   return { query: queryOf(message), timeoutMs: message.timeoutMs };
 }
 
+/** @param json A query of the timeline. */
+export function encodeTimelineRequest(json: string): Uint8Array {
+  return wire.MaintenanceRequest.encode({ timeline: json }).finish();
+}
+
+/** Returns `undefined` for another kind of maintenance request. @throws {DecodeError} */
+export function decodeTimelineRequest(bytes: Uint8Array): string | undefined {
+  return decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes).timeline ?? undefined;
+}
+
 /** Returns copies, because the answer takes many turns. @throws {DecodeError} */
 export function decodeUsageRequest(bytes: Uint8Array): { prefix: Uint8Array; from: Uint8Array } {
   const { prefix, from } = decodeMessage("UsageRequest", quorate.api.v1.UsageRequest, bytes);

@@ -62,6 +62,7 @@ const METHODS: Readonly<Record<ApiService, readonly (readonly [string, readonly 
     ["quotaset", EVERYBODY],
     ["quotaremove", EVERYBODY],
     ["quotalist", EVERYBODY],
+    ["revisiontimes", EVERYBODY],
     ["alarm", ["admin"]],
     ["moveleader", ["admin"]],
   ],

@@ -19,6 +19,7 @@ import { RevisionMarks } from "./actors/revision-marks";
 import { AgentServer } from "./agent-server";
 import { AgentMetrics } from "./agent-metrics";
 import { summaryOf, type AgentStatus } from "./agent-status";
+import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
 import { SourceError } from "./source/backup-source";
 import { ClockJumpDetector, type WallClock } from "./wall-clock";
@@ -104,11 +105,14 @@ export class BackupAgent {
       lastBytes: this.#scheduler.last?.data.bytes,
       backups: this.#scheduler.count,
     }));
+    const events = new BackupEvents(self.id, store.place, () => wall.wallNow());
     this.#scheduler = new BackupScheduler(
       { retention, lateAfterMs, scratchDirectory, retryMs: STORE_RETRY_MS },
       {
         ...{ run, repository, catalog, clock, wall, logger, due: this.#due, marks: this.#marks },
         metrics: () => metrics,
+        made: (backup) => void this.#source.tell(events.made(backup)),
+        failed: (text) => void this.#source.tell(events.failed(text)),
         publish: (event, facts) =>
           transport.publish(
             subjects.backupEvent(event),

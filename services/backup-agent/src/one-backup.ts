@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { systemClock } from "@quorate/base";
+import { messageOf, systemClock } from "@quorate/base";
 import {
   BackupCatalog,
   type BackupKey,
@@ -12,6 +12,8 @@ import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";
+import { BackupEvents } from "./backup-events";
+import { SourceError } from "./source/backup-source";
 import { MemberSource } from "./source/member-source";
 import { systemWallClock } from "./wall-clock";
 import { drawTransfer } from "./wiring";
@@ -33,12 +35,19 @@ export async function makeBackup(
   const { transport, store, logger } = dependencies;
   const subjects = new Subjects(parseClusterName(cluster));
   const repository = new BackupRepository({ cluster, key }, { store });
+  const source = new MemberSource(bytesPerSecondMax, {
+    transport,
+    subjects,
+    clock: systemClock,
+    drawTransfer,
+  });
+  const events = new BackupEvents(randomBytes(4).toString("hex"), store.place, Date.now);
   const run = new BackupRun(
     { cluster, keyId: key?.id },
     {
       repository,
       catalog: new BackupCatalog({ repository }),
-      source: new MemberSource(bytesPerSecondMax, { transport, subjects, clock: systemClock, drawTransfer }),
+      source,
       clock: systemClock,
       wall: systemWallClock,
       logger,
@@ -46,5 +55,13 @@ export async function makeBackup(
       marksUpTo: () => [],
     },
   );
-  return await run.run(kind, signal, progress);
+  const outcome = await run.run(kind, signal, progress).catch(async (error: unknown) => {
+    // Without a member that answers, nobody can be told.
+    if (!signal.aborted && !(error instanceof SourceError))
+      await source.tell(events.failed(`the ${kind} backup failed: ${messageOf(error)}`));
+    throw error;
+  });
+  if (outcome.kind === "made")
+    await source.tell(events.made({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
+  return outcome;
 }

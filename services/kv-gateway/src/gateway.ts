@@ -254,7 +254,7 @@ export class Gateway {
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarms = new AlarmApi(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
-    this.watch = newWatchApi(options, dependencies, routing, guard);
+    this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);
 
     const store = new RecipeStore({ ...recipeServices(this, audit), clock });
     this.recipeCalls = new RecipeCalls(RECIPE_CALLS_MAX, calls, store, clock);
@@ -350,8 +350,19 @@ function newWatchApi(
   options: GatewayOptions,
   dependencies: GatewayDependencies,
   { tracker, queries, answerAs, newest }: Routing,
-  { watchers: quotas }: QuotaGuard,
+  { watchers }: QuotaGuard,
+  { refusals }: ActivityMeter,
 ): WatchApi {
+  const quotas: Pick<typeof watchers, "isOn" | "claim"> = {
+    get isOn() {
+      return watchers.isOn;
+    },
+    claim: (user, count, done) =>
+      watchers.claim(user, count, (detail) => {
+        if (detail !== undefined) refusals.add({ code: "quota-exceeded", detail });
+        done(detail);
+      }),
+  };
   return new WatchApi(
     {
       gateway: options.gateway,

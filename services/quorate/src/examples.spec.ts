@@ -10,6 +10,7 @@ import { exportCommand } from "./admin/export/export-command";
 import { importCommand } from "./admin/import/import-command";
 import { topCommand } from "./admin/inspect/top-command";
 import { quotaCommand } from "./admin/quotas/quota-command";
+import { eventsCommand } from "./admin/inspect/events-command";
 import { usageCommand } from "./admin/inspect/usage-command";
 import { undeleteCommand } from "./admin/restore/undelete-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
@@ -29,6 +30,7 @@ describe("the examples in the help", () => {
     auditCommand(),
     doctorCommand(),
     topCommand(),
+    eventsCommand(),
     usageCommand(),
     quotaCommand(),
     takeoverProgram(),

@@ -54,6 +54,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "auth enable": ["quorate auth enable"],
   doctor: ["quorate doctor"],
   top: ["quorate top", "quorate top --once --limit 20"],
+  events: ["quorate events --since 2h", "quorate events --follow -w json"],
   usage: ["quorate usage", "quorate usage /registry/ --sort-by growth"],
   "quota set": [
     "quorate quota set jobs/ --bytes 10MiB --keys 1000 --write-rate 1MiB/s",

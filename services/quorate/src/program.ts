@@ -16,6 +16,7 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   undelete: async () => (await import("./admin/restore/undelete-command.js")).undeleteCommand(),
   doctor: async () => (await import("./admin/doctor/doctor-command.js")).doctorCommand(),
   top: async () => (await import("./admin/inspect/top-command.js")).topCommand(),
+  events: async () => (await import("./admin/inspect/events-command.js")).eventsCommand(),
   usage: async () => (await import("./admin/inspect/usage-command.js")).usageCommand(),
   quota: async () => (await import("./admin/quotas/quota-command.js")).quotaCommand(),
   audit: async () => (await import("./admin/audit/audit-command.js")).auditCommand(),

@@ -2,6 +2,7 @@ import { CLUSTER_VERSION_MAX, STATE_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { FOUNDING_FORMAT } from "./startup/founding/founding-record";
+import { TIMELINE_FORMAT } from "./timeline/timeline-file";
 
 /**
  * The newest format of everything that this build stores or sends to other builds. Each number is defined beside its
@@ -36,6 +37,8 @@ export const FORMATS = {
   peers: PEER_FORMAT_MAX,
   /** The file `founding.json`, which directories of the oldest builds lack. */
   founding: FOUNDING_FORMAT,
+  /** The file `timeline.json`. A build that finds a newer format starts without it, and gets the timeline from the other members. */
+  timeline: TIMELINE_FORMAT,
   /**
    * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also for the rows "loading" of the
    * state beside it. etcd still has these data, so a build converts anew if it finds another format.

@@ -1,5 +1,5 @@
 import type { ActorRef } from "@quorate/base";
-import type { LogIndex, MemberId } from "@quorate/raft";
+import type { LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus } from "@quorate/wire";
@@ -27,6 +27,7 @@ import { ExpiredLeases } from "./leases/expired-leases";
 import { createLessor, type LessorMessage } from "./leases/lessor-actor";
 import { MembershipTasks } from "./membership/membership-tasks";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
+import type { Timeline } from "./timeline/timeline";
 import { FeedServer } from "./watch-feed/feed-server";
 import type { ApplierReport } from "./messages/applier-messages";
 import { backupServer, snapshotServer } from "./snapshots/chunk-servers";
@@ -61,6 +62,7 @@ export interface RaftNodeDependencies
     Omit<
       ConsensusDependencies,
       | "ticked"
+      | "leaderChanged"
       | "lessor"
       | "quota"
       | "snapshots"
@@ -81,8 +83,10 @@ export interface RaftNodeDependencies
   readonly metrics: () => string;
   /** Returns the bytes of the current keys and values, or 0 while they are not counted. Default: 0. */
   readonly liveBytes?: () => number;
-  /** See {@link RaftNode.historyAges}. Default: none. */
+  /** How old the revisions are at the start, oldest first. Default: unknown. */
   readonly historyAges?: readonly RevisionAge[];
+  /** Default: none is kept, as in earlier builds. */
+  readonly timeline?: Timeline;
   /** The state differs from that of the other members: this member must fence itself. Called again until it does. */
   readonly damaged: (why: string) => void;
 }
@@ -222,7 +226,13 @@ export class RaftNode {
 
     this.#largeAnswers = new LargeAnswers({ clock });
     this.#server = this.#createServer(this.#space.guarding(raft));
-    this.#maintenance = maintenanceServer(memberId, { transport, subjects, applier, view });
+    this.#maintenance = maintenanceServer(memberId, {
+      transport,
+      subjects,
+      applier,
+      view,
+      timeline: dependencies.timeline,
+    });
     this.#feed = new FeedServer(
       { clusterId, memberId },
       { ...bulk, raft, view, clock, logger, tracer, keepNote: (note) => this.#server.fanoutNotes.put(note) },
@@ -239,6 +249,7 @@ export class RaftNode {
   }
 
   start(): void {
+    this.dependencies.timeline?.start();
     this.#consensus.connect();
     this.#healer.open();
     this.#snapshots.open();
@@ -299,6 +310,7 @@ export class RaftNode {
 
   /** Closes the servers first, then the loop. A request without an answer has an unknown outcome for its sender. */
   stop(): void {
+    this.dependencies.timeline?.stop();
     this.#closeServers();
     this.#healer.close();
     this.#removalCheck?.close();
@@ -313,9 +325,8 @@ export class RaftNode {
     this.#applier.stop();
   }
 
-  /** How old the revisions are, for the next start. */
-  get historyAges(): readonly RevisionAge[] {
-    return this.#space.historyAges;
+  get raftStatus(): RaftStatus {
+    return this.#consensus.view().raft;
   }
 
   /** For metrics. */
@@ -393,6 +404,7 @@ export class RaftNode {
         this.#integrity.monitor.applied(report.position, report.effectHashes);
         this.#expiredLeases.applied(report.position, report.leases);
         this.#space.applied(report);
+        this.dependencies.timeline?.applied(report);
         break;
       case "store-compacted":
         this.#space.compacted(report);
@@ -401,6 +413,7 @@ export class RaftNode {
         this.#integrity.monitor.opened(report.position);
         this.#applyFailures.stateReplaced();
         this.#space.replaced(report);
+        this.dependencies.timeline?.replaced(report);
         break;
       case "answers":
         this.#space.answering();
@@ -417,6 +430,7 @@ export class RaftNode {
       ...this.dependencies,
       applier: this.#space.sampling(this.#applier),
       ticked: () => this.#slowTicker.nudge(),
+      leaderChanged: (leadership) => this.dependencies.timeline?.leadershipChanged(leadership),
       lessor: this.#lessor,
       quota: this.#quota,
       snapshots: this.#fetcher,
@@ -441,6 +455,7 @@ export class RaftNode {
       },
       membershipApplied: (membership) => {
         this.#showMembership(membership);
+        this.dependencies.timeline?.membershipApplied(membership);
         this.#membership.configurationApplied(membership.configuration, membership.removed);
         if (this.#hasCluster) return;
         this.#hasCluster = true;
@@ -498,6 +513,7 @@ export class RaftNode {
     this.#applyFailures.tick();
     this.#quota.receive({ kind: "tick" });
     this.#space.tick();
+    this.dependencies.timeline?.tick();
   }
 
   /** Answers clients, unless this member stops or its log is incomplete. Status requests are answered in repair mode too. */

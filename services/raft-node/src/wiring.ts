@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { promptScheduler, systemClock, systemScheduler } from "@quorate/base";
-import { RAFT_DEFAULTS } from "@quorate/raft";
+import { RAFT_DEFAULTS, type RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { explainFence, fenceOf } from "@quorate/storage";
 import {
@@ -40,7 +40,10 @@ import { openData, type OpenData, type OpenDataDependencies } from "./startup/op
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { refuseHalfRestored } from "./startup/restore/target-directory";
-import { HistoryAgesFile } from "./space/history-ages-file";
+import { agesOf } from "./timeline/revision-spans";
+import { Timeline } from "./timeline/timeline";
+import { TimelineFile } from "./timeline/timeline-file";
+import { TimelineStore } from "./timeline/timeline-store";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
 import { ThreadWatch } from "./threads/thread-watch";
 import { awaitVerdict } from "./healing/ask-leader";
@@ -133,9 +136,6 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
   registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits, disk });
-  const ages = stack.use(
-    new HistoryAgesFile({ ...options, ...data.start.identity }, { clock: systemClock, wallClock: Date.now }),
-  );
   const node = createNode(options, environment, data, {
     ...connections,
     waits,
@@ -144,12 +144,11 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
     }),
-    historyAges: ages.read(),
+    ...openTimeline(options, data, stack, { ...connections, raft: (): RaftStatus => node.raftStatus }),
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
   });
   later.node = node;
   node.start();
-  ages.keep(() => node.historyAges);
   stack.defer(() => {
     node.stop();
     return markStop(options.dataDir);
@@ -157,6 +156,25 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
   const threads = stack.use(new ThreadWatch(data.pulses, systemClock));
   return runningNode(node, options, { ...connections, threads, metrics, logger, owned: stack.move() });
+}
+
+function openTimeline(
+  options: NodeOptions,
+  data: OpenData,
+  stack: AsyncDisposableStack,
+  dependencies: Connections & { readonly raft: () => RaftStatus },
+): Pick<RaftNodeDependencies, "historyAges" | "timeline"> {
+  const { identity, incarnation } = data.start;
+  const file = stack.use(new TimelineFile({ ...options, ...identity }, systemClock));
+  const store: TimelineStore = new TimelineStore(incarnation, (isNew) => file.changed(() => store, isNew));
+  store.add(file.read(data.position.revision));
+  return {
+    historyAges: agesOf(store.spans, Date.now()),
+    timeline: new Timeline(
+      { ...identity, name: options.name, incarnation, version: QUORATE_VERSION },
+      { ...data, ...dependencies, store, clock: systemClock, wallClock: Date.now },
+    ),
+  };
 }
 
 function runningNode(
@@ -212,7 +230,7 @@ function createNode(
   { logger, tracer, removed, outdated, damaged }: NodeEnvironment,
   data: OpenData,
   connections: Connections &
-    Pick<RaftNodeDependencies, "metrics" | "machine" | "waits" | "liveBytes" | "historyAges">,
+    Pick<RaftNodeDependencies, "metrics" | "machine" | "waits" | "liveBytes" | "historyAges" | "timeline">,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {
     ...data,

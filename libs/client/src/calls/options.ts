@@ -41,6 +41,7 @@ const CHECKS = {
   limit: NUMBER,
   pageKeys: AMOUNT,
   keysOnly: BOOLEAN,
+  times: BOOLEAN,
   countOnly: BOOLEAN,
   sortBy: oneOf("key", "version", "create", "mod", "value"),
   order: oneOf("ascending", "descending"),
@@ -101,8 +102,8 @@ const OPTIONS = {
   session: ["ttlSeconds", ...CALL],
   transact: ["attemptsMax", ...CALL],
   "tx.put": ["lease"],
-  history: ["limit", "timeoutMs", "signal"],
-  deletedKeys: ["limit", "timeoutMs", "signal"],
+  history: ["limit", "times", "timeoutMs", "signal"],
+  deletedKeys: ["limit", "times", "timeoutMs", "signal"],
   lock: ["signal", "timeoutMs"],
   waitFor: ["signal", "timeoutMs"],
 } as const satisfies Record<string, readonly OptionName[]>;

@@ -1,4 +1,5 @@
 import { binaryString, compareBytes, pushAll, successorOf } from "@quorate/base";
+import type { RevisionTime } from "@quorate/inspection";
 import { between, exactly, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { HistoryOptions, Past } from "./key-history";
@@ -8,6 +9,8 @@ export interface DeletedKey {
   readonly key: Uint8Array;
   /** The revision of its last deletion. */
   readonly revision: number;
+  /** About when that was. Only with the option `times`, and if it is known. */
+  readonly time?: RevisionTime;
   /** The key-value before the deletion. `undefined`: it was compacted. */
   readonly previous: KeyValue | undefined;
 }

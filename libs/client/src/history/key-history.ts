@@ -1,3 +1,4 @@
+import type { RevisionTime } from "@quorate/inspection";
 import type { Bytes } from "../values/bytes";
 import { exactly } from "../values/key-range";
 import type { WatchEvent } from "../watch/watch";
@@ -11,6 +12,8 @@ import type {
 export interface HistoryOptions {
   /** The most versions to return: the newest ones. Default: 1000. */
   readonly limit?: number;
+  /** Whether each change shall have its `time`, as far as the cluster knows it. Default: false. */
+  readonly times?: boolean;
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: 30,000. */
   readonly timeoutMs?: number;
   /** Ends the wait. */
@@ -18,7 +21,7 @@ export interface HistoryOptions {
 }
 
 /** A version of a key: a put, or a delete, whose `keyValue` has no value. */
-export type KeyVersion = Omit<WatchEvent, "previous">;
+export type KeyVersion = Omit<WatchEvent, "previous"> & { readonly time?: RevisionTime };
 
 /** The versions of a key that are still kept. */
 export interface KeyHistory {

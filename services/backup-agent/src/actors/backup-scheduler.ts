@@ -17,6 +17,7 @@ import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
 import { unlessAborted, type BackupRun } from "./backup-run";
 import type { DueRun, DueRuns } from "./due-runs";
+import type { MadeBackup } from "../backup-events";
 import type { RevisionMarks } from "./revision-marks";
 
 export interface BackupSchedulerOptions {
@@ -40,6 +41,9 @@ export interface BackupSchedulerDependencies {
   readonly logger: Logger;
   readonly metrics: () => AgentMetrics;
   readonly publish: (event: BackupEventName, facts: Readonly<Record<string, unknown>>) => void;
+  /** For the cluster's timeline. */
+  readonly made: (backup: MadeBackup) => void;
+  readonly failed: (text: string) => void;
 }
 
 export type BackupEventName = "started" | "finished" | "failed" | "late" | "verified";
@@ -259,6 +263,7 @@ export class BackupScheduler {
       const summary = summaryOf(manifest);
       logger.info("backed up", { ...summary, tookMs });
       publish("finished", { ...summary, made: true, tookMs });
+      this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
       notify({ kind: "made", backup: summary });
     } catch (error) {
       due.failed(kind, wallStartedAt);
@@ -338,6 +343,7 @@ export class BackupScheduler {
     if (this.#abort.signal.aborted) logger.info(what, { reason });
     else logger.error(what, { reason });
     publish("failed", { what, reason });
+    if (!this.#abort.signal.aborted) this.dependencies.failed(`${what}: ${reason}`);
     return reason;
   }
 

@@ -1,17 +1,23 @@
 import { StateSource } from "@quorate/state-source";
 import { maxOf } from "@quorate/base";
+import type { EventRecord, TimelineQuery } from "@quorate/inspection";
+import { encodeNodeStatusRequest } from "@quorate/wire";
 import type { MemberId } from "@quorate/raft";
 import { MemberReading } from "./member-reading";
 import { type ClusterView, type MemberHash, translated } from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
 const HASH_MS = 6 * 60 * 60 * 1000;
+const TELL_MS = 1000;
 
-/** Reads the state of a cluster for backups. It never writes to the cluster, and needs no quorum. */
+/** Reads the state of a cluster for backups. It never changes that state, and needs no quorum. */
 export class MemberSource {
   readonly #states: StateSource;
 
-  constructor(bytesPerSecondMax: number, dependencies: ConstructorParameters<typeof StateSource>[1]) {
+  constructor(
+    bytesPerSecondMax: number,
+    private readonly dependencies: ConstructorParameters<typeof StateSource>[1],
+  ) {
     this.#states = new StateSource({ clusterId: undefined, bytesPerSecondMax }, dependencies);
   }
 
@@ -21,6 +27,22 @@ export class MemberSource {
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
     const { clusterId, members, appliedIndex } = newest;
     return { clusterId, members, appliedIndex, revision: maxOf(statuses.map(({ revision }) => revision)) };
+  }
+
+  /** Adds an event to the cluster's timeline. It is lost if no member answers. */
+  async tell(event: EventRecord): Promise<void> {
+    const { transport, subjects } = this.dependencies;
+    const timeline = JSON.stringify({ told: [event] } satisfies TimelineQuery);
+    const request = encodeNodeStatusRequest({ metrics: false, timeline });
+    const statuses = await this.#states.survey().catch(() => []);
+    await Promise.all(
+      statuses.map(
+        ({ memberId }) =>
+          new Promise((resolve) =>
+            transport.request(subjects.node(memberId, "status"), request, { timeoutMs: TELL_MS }, resolve),
+          ),
+      ),
+    );
   }
 
   /**

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import type { Clock, Timer } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
 import type { Gateway } from "../gateway";
@@ -21,6 +22,7 @@ export class GatewayReporter {
   #kept: { readonly json: string; readonly at: number } | undefined;
   /** After each failure the next member gets the note. */
   #failures = 0;
+  readonly #counter = randomBytes(4).toString("hex");
 
   constructor(
     private readonly options: GatewayReporterOptions,
@@ -36,6 +38,14 @@ export class GatewayReporter {
     this.#timer?.cancel();
   }
 
+  #tellRefusals(member: MemberId): void {
+    const { events, told } = this.gateway.activity.refusals.news(this.#counter);
+    if (events.length === 0) return;
+    this.gateway.queries.timeline(member, { told: events }, EVERY_MS, (status) => {
+      if (status !== undefined) told();
+    });
+  }
+
   #report(): void {
     const { name, id, homeMember } = this.options;
     const at = this.clock.now();
@@ -48,10 +58,11 @@ export class GatewayReporter {
       ...this.facts(),
       activity: this.gateway.activity.report(),
     } satisfies NoteContents["gateway"]);
-    if (json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
     const member = members[this.#failures % members.length];
     if (member === undefined) return;
+    this.#tellRefusals(member);
+    if (json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
     this.gateway.queries.leaveNote(member, { sender: id, kind: "gateway", json }, EVERY_MS, (isKept) => {
       if (isKept) this.#kept = { json, at };
       else this.#failures += 1;

@@ -15,6 +15,7 @@ import {
   withoutZeros,
   type OutputFormat,
 } from "../output/output-format";
+import { periodText, timeCell, timeJson } from "../output/revision-times";
 import { wholeNumber } from "./range-flags";
 import { hexOption, shownBy, type HexFlags } from "../output/simple-text";
 
@@ -24,7 +25,9 @@ interface HistoryFlags extends OutputFlags, HexFlags {
 
 export function historyCommand(): Command {
   return hexOption(clusterCommand("history"))
-    .description("print the versions of a key that are still kept, newest first")
+    .description(
+      "print the versions of a key that are still kept, newest first, and about when they were written",
+    )
     .argument("<key>", "", wordBytes)
     .option("--limit <count>", "largest number of versions (1000)")
     .action(async (key: Uint8Array, flags: HistoryFlags) => {
@@ -32,10 +35,16 @@ export function historyCommand(): Command {
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) =>
-        client.history(key, limit === undefined ? {} : { limit }),
+        client.history(key, { times: true, ...(limit !== undefined && { limit }) }),
       );
       const versions = history.versions.map(shownBy(flags, format));
-      process.stdout.write(renderHistory({ ...history, versions }, format));
+      // Scripts read the simple format, so there its lines stay as they were.
+      const isForScript = format === "simple" && !process.stdout.isTTY;
+      const shown = isForScript ? versions.map(({ time: _, ...version }) => version) : versions;
+      process.stdout.write(renderHistory({ ...history, versions: shown }, format));
+      const period = isForScript ? periodText(history.versions) : undefined;
+      if (period !== undefined)
+        process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
       const end = endOf(history);
       // Not on standard output, which scripts read.
       if (format === "simple" && end !== undefined) process.stderr.write(`${end}\n`);
@@ -50,7 +59,11 @@ export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8A
     case "json":
       return jsonLine({
         header: { revision },
-        versions: versions.map(({ type, keyValue }) => ({ type, kv: keyValueJson(keyValue) })),
+        versions: versions.map(({ type, keyValue, time }) => ({
+          type,
+          kv: keyValueJson(keyValue),
+          ...timeJson(time),
+        })),
         ...withoutZeros({ compact_revision: compactRevision, more }),
       });
     case "fields":
@@ -64,12 +77,13 @@ export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8A
       ]);
     case "table":
       return table(
-        ["REVISION", "CHANGE", "VALUE", "VERSION"],
-        versions.map(({ type, revision: at, keyValue }) => [
+        ["REVISION", "CHANGE", "VALUE", "VERSION", "WHEN"],
+        versions.map(({ type, revision: at, keyValue, time }) => [
           String(at),
           type,
           keyValue.text.split("\n"),
           type === "put" ? String(keyValue.version) : "",
+          timeCell(time),
         ]),
       );
   }
@@ -83,7 +97,8 @@ export function endOf({ versions, compactRevision, more }: KeyHistory): string |
   return versions.length === 0 ? "This key never existed." : undefined;
 }
 
-function versionLines({ type, revision, keyValue }: KeyVersion): Uint8Array[] {
-  if (type === "delete") return [textLine(`DELETE at revision ${revision}`)];
-  return [textLine(`PUT at revision ${revision}`), keyValue.value, Buffer.from("\n")];
+function versionLines({ type, revision, keyValue, time }: KeyVersion): Uint8Array[] {
+  const when = time === undefined ? "" : `, ${timeCell(time)}`;
+  if (type === "delete") return [textLine(`DELETE at revision ${revision}${when}`)];
+  return [textLine(`PUT at revision ${revision}${when}`), keyValue.value, Buffer.from("\n")];
 }

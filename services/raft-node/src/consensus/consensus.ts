@@ -83,6 +83,7 @@ export interface ConsensusDependencies
    * The newest entry that the log has lost. The log must reach it again before this member serves; see `start-up.ts`.
    */
   readonly repairUntil: EntryId | undefined;
+  readonly leaderChanged: (leadership: LeadershipChange) => void;
   /** Called after each tick. */
   readonly ticked: () => void;
   /** The cluster is at a version that this member can't apply: the process must end. */
@@ -328,6 +329,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#heartbeats.leadershipChanged();
     this.#campaignProbe.changed(leadership);
     this.#leaderNotices.changed(leadership);
+    this.dependencies.leaderChanged(leadership);
   }
 
   #membershipApplied(membership: Membership): void {

@@ -42,6 +42,7 @@ export interface HealerDependencies {
   /** As of the applied state. */
   readonly membership: Membership;
   readonly isServing: () => boolean;
+  readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
   /** Whether a member has this one's hash. */
   readonly agrees: (member: MemberId) => boolean;
   readonly clusterVersionMaxOf: (member: MemberId) => number | undefined;
@@ -243,6 +244,7 @@ export class Healer {
     if (why === undefined || `waits: ${why}` === this.#status) return;
     this.#status = `waits: ${why}`;
     this.dependencies.logger.info(`healing ${this.#status}`);
+    this.dependencies.timeline?.healingWaits(why);
   }
 
   #propose({ change, text }: Step): void {
@@ -254,7 +256,9 @@ export class Healer {
     const answer = (bytes: Uint8Array): void => {
       this.#isProposing = false;
       const result = decodeNodeAnswer(bytes);
-      if (result.kind === "results" && result.results[0]?.ok === true) logger.warn(`healing: ${text}`);
+      if (result.kind !== "results" || result.results[0]?.ok !== true) return;
+      logger.warn(`healing: ${text}`);
+      this.dependencies.timeline?.healed(text);
     };
     const order = {
       order: { kind: "change", request: { changeId: 0n, change } },

@@ -1,8 +1,9 @@
-import type { ActorRef } from "@quorate/base";
+import { utf8, type ActorRef } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
   decodeMaintenanceRequest,
+  decodeTimelineRequest,
   encodeNodeAnswer,
   tryDecode,
   type RefusalReason,
@@ -15,7 +16,7 @@ import { RelayServer } from "../messages/relay-server";
 /** Requests that may wait for their answer at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;
 
-/** Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction. */
+/** Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction. Members also exchange the timeline here. */
 export function maintenanceServer(
   memberId: MemberId,
   dependencies: {
@@ -23,12 +24,20 @@ export function maintenanceServer(
     readonly subjects: Subjects;
     readonly applier: ActorRef<ApplierMessage>;
     readonly view: () => NodeView;
+    readonly timeline: { answer(json: string): string } | undefined;
   },
 ): RelayServer {
-  const { transport, subjects, applier, view } = dependencies;
+  const { transport, subjects, applier, view, timeline } = dependencies;
   const options = { subject: subjects.node(memberId, "maintenance"), requestsMax: REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ payload, reply }) => {
+    const query = tryDecode(decodeTimelineRequest, payload);
+    const news = query === undefined ? undefined : timeline?.answer(query);
     if (reply === undefined) return;
+    if (news !== undefined)
+      return void transport.publish(
+        reply,
+        encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes: utf8(news) }] }),
+      );
     const { term, leader } = view().raft;
     const refuse = (reason: RefusalReason): void =>
       void transport.publish(reply, encodeNodeAnswer({ kind: "refused", refusal: { reason, term, leader } }));

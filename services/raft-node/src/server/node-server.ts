@@ -51,6 +51,7 @@ export interface NodeServerDependencies {
   /** Returns this member's metrics as text. */
   readonly metrics: () => string;
   readonly expiredLeases: Pick<ExpiredLeases, "after">;
+  readonly timeline?: { answer(json: string): string } | undefined;
   /** Returns a part of a large answer of this member. */
   readonly answerPart: (request: AnswerPartRequest, send: (bytes: Uint8Array) => void) => void;
   /** Sends the parts of large answers, so that Raft's messages do not wait behind them. */
@@ -182,6 +183,7 @@ export class NodeServer {
     const { transport, status, directPeers, metrics, expiredLeases } = this.dependencies;
     const wanted = tryDecode(decodeNodeStatusRequest, message.payload);
     if (wanted?.note !== undefined) this.#notes.put(wanted.note);
+    const timeline = wanted?.timeline && this.dependencies.timeline?.answer(wanted.timeline);
     if (message.reply === undefined) return;
     const answer: NodeStatus = {
       ...status(),
@@ -190,6 +192,7 @@ export class NodeServer {
       ...(wanted?.notes === true && {
         notes: [this.#ownNote(), ...this.#notes.all(), ...this.fanoutNotes.all()],
       }),
+      ...(timeline !== undefined && { timeline }),
       ...(wanted?.expiredAfter !== undefined && { expired: expiredLeases.after(wanted.expiredAfter) }),
     };
     transport.publish(message.reply, encodeNodeStatus(answer));

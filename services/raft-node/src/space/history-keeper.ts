@@ -24,7 +24,7 @@ export interface HistoryKeeperDependencies {
   readonly view: () => NodeView;
   /** The bytes of the current keys and values; 0 while they are not counted. */
   readonly liveBytes: () => number;
-  /** The ages that this member knew before its start. */
+  /** The ages that the timeline has at the start. */
   readonly historyAges: readonly RevisionAge[];
   /** Called on every member when the room has changed noticeably. The leader tells the gateways. */
   readonly roomChanged: (room: () => Room) => void;
@@ -84,14 +84,6 @@ export class HistoryKeeper {
   /** The bytes that no compaction may free now. */
   get keptBytes(): number {
     return keptBytesOf(this.#facts(), this.policy);
-  }
-
-  /** Oldest first, up to the present revision. */
-  get ages(): RevisionAge[] {
-    const present = this.#present();
-    const samples =
-      present.revision > this.#samples.at(-1)!.revision ? [...this.#samples, present] : this.#samples;
-    return samples.map(({ revision, at }) => ({ revision, ageMs: present.at - at }));
   }
 
   /** Called when the applier reports answers. {@link applied} follows. */

@@ -14,6 +14,7 @@ import {
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import type { AutoCompaction } from "./auto-compaction";
+import { agesOf } from "../timeline/revision-spans";
 import { Space } from "./space";
 
 const QUOTA_BYTES = 1_000_000;
@@ -51,7 +52,10 @@ class Bench {
       view: () => ({ raft: { role: this.role, term: 7 } }) as NodeView,
       liveBytes: () => this.liveBytes,
       roomChanged: (room: () => Room) => void (this.room = room()),
-      historyAges: before?.space.historyAges ?? [],
+      historyAges: agesOf(
+        before?.writes.map(({ at }, index) => [index + 1, index + 1, at, at] as const) ?? [],
+        before?.time.now() ?? 0,
+      ),
       clock: this.time,
       logger: { ...SILENT_LOGGER, info: note, warn: note },
     };

@@ -6,7 +6,7 @@ import type { ApplierMessage, CompactionReport } from "../messages/applier-messa
 import type { RaftMessage } from "../messages/raft-messages";
 import type { AutoCompaction } from "./auto-compaction";
 import { HistoryKeeper, type HistoryKeeperDependencies } from "./history-keeper";
-import type { RevisionAge, StoreSize } from "./history-samples";
+import type { StoreSize } from "./history-samples";
 import { SpaceForecast } from "./space-forecast";
 import { SpaceLog } from "./space-log";
 import { WrittenPrefix } from "./written-prefix";
@@ -61,11 +61,6 @@ export class Space {
   /** The prefix that gets most of the written bytes, if there is one. */
   get growingPrefix(): string | undefined {
     return this.#prefix.name;
-  }
-
-  /** What the next start needs to know. Empty in other modes than "space". */
-  get historyAges(): readonly RevisionAge[] {
-    return this.#keeper?.ages ?? [];
   }
 
   start(): void {

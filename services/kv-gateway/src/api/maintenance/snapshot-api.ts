@@ -1,7 +1,8 @@
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
-import { definite } from "../../call/request-failure";
+import { NODE_ANSWER_MS } from "../../routing/node-queries";
+import { definite, statusOf, type RequestFailure } from "../../call/request-failure";
 import type { StreamMethod } from "../../call/stream-method";
 import { SnapshotStream, type SnapshotDependencies } from "./snapshot-stream";
 
@@ -45,7 +46,10 @@ export class SnapshotApi {
         );
         this.#streams.add(started);
         stream = started;
-        started.start(() => void this.#streams.delete(started));
+        started.start((outcome) => {
+          this.#streams.delete(started);
+          if (outcome !== "cancelled") this.#tell(outcome, context.client?.address);
+        });
       },
       endOfRequests: () => undefined,
       drained: () => stream?.drained(),
@@ -56,6 +60,22 @@ export class SnapshotApi {
   /** Ends all running snapshots. */
   close(): void {
     for (const stream of [...this.#streams]) stream.stop();
+  }
+
+  /** Many operators back up with `etcdctl snapshot save`, so the timeline shows it. */
+  #tell(outcome: RequestFailure | "sent", client = "a client"): void {
+    const { queries, directory, drawTransfer } = this.dependencies;
+    const what = { id: `snapshot/${drawTransfer()}`, time: Date.now() };
+    const event =
+      outcome === "sent"
+        ? ({ ...what, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
+        : ({
+            ...what,
+            kind: "backup-failed",
+            text: `a snapshot for ${client} failed: ${statusOf(outcome).message}`,
+          } as const);
+    for (const member of directory.all)
+      queries.timeline(member, { told: [event] }, NODE_ANSWER_MS, () => undefined);
   }
 
   /** Returns only the home member, or all members: followers first, then the busier leader, then learners. */

@@ -59,10 +59,10 @@ export class SnapshotStream {
     private readonly sink: StreamSink,
   ) {}
 
-  /** @param ended Called when the temporary file is closed. */
-  start(ended: () => void): void {
+  /** @param ended Called when the temporary file is closed. It gets the failure, if there was one. */
+  start(ended: (outcome: RequestFailure | "sent" | "cancelled") => void): void {
     void this.#run().then((failure) => {
-      ended();
+      ended(this.#cancelled ? "cancelled" : (failure ?? "sent"));
       if (!this.#cancelled) this.sink.end(failure);
     });
   }

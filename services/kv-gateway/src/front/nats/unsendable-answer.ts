@@ -9,6 +9,8 @@ const READS: ReadonlySet<string> = new Set([
   "election.leader",
   "maintenance.status",
   "maintenance.quotalist",
+  "maintenance.events",
+  "maintenance.revisiontimes",
 ]);
 
 /** How to get a smaller answer, for the methods that have a way. */

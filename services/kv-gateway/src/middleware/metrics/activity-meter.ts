@@ -25,6 +25,7 @@ import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-ca
 import { NamedTotals, NAMES_MAX } from "./named-totals";
 import { NO_NAME, PREFIX_BYTES_MAX, PrefixNames } from "./prefix-names";
 import { RequestDurations } from "./request-durations";
+import { RefusalSums } from "./refusal-sums";
 import { SlowedClients, type Refusal } from "./slowed-clients";
 import { Tally } from "./tally";
 
@@ -61,6 +62,7 @@ export class ActivityMeter implements CallListener {
   /** By etcd's types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
   readonly slowed = new SlowedClients();
+  readonly refusals = new RefusalSums(Date.now);
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals() };
   readonly #prefixes: PrefixNames;
   #open = new OpenSecond(-Infinity);
@@ -112,6 +114,7 @@ export class ActivityMeter implements CallListener {
     this.waits.queue.observe((sentAt - startedAt) / 1000);
     this.waits.member.observe((now - sentAt) / 1000);
     const waitedMs = sentAt - startedAt >= DELAYED_MS ? sentAt - startedAt : 0;
+    if (outcome?.kind === "failed") this.refusals.add(outcome.failure);
     const refusal = outcome?.kind === "failed" ? REFUSALS[outcome.failure.code] : undefined;
     if (waitedMs === 0 && refusal === undefined) return;
     const names = { client: address, user: userOf(call), prefix: this.#prefixes.of(call.key) };
@@ -119,9 +122,10 @@ export class ActivityMeter implements CallListener {
   }
 
   /** Counts a request that a limit has refused before it became a call. */
-  refused(context: CallContext, { code }: RequestFailure): void {
+  refused(context: CallContext, failure: RequestFailure): void {
+    this.refusals.add(failure);
     const names = { client: context.client?.address ?? NO_NAME, user: userOf(context), prefix: NO_NAME };
-    this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[code]);
+    this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[failure.code]);
   }
 
   /** Returns the seconds that have ended. */

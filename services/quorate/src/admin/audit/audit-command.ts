@@ -1,7 +1,6 @@
 import { resolve } from "node:path";
 import { keyText } from "@quorate/inspection";
 import type { AuditQuery } from "@quorate/kv-gateway";
-import { parseDurationMs } from "@quorate/service";
 import { Command, Option } from "commander";
 import { AgentConnection } from "../backup/agent-connection";
 import { wordBytes } from "../../terminal/word-bytes";
@@ -12,6 +11,7 @@ import { entryLine } from "./audit-output";
 import { type AuditSource, fileSource } from "./sources";
 import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
+import { sinceTime } from "../inspect/inspection-flags";
 import { textLine } from "../../output/output-format";
 
 interface Flags extends Omit<OutputFlags, "key"> {
@@ -73,17 +73,7 @@ function queryOf({ key, prefix, user, operation, denied, since, limit }: Flags, 
     ...(user !== undefined && { user }),
     ...(operation !== undefined && { operation }),
     ...(denied === true && { denied }),
-    ...(since !== undefined && { since: timeOf(since, now) }),
+    ...(since !== undefined && { since: new Date(sinceTime(since, now)).toISOString() }),
     limit: Math.max(1, wholeNumber("--limit", limit)),
   };
-}
-
-function timeOf(text: string, now: number): string {
-  const ago = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
-  const time = new Date(ago === undefined ? text : now - ago);
-  if (Number.isNaN(time.getTime()))
-    throw usageError(
-      `--since "${text}" is neither a time such as 2026-01-31T12:00:00Z nor a duration such as 2h.`,
-    );
-  return time.toISOString();
 }

@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/client";
+import { parseDurationMs } from "@quorate/service";
 import { CommandError, usageError } from "../../terminal/command-error";
 import type { OutputFlags } from "../../connection/cluster-command";
 import { parseOutputFormat } from "../../output/output-format";
@@ -16,6 +17,17 @@ export function numberUpTo(flag: string, text: string, max: number): number {
   const value = wholeNumber(flag, text);
   if (value < 1 || value > max) throw usageError(`${flag} must be from 1 to ${max}.`);
   return value;
+}
+
+/** Reads `--since`, and returns milliseconds since 1970. @throws {CommandError} */
+export function sinceTime(text: string, now: number): number {
+  const isDuration = /^\d/.test(text) && !text.includes("-");
+  const time = new Date(isDuration ? now - (parseDurationMs(text) ?? NaN) : text).getTime();
+  if (Number.isNaN(time))
+    throw usageError(
+      `--since "${text}" is neither a time such as 2026-01-31T12:00:00Z nor a duration such as 2h.`,
+    );
+  return time;
 }
 
 /** True if the cluster is an etcd, or an earlier build. */

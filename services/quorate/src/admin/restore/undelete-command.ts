@@ -15,6 +15,7 @@ import {
   textLines,
   type OutputFormat,
 } from "../../output/output-format";
+import { periodText, timeCell, timeJson } from "../../output/revision-times";
 import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
 import { bringBack, endedLeases } from "./undelete-writes";
 
@@ -89,10 +90,12 @@ interface Found {
 }
 
 async function inHistory(range: KeyRange, after: number | undefined, client: QuorateClient): Promise<Found> {
-  const deleted = await client.deletedKeys(range, { limit: KEYS_MAX, timeoutMs: READ_MS });
+  const deleted = await client.deletedKeys(range, { limit: KEYS_MAX, timeoutMs: READ_MS, times: true });
   const chosen = choose(deleted, after);
   const hint = deleted.compactRevision > 0 ? ["--from DIRECTORY or --from s3://… looks in a backup."] : [];
-  return { keys: chosen.keys, advice: [...adviceFor(deleted, chosen), ...hint] };
+  const period = periodText(chosen.keys);
+  const when = period === undefined ? [] : [`Deleted ${period}.`];
+  return { keys: chosen.keys, advice: [...when, ...adviceFor(deleted, chosen), ...hint] };
 }
 
 async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateClient): Promise<Found> {
@@ -140,7 +143,11 @@ export function renderDeleted(
       return textLines(keys.map(({ revision, previous }) => `${revision} ${previous.keyText}`));
     case "json":
       return jsonLine({
-        deleted: keys.map(({ revision, previous }) => ({ revision, prev_kv: keyValueJson(previous) })),
+        deleted: keys.map(({ revision, previous, time }) => ({
+          revision,
+          prev_kv: keyValueJson(previous),
+          ...timeJson(time),
+        })),
       });
     case "fields":
       return Buffer.concat(
@@ -150,8 +157,13 @@ export function renderDeleted(
       );
     case "table":
       return table(
-        [revisionTitle, "KEY", "VALUE"],
-        keys.map(({ revision, previous }) => [String(revision), previous.keyText, previous.text.split("\n")]),
+        [revisionTitle, "KEY", "VALUE", "WHEN"],
+        keys.map(({ revision, previous, time }) => [
+          String(revision),
+          previous.keyText,
+          previous.text.split("\n"),
+          timeCell(time),
+        ]),
       );
   }
 }

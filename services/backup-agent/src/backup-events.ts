@@ -1,0 +1,41 @@
+import type { BackupKind } from "@quorate/backup";
+import { sizeText, sumId, type EventRecord } from "@quorate/inspection";
+
+export interface MadeBackup {
+  readonly id: string;
+  readonly kind: BackupKind;
+  readonly revision: number;
+  readonly bytes: number;
+}
+
+/** Describes the backups of one process for the cluster's timeline. */
+export class BackupEvents {
+  #failures = { id: "", count: 0 };
+
+  /** @param counter Differs between processes. */
+  constructor(
+    private readonly counter: string,
+    private readonly place: string,
+    private readonly wallClock: () => number,
+  ) {}
+
+  made({ id, kind, revision, bytes }: MadeBackup): EventRecord {
+    const text = `${kind} backup ${id} of revision ${revision} was made in ${this.place} (${sizeText(bytes)})`;
+    return { id: `backup/${id}`, time: this.wallClock(), kind: "backup", text };
+  }
+
+  /** A failed backup is soon tried again, so failures are summed up. */
+  failed(text: string): EventRecord {
+    const time = this.wallClock();
+    const id = sumId("backup-failed", time);
+    this.#failures = { id, count: id === this.#failures.id ? this.#failures.count + 1 : 1 };
+    return {
+      id,
+      time,
+      until: time,
+      kind: "backup-failed",
+      text,
+      counts: { [this.counter]: this.#failures.count },
+    };
+  }
+}

@@ -1,0 +1,45 @@
+import { eventsOf, mergedRecords, SUM_MS } from "@quorate/inspection";
+import { RefusalSums, SUMMED_QUOTAS_MAX } from "./refusal-sums";
+
+const refusal = (prefix: string, use = 5) =>
+  ({
+    code: "quota-exceeded",
+    detail: `quorate: quota exceeded: prefix "${prefix}" has a limit of 5 keys and uses ${use}. Delete keys`,
+  }) as const;
+
+describe("RefusalSums", () => {
+  it("adds up the refusals of all gateways, also if they are told twice, for root only", () => {
+    const records = ["a", "b"].flatMap((gateway) => {
+      const sums = new RefusalSums(() => 1000);
+      sums.add({ code: "timeout" });
+      return [5, 6].flatMap((use) => {
+        sums.add(refusal("jobs/", use));
+        return [...sums.news(gateway).events, ...sums.news(gateway).events];
+      });
+    });
+    expect(eventsOf(mergedRecords(records), { isRoot: true }).map(({ text }) => text)).toEqual([
+      'a request was refused: prefix "jobs/" has a limit of 5 keys (4 times)',
+    ]);
+    expect(eventsOf(records, { isRoot: false })).toEqual([]);
+  });
+
+  it("repeats what no member has got, also after the end of its period", () => {
+    let now = 0;
+    const sums = new RefusalSums(() => now);
+    sums.add(refusal("a/"));
+    now = SUM_MS;
+    sums.add(refusal("a/"));
+    const { events, told } = sums.news("g");
+    expect(events.map(({ time }) => time)).toEqual([0, SUM_MS]);
+    told();
+    expect(sums.news("g").events).toEqual([]);
+  });
+
+  it("gives one sum to the quotas beyond its limit", () => {
+    const sums = new RefusalSums(() => 0);
+    for (let at = 0; at < 1000; at += 1) sums.add(refusal(`${at}/`));
+    expect(sums.news("g").events.slice(SUMMED_QUOTAS_MAX)).toMatchObject([
+      { counts: { g: 1000 - SUMMED_QUOTAS_MAX } },
+    ]);
+  });
+});

@@ -1,0 +1,75 @@
+import { SUM_MS, type EventRecord } from "@quorate/inspection";
+import type { RequestFailure } from "../../call/request-failure";
+
+/** Further quotas of the same period share one sum. */
+export const SUMMED_QUOTAS_MAX = 10;
+const OTHERS = "other quotas are exceeded";
+
+interface Sum {
+  readonly time: number;
+  until: number;
+  count: number;
+  toldCount: number;
+}
+
+/** Sums up the refusals by each quota, for the timeline. */
+export class RefusalSums {
+  #period = 0;
+  #sums = new Map<string, Sum>();
+  /** The last figures of the period before. */
+  #ended: (readonly [reason: string, sum: Sum])[] = [];
+
+  constructor(private readonly wallClock: () => number) {}
+
+  /** Ignores other failures. */
+  add(failure: Pick<RequestFailure, "code" | "detail">): void {
+    const given = reasonOf(failure);
+    if (given === undefined) return;
+    const now = this.wallClock();
+    if (periodOf(now) !== this.#period) {
+      this.#period = periodOf(now);
+      this.#ended = [...this.#sums];
+      this.#sums = new Map();
+    }
+    const reason = this.#sums.has(given) || this.#sums.size < SUMMED_QUOTAS_MAX ? given : OTHERS;
+    let sum = this.#sums.get(reason);
+    if (sum === undefined) this.#sums.set(reason, (sum = { time: now, until: now, count: 0, toldCount: 0 }));
+    sum.count += 1;
+    sum.until = now;
+  }
+
+  /**
+   * Returns the sums that have grown. They are returned again until `told` is called.
+   *
+   * @param counter Differs between gateways, and between their starts.
+   */
+  news(counter: string): { readonly events: EventRecord[]; readonly told: () => void } {
+    const grown = [...this.#ended, ...this.#sums]
+      .filter(([, { count, toldCount }]) => count > toldCount)
+      .map(([reason, sum]) => ({ reason, sum, ...sum }));
+    return {
+      events: grown.map(({ reason, time, until, count }) => ({
+        id: `refusals/${periodOf(time)}/${reason}`,
+        kind: "quota-refusals",
+        text: `a request was refused: ${reason}`,
+        time,
+        until,
+        counts: { [counter]: count },
+      })),
+      told: () => grown.forEach(({ sum, count }) => (sum.toldCount = count)),
+    };
+  }
+}
+
+function periodOf(time: number): number {
+  return Math.floor(time / SUM_MS);
+}
+
+function reasonOf({ code, detail = "" }: Pick<RequestFailure, "code" | "detail">): string | undefined {
+  if (code === "no-space") return "the store is full";
+  if (code === "too-much-history") return "its client would fill the store with history";
+  if (code !== "quota-exceeded") return undefined;
+  // The use differs from one refusal to the next.
+  const reason = /^quorate: quota exceeded: (.*) and uses \d/.exec(detail)?.[1] ?? OTHERS;
+  return reason.length <= 200 ? reason : `${reason.slice(0, 140)}…${reason.slice(-59)}`;
+}

@@ -1,0 +1,22 @@
+import { clockText, revisionTimeText, type RevisionTime } from "@quorate/inspection";
+
+/** Empty for a revision without a known time. */
+export function timeCell(time: RevisionTime | undefined): string {
+  return time === undefined ? "" : revisionTimeText(time);
+}
+
+export function timeJson(time: RevisionTime | undefined): { time?: { earliest: string; latest: string } } {
+  if (time === undefined) return {};
+  return {
+    time: { earliest: new Date(time.earliest).toISOString(), latest: new Date(time.latest).toISOString() },
+  };
+}
+
+/** Tells when all of these changes were made, if the time of each is known. */
+export function periodText(changes: readonly { readonly time?: RevisionTime }[]): string | undefined {
+  const times = changes.flatMap(({ time }) => time ?? []);
+  if (times.length === 0 || times.length < changes.length) return undefined;
+  const earliest = times.reduce((least, time) => Math.min(least, time.earliest), Infinity);
+  const latest = times.reduce((most, time) => Math.max(most, time.latest), 0);
+  return `between ${clockText(earliest)} and ${clockText(Math.ceil(latest / 1000) * 1000)}`;
+}

@@ -1,0 +1,35 @@
+import { hexId } from "@quorate/base";
+import type { EventRecord } from "@quorate/inspection";
+import type { MemberId } from "@quorate/raft";
+import type { Membership } from "@quorate/state-machine";
+
+/** A member has no name until it has started. */
+export function nameOf({ members }: Membership, id: MemberId): string {
+  return members.find((member) => member.id === id)?.name || `member ${hexId(id)}`;
+}
+
+/** Returns what has happened between two memberships. An id of a member is never used again, so it identifies the event. */
+export function membershipEvents(before: Membership, after: Membership, time: number): EventRecord[] {
+  if (!after.founded) return [];
+  if (!before.founded) {
+    const names = after.members.map(({ id }) => nameOf(after, id)).sort();
+    return [
+      { id: "founded", time, kind: "member-added", text: `the cluster has begun with ${names.join(", ")}` },
+    ];
+  }
+  const events: EventRecord[] = [];
+  const add = (what: "added" | "promoted" | "removed", id: MemberId, text: string): void =>
+    void events.push({ id: `${what}/${hexId(id)}`, time, kind: `member-${what}`, text, memberId: hexId(id) });
+  const has = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
+  for (const { id } of before.members)
+    if (!has(after, id)) add("removed", id, `${nameOf(before, id)} was removed`);
+  for (const { id, peerUrls } of after.members) {
+    const isLearner = after.configuration.learners.includes(id);
+    const place = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
+    if (!has(before, id))
+      add("added", id, `${nameOf(after, id)}${place} was added as a ${isLearner ? "learner" : "voter"}`);
+    else if (!isLearner && before.configuration.learners.includes(id))
+      add("promoted", id, `${nameOf(after, id)} was promoted to a voter`);
+  }
+  return events;
+}

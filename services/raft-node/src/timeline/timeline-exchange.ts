@@ -1,0 +1,91 @@
+import { hexId, textOf, type Clock } from "@quorate/base";
+import type { TimelineAnswer, TimelineCursor, TimelineQuery } from "@quorate/inspection";
+import type { MemberId } from "@quorate/raft";
+import type { Transport } from "@quorate/transport";
+import { decodeNodeAnswer, encodeTimelineRequest, tryDecode, type Subjects } from "@quorate/wire";
+import type { TimelineContents, TimelineStore } from "./timeline-store";
+
+export interface TimelineExchangeDependencies {
+  readonly transport: Pick<Transport, "publish" | "request">;
+  readonly subjects: Pick<Subjects, "node">;
+  readonly clock: Clock;
+}
+
+interface Peer {
+  askedAt: number;
+  cursor: TimelineCursor;
+  /** `undefined`: not known yet. */
+  answers?: boolean;
+  /** It runs an earlier build. */
+  lacksTimeline?: boolean;
+}
+
+const ANSWER_MS = 1000;
+/** Members tell each other what is new at once. They ask only for what got lost, or to see who answers. */
+const ASK_MS = { usual: 10_000, often: 1000 };
+
+/** Gives all members the same timeline, without the log and so without a majority. */
+export class TimelineExchange {
+  #peers = new Map<MemberId, Peer>();
+
+  constructor(
+    private readonly clusterId: bigint,
+    private readonly store: TimelineStore,
+    private readonly dependencies: TimelineExchangeDependencies,
+  ) {}
+
+  /** Sets the other members. */
+  members(ids: readonly MemberId[]): void {
+    const unasked = (): Peer => ({ askedAt: -Infinity, cursor: { incarnation: -1, change: 0, revision: 0 } });
+    this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? unasked()]));
+  }
+
+  peer(member: MemberId): Readonly<Pick<Peer, "answers" | "lacksTimeline">> {
+    return this.#peers.get(member) ?? {};
+  }
+
+  /** Keeps what this member has seen, and tells the others. */
+  share({ events, spans }: TimelineContents): void {
+    const { transport, subjects } = this.dependencies;
+    this.store.add({ events, spans });
+    const request = this.#request({ told: events, spans });
+    for (const member of this.#peers.keys()) transport.publish(subjects.node(member, "maintenance"), request);
+  }
+
+  tick(isOften: boolean): void {
+    const now = this.dependencies.clock.now();
+    for (const [member, peer] of this.#peers) {
+      if (now - peer.askedAt < (isOften || peer.answers !== true ? ASK_MS.often : ASK_MS.usual)) continue;
+      peer.askedAt = now;
+      this.#ask(member, peer);
+    }
+  }
+
+  #ask(member: MemberId, peer: Peer): void {
+    const { transport, subjects } = this.dependencies;
+    const request = this.#request({ after: peer.cursor });
+    transport.request(subjects.node(member, "maintenance"), request, { timeoutMs: ANSWER_MS }, (result) => {
+      peer.answers = result.kind === "answer";
+      if (result.kind !== "answer") return;
+      const answer = tryDecode(decodeNodeAnswer, result.payload);
+      peer.lacksTimeline = answer?.kind !== "results";
+      const [first] = answer?.kind === "results" ? answer.results : [];
+      const news = first?.ok === true ? parsed<TimelineAnswer>(textOf(first.bytes)) : {};
+      this.store.add(news);
+      peer.cursor = news.cursor ?? peer.cursor;
+    });
+  }
+
+  #request(query: TimelineQuery): Uint8Array {
+    return encodeTimelineRequest(JSON.stringify({ ...query, clusterId: hexId(this.clusterId) }));
+  }
+}
+
+/** Returns an empty object for what isn't JSON. */
+export function parsed<T extends object>(json: string): Partial<T> {
+  try {
+    return (JSON.parse(json, (_key, value: unknown) => value ?? undefined) as T | undefined) ?? {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,92 @@
+import { readFileSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { hexId, type Clock, type Timer } from "@quorate/base";
+import { spansUpTo } from "./revision-spans";
+import type { TimelineContents } from "./timeline-store";
+
+const FILE = "timeline.json";
+export const TIMELINE_FORMAT = 1;
+/** A new event is saved soon. The times of revisions and the sums change all the time, so they wait longer. */
+const SAVE_MS = { soon: 100, later: 10_000 };
+
+interface Contents extends TimelineContents {
+  readonly format: number;
+  readonly directoryId: string;
+  readonly clusterId: string;
+}
+
+/** Keeps the timeline over a restart. A member starts without the file too, and gets the timeline from the others. */
+export class TimelineFile implements AsyncDisposable {
+  readonly #path: string;
+  #due: { readonly at: number; readonly timer: Timer; readonly contents: () => TimelineContents } | undefined;
+  #saving = Promise.resolve();
+  #isClosed = false;
+
+  constructor(
+    private readonly options: {
+      readonly dataDir: string;
+      readonly directoryId: string;
+      readonly clusterId: bigint;
+    },
+    private readonly clock: Clock,
+  ) {
+    this.#path = join(options.dataDir, FILE);
+  }
+
+  /** @param revision That of the member's state. */
+  read(revision: number): TimelineContents {
+    try {
+      // eslint-disable-next-line quorate/no-blocking-calls -- at the start
+      const text = readFileSync(this.#path, "utf8");
+      const { format, directoryId, clusterId, events, spans = [] } = JSON.parse(text) as Contents;
+      // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
+      if (format !== TIMELINE_FORMAT || directoryId !== this.options.directoryId) return {};
+      return {
+        events,
+        spans: clusterId === hexId(this.options.clusterId) ? spans : spansUpTo(spans, revision),
+      };
+    } catch {
+      return {};
+    }
+  }
+
+  changed(contents: () => TimelineContents, isUrgent: boolean): void {
+    const waitMs = isUrgent ? SAVE_MS.soon : SAVE_MS.later;
+    const at = this.clock.now() + waitMs;
+    if (this.#isClosed || (this.#due !== undefined && this.#due.at <= at)) return;
+    this.#due?.timer.cancel();
+    this.#due = { at, contents, timer: this.clock.setTimer(waitMs, () => this.#saveDue()) };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    this.#saveDue();
+    await this.#saving;
+  }
+
+  #saveDue(): void {
+    const due = this.#due;
+    if (due === undefined) return;
+    due.timer.cancel();
+    this.#due = undefined;
+    this.#saving = this.#saving.then(() => this.#save(due.contents()));
+  }
+
+  async #save({ events, spans }: TimelineContents): Promise<void> {
+    const { directoryId, clusterId } = this.options;
+    const contents: Contents = {
+      format: TIMELINE_FORMAT,
+      directoryId,
+      clusterId: hexId(clusterId),
+      events,
+      spans,
+    };
+    try {
+      await writeFile(`${this.#path}.new`, JSON.stringify(contents), { flush: true });
+      await rename(`${this.#path}.new`, this.#path);
+    } catch {
+      // The disk is full, or the directory is gone. The next change tries again.
+    }
+  }
+}

@@ -1,0 +1,90 @@
+import {
+  EVENT_TEXT_MAX,
+  mergedRecords,
+  TIMED_REVISIONS_MAX,
+  type EventRecord,
+  type RevisionSpan,
+  type TimelineAnswer,
+  type TimelineQuery,
+} from "@quorate/inspection";
+import { mergedSpans, timesOf } from "./revision-spans";
+
+export type TimelineContents = Pick<TimelineAnswer, "events" | "spans">;
+
+/** The events and the times of revisions that a member knows. It has no clock. */
+export class TimelineStore {
+  /** Oldest first. */
+  events: readonly EventRecord[] = [];
+  spans: readonly RevisionSpan[] = [];
+  /** By id: each event as JSON, and the number of its last change. */
+  #versions = new Map<string, { readonly json: string; readonly change: number }>();
+  #change = 0;
+
+  /** @param changed `isNew`: an event has come, and not only grown. */
+  constructor(
+    private readonly incarnation: number,
+    private readonly changed: (isNew: boolean) => void,
+  ) {}
+
+  /** Skips what is malformed, because it comes from other processes or from a file. */
+  add({ events, spans }: TimelineContents): void {
+    if (Array.isArray(spans) && spans.length > 0) this.#addSpans(spans.filter(isSpan));
+    if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isRecord));
+  }
+
+  answer({ told, spans, since, revisions, after }: TimelineQuery): TimelineAnswer {
+    this.add({ events: told, spans });
+    if (Array.isArray(revisions))
+      return { times: timesOf(this.spans, revisions.slice(0, TIMED_REVISIONS_MAX)) };
+    if (since !== undefined)
+      return { events: this.events.filter(({ time, until = time }) => until >= since) };
+    if (after === undefined) return {};
+    const { incarnation } = this;
+    const { change, revision } = after.incarnation === incarnation ? after : { change: 0, revision: 0 };
+    return {
+      events: this.events.filter(({ id }) => this.#versions.get(id)!.change > change),
+      spans: this.spans.filter(([, last]) => last > revision),
+      cursor: { incarnation, change: this.#change, revision: this.spans.at(-1)?.[1] ?? 0 },
+    };
+  }
+
+  /** A subject that is on or off has the events `subject/1`, `subject/2` and so on. An odd number is on. */
+  turnOf(subject: string): number {
+    const prefix = `${subject}/`;
+    const turns = this.events.map(({ id }) =>
+      id.startsWith(prefix) ? Number(id.slice(prefix.length)) || 0 : 0,
+    );
+    return turns.reduce((a, b) => Math.max(a, b), 0);
+  }
+
+  #addSpans(spans: readonly RevisionSpan[]): void {
+    const before = this.spans;
+    this.spans = mergedSpans([...before, ...spans]);
+    if (this.spans.length !== before.length || this.spans.at(-1)?.[1] !== before.at(-1)?.[1])
+      this.changed(false);
+  }
+
+  #addEvents(events: readonly EventRecord[]): void {
+    const [before, known, lastChange] = [new Set(this.events), this.#versions, this.#change];
+    const shortened = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
+    this.events = mergedRecords([...this.events, ...shortened]);
+    this.#versions = new Map(
+      this.events.map((event) => {
+        const version = known.get(event.id);
+        if (before.has(event)) return [event.id, version!];
+        const json = JSON.stringify(event);
+        return [event.id, json === version?.json ? version : { json, change: (this.#change += 1) }];
+      }),
+    );
+    if (this.#change > lastChange) this.changed(this.events.some(({ id }) => !known.has(id)));
+  }
+}
+
+function isSpan(span: unknown): span is RevisionSpan {
+  return Array.isArray(span) && span.length === 4 && span.every((number) => Number.isSafeInteger(number));
+}
+
+function isRecord(event: unknown): event is EventRecord {
+  const { id, kind, text, time } = (event ?? {}) as Partial<EventRecord>;
+  return [id, kind, text].every((field) => typeof field === "string") && Number.isSafeInteger(time);
+}
