@@ -44,10 +44,11 @@ describe("the timeline", () => {
     const before = Date.now();
     await post("m1", "kv/put", { key: base64("jobs/a") });
     const after = Date.now();
-    for (const action of ["ACTIVATE", "DEACTIVATE"]) {
-      await post("m1", "maintenance/alarm", { action, alarm: "NOSPACE", memberID: 1 });
-      if (action === "ACTIVATE") expect((await post("m2", "kv/put", { key: base64("b") })).status).toBe(429);
-    }
+    // The leader clears it, because the store has room.
+    await post("m1", "maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: 1 });
+    await until("m1", ["alarm-cleared"]);
+    expect((await quorate("m1", "quota", "set", "jobs/", "--keys", "1")).exitCode).toBe(0);
+    expect((await post("m2", "kv/put", { key: base64("jobs/b") })).status).toBe(429);
     await post("m1", "kv/compaction", { revision: 1 });
     const kinds = [
       "member-added",
@@ -58,6 +59,9 @@ describe("the timeline", () => {
       "compaction",
     ];
     const first = await until("m3", kinds);
+    expect(first.map(({ text }) => text)).toContain(
+      'a request was refused: prefix "jobs/" has a limit of 1 keys',
+    );
 
     const leader = await cluster.leader();
     const [survivor = "", other = ""] = NAMES.filter((name) => name !== leader);

@@ -37,6 +37,7 @@ describe("the formats of this build", () => {
       peers: 2,
       founding: 1,
       prepared: 1,
+      timeline: 1,
       clusterVersion: 9,
     });
   });
