@@ -86,7 +86,7 @@ async function hurt(
   cpSync(memberDir, copyOf(cluster, name), { recursive: true, filter: (path) => !path.endsWith(".sock") });
   const done = order.find((what) => {
     try {
-      damages[what]!(memberDir);
+      damages[what]!(damages === DAMAGES["wipe-disk"] ? memberDir : join(memberDir, "member"));
       return true;
     } catch (error) {
       if ((error as Error).message.startsWith("There is no file")) return false;
