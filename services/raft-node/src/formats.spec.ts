@@ -36,6 +36,7 @@ describe("the formats of this build", () => {
       snapshot: 1,
       peers: 2,
       founding: 1,
+      admission: 1,
       prepared: 1,
       timeline: 1,
       clusterVersion: 9,

@@ -3,6 +3,7 @@ import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { FOUNDING_FORMAT } from "./startup/founding/founding-record";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
+import { ADMISSION_FORMAT } from "./startup/healing/admission-file";
 
 /**
  * The newest format of everything that this build stores or sends to other builds. Each number is defined beside its
@@ -39,6 +40,8 @@ export const FORMATS = {
   founding: FOUNDING_FORMAT,
   /** The file `timeline.json`. A build that finds a newer format starts without it, and gets the timeline from the other members. */
   timeline: TIMELINE_FORMAT,
+  /** The file `admission.json` of a member that healing has admitted. */
+  admission: ADMISSION_FORMAT,
   /**
    * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also for the rows "loading" of the
    * state beside it. etcd still has these data, so a build converts anew if it finds another format.

@@ -215,7 +215,7 @@ export class NodeProcess {
     if (this.#isStopping) return;
     if (verdict?.kind === "granted") {
       this.#isStopping = true;
-      await this.#above?.stop();
+      // The services above stay, or systemd would be told that this process ends.
       await this.#running?.stop();
       this.#fence(
         { part: "log", why: "the cluster went on without this member, and has removed its id" },

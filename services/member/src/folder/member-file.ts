@@ -44,7 +44,7 @@ export function readMember(dataDir: string): MemberIdentity | undefined {
   } catch (error) {
     throw new StoredMemberError(
       `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is damaged (${messageOf(error)}). The data beside it may be whole. ` +
-        "Restore the file from a copy. If there is none and the cluster serves without this member, remove the member, and add a new one with " +
+        "With --auto-heal it is made anew. Or restore the file from a copy. If there is none and the cluster serves without this member, remove the member, and add a new one with " +
         "another directory.",
     );
   }

@@ -24,6 +24,8 @@ import type { StartOptions } from "./plan-cluster";
  * may have the data that it has lost. Their brokers try to connect every second.
  */
 const ROUTES_MS = 1500;
+/** With `--auto-heal` nobody watches such a start, so it waits for several tries, also on one machine. */
+const HEALING_ROUTES_MS = 3500;
 
 /**
  * Determines which member of which cluster this process is. After the first start, the data directory says so. At the first start, it
@@ -221,8 +223,9 @@ export class MemberIdentification implements AsyncDisposable {
     );
     // An earlier start ended after the founders had agreed, and before the first vote.
     if (agreement !== undefined) return { memberId, clusterId: agreement.clusterId, origin: "founder" };
-    if (others.length === 0 && this.options.natsUrl === undefined && !peerUrls.every(isLocalUrl))
-      await pause(Math.max(0, ROUTES_MS - (performance.now() - this.#startedAt)));
+    const routesMs = this.options.autoHeal ? HEALING_ROUTES_MS : peerUrls.every(isLocalUrl) ? 0 : ROUTES_MS;
+    if (others.length === 0 && this.options.natsUrl === undefined && routesMs > 0)
+      await pause(Math.max(0, routesMs - (performance.now() - this.#startedAt)));
     const admission = await admitFounder(
       { name, peerUrls, memberId, directoryId, founders, without },
       { cluster, otherFounders, clock: systemClock, logger: this.logger },

@@ -32,10 +32,14 @@ interface Dependencies {
  * @throws {StorageLockedError} A running member uses the folder.
  * @throws {StoredMemberError} The operator must decide which data count.
  */
-export async function settleFolder(options: FolderOptions, { logger }: Dependencies): Promise<boolean> {
+export async function settleFolder(
+  options: FolderOptions & { readonly autoHeal?: boolean },
+  { logger }: Dependencies,
+): Promise<boolean> {
   const { folder } = options;
   const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
   for (const directory of [folder, dataDir]) mustBeFree(directory);
+  if (options.autoHeal === true && !hasTakenOver(folder)) setDamagedIdentityAside(folder, { logger });
   const verdict = judgeFolder(options);
   // Whoever moves `member` away after this refusal has chosen the data of Quorate.
   if (verdict.kind === "diverged") removeMarks(dataDir);
@@ -101,6 +105,18 @@ async function setFormerAside(options: FolderOptions, why: string, { logger }: D
   logger.warn(`${why}, and the former data with it. The former identity of this member is set aside`, {
     aside,
   });
+}
+
+/** The data say who the member is, so the file is made anew. */
+function setDamagedIdentityAside(folder: string, { logger }: Dependencies): void {
+  try {
+    readMember(folder);
+  } catch (error) {
+    const aside = freeName(folder);
+    mkdirSync(aside, { mode: 0o700 });
+    move(folder, join(folder, MEMBER_FILE), join(aside, MEMBER_FILE));
+    logger.warn(`healing: the damaged ${MEMBER_FILE} is set aside`, { path: aside, error });
+  }
 }
 
 function setIgnoredAside(folder: string, { logger }: Dependencies): void {

@@ -136,9 +136,9 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
       );
     if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${label(self)} is gone`);
   }
+  if (membership.clusterVersion < SINCE.healing) return raiseVersion(selves, situation);
   const hindrance = obstacle(situation) ?? (former && overLimit(former, situation));
   if (hindrance !== undefined) return hindrance;
-  if (membership.clusterVersion < SINCE.healing) return raiseVersion(selves, situation);
   const busy = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).silentMs === undefined,
   );
@@ -190,7 +190,8 @@ function newPlace({ name, wish }: Applicant, { departures, configuration }: Memb
 }
 
 /** A lost member can't say that it has been upgraded, so the version would never rise. */
-function raiseVersion(lost: readonly ClusterMember[], { membership, healthOf }: Situation): Step | Wait {
+function raiseVersion(lost: readonly ClusterMember[], situation: Situation): Step | Wait {
+  const { membership, healthOf } = situation;
   const old = membership.members.find((member) => {
     const { isHealthy, clusterVersionMax } = healthOf(member.id);
     return !lost.includes(member) && !(isHealthy && clusterVersionMax >= SINCE.healing);
@@ -200,7 +201,13 @@ function raiseVersion(lost: readonly ClusterMember[], { membership, healthOf }: 
       `healing begins once all members run a build that can heal, and ${label(old)} is older or down`,
     );
   const change = { kind: "raise-version", version: SINCE.healing } as const;
-  return { kind: "step", change, text: "the cluster version rises, because all remaining members can heal" };
+  return (
+    obstacle(situation) ?? {
+      kind: "step",
+      change,
+      text: "the cluster version rises, because all remaining members can heal",
+    }
+  );
 }
 
 function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait {

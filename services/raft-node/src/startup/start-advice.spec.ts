@@ -20,7 +20,7 @@ describe("the advice for the operator of a member", () => {
 
   async function texts(voters: number, learners: number, quotaBytes = 1): Promise<string> {
     const found = await startAdvice(
-      { dataDir: __dirname, natsUrl: [broker.url], quotaBytes },
+      { dataDir: __dirname, natsUrl: [broker.url], quotaBytes, autoHeal: true },
       { members: members(voters, learners), dbSizeBytes: 0 },
     );
     return found.map(({ text }) => text).join("\n");
@@ -36,6 +36,11 @@ describe("the advice for the operator of a member", () => {
 
   it("says that an even number of voters is no better than one less", async () => {
     expect(await texts(2, 0)).toMatch(/^2 voters survive the loss of 0/m);
+  });
+
+  it("says that one or two voters can't heal", async () => {
+    const all = await Promise.all([1, 2, 3].map((voters) => texts(voters, 1)));
+    expect(all.map((text) => text.includes("--auto-heal can't"))).toEqual([true, true, false]);
   });
 
   it("says that the disk is smaller than the quota", async () => {

@@ -17,17 +17,27 @@ const BROKER_ANSWER_MS = 2000;
  * member from serving.
  */
 export async function startAdvice(
-  options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes">,
+  options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes"> & { readonly autoHeal?: boolean },
   status: Pick<NodeStatus, "members" | "dbSizeBytes">,
 ): Promise<Advice[]> {
   const voters = status.members.filter(({ learner }) => !learner).length;
   const brokers = await independentBrokers(options.natsUrl, BROKER_ANSWER_MS);
   const found = [
     voterCountAdvice(voters),
+    options.autoHeal === true ? healingAdvice(voters) : undefined,
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),
     ...diskAdvice(options, status.dbSizeBytes),
   ];
   return found.filter((advice) => advice !== undefined);
+}
+
+/** A member that joins knows no voters yet. */
+function healingAdvice(voters: number): Advice | undefined {
+  if (voters === 0 || voters > 2) return undefined;
+  return {
+    text: `--auto-heal can't replace a lost disk in a cluster of ${voters === 1 ? "one" : "two"}: the others would be no majority`,
+    remedy: "Run three members, and keep backups.",
+  };
 }
 
 function diskAdvice(

@@ -1,3 +1,6 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { systemClock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
@@ -5,6 +8,7 @@ import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import { awaitVerdict, findLeader, type PeerAccess } from "../../healing/ask-leader";
 import type { HealRequest } from "../../healing/heal-messages";
+import { anchorOf } from "../../log/log-end";
 import { shownPeerUrls, type NodeOptions } from "../../options";
 import { connectToBroker } from "../connect-to-broker";
 import { hasBegun, isNewMember } from "../data-directory";
@@ -16,7 +20,7 @@ import {
   writeFoundingRecord,
   type Agreement,
 } from "../founding/founding-record";
-import { readAdmission } from "./admission-file";
+import { ADMISSION_FILE, readAdmission, type AdmissionRecord } from "./admission-file";
 import { applicantOf, drawId, OwnHealing } from "./own-healing";
 
 export interface HealAtStartDependencies {
@@ -44,10 +48,16 @@ export async function healAtStart(
     if (healing.mustApply || (options.autoHeal && (await hasLostData(options, dependencies))))
       await healing.apply();
   }
-  const admission = readAdmission(options.dataDir);
+  const admission = readAdmission(options.dataDir) ?? admissionInAnchor(options);
   if (admission?.isGranted !== true) return options;
   const memberId = options.isInMember === true ? options.memberId : admission.memberId;
   return { ...options, memberId, initialCluster: [], initialClusterState: "join" };
+}
+
+/** The file may be damaged. The anchor has the id, too. */
+function admissionInAnchor({ dataDir, autoHeal }: NodeOptions): AdmissionRecord | undefined {
+  const stored = autoHeal && existsSync(join(dataDir, ADMISSION_FILE)) ? anchorOf(dataDir) : undefined;
+  return stored && { memberId: stored.memberId, isGranted: true };
 }
 
 /** Returns the request whether this process would be admitted with an empty directory. */
