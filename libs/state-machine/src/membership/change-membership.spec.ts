@@ -1,6 +1,7 @@
 import type { MemberId } from "@quorate/raft";
 import { changeMembership } from "./change-membership";
 import { UNFOUNDED, type ClusterMember, type Membership, type MembershipChange } from "./membership";
+import { decodeMembership, encodeMembership } from "./membership-row";
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
 const memberOf = (id: number, peerUrl = `http://n${id}`): ClusterMember => ({
@@ -37,6 +38,13 @@ describe("a replicated membership", () => {
     expect(three).toMatchObject({ founded: true, clusterId: 0xcn, removed: [] });
     expect(three.members.map(({ id }) => id)).toEqual([1n, 2n, 3n]);
     expect(three.configuration).toEqual({ incoming: [1n, 2n, 3n], outgoing: [], learners: [] });
+  });
+
+  it("keeps an unfinished healing in its row", () => {
+    const member = { ...memberOf(4), standing: "joining", replaces: idOf(3) } as const;
+    const healing = apply(three, { kind: "admit", member, former: idOf(3), at: 5 });
+    expect(healing.departures).toEqual([{ id: 3n, name: "n3", why: "lost", at: 5 }]);
+    expect(decodeMembership(encodeMembership(healing))).toEqual(healing);
   });
 
   it("is founded only once", () => {

@@ -1,0 +1,166 @@
+import type { MemberId } from "@quorate/raft";
+import { UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { changeMembership } from "../../../../libs/state-machine/src/membership/change-membership";
+import type { Applicant } from "./heal-messages";
+import { judgeRequest, nextStep, type MemberHealth, type Situation, type Step } from "./heal-rules";
+
+const NOW = 1_000_000_000;
+const HOUR_MS = 3_600_000;
+const LIMITS = { lostAfterMs: 3000, stableAfterMs: 5000, spareAfterMs: 60_000, perHourMax: 2 };
+const WELL: MemberHealth = { isHealthy: true, silentMs: undefined, stableMs: 5000, clusterVersionMax: 9 };
+const ILL = { isHealthy: false, stableMs: 0 };
+const silent = (silentMs: number): Partial<MemberHealth> => ({ ...ILL, silentMs });
+const GONE = silent(3000);
+
+const idOf = (id: number): MemberId => BigInt(id) as MemberId;
+const memberOf = (id: number, name = `m${id}`) => ({ id: idOf(id), name, peerUrls: [`http://${name}`], clientUrls: [] });
+
+function applied(membership: Membership, ...changes: readonly (MembershipChange | ReturnType<typeof nextStep | typeof judgeRequest>)[]): Membership {
+  return changes.reduce((before, given) => {
+    const change = given?.kind === "step" ? given.change : (given as MembershipChange);
+    const result = changeMembership(before, { changeId: 0n, change });
+    if (!result.ok) throw new Error(result.error.code);
+    return result.membership;
+  }, membership);
+}
+
+const founded = (...ids: number[]): Membership => applied(UNFOUNDED, { kind: "found", clusterId: 7n, members: ids.map((id) => memberOf(id)) });
+const RAISE = { kind: "raise-version", version: 9 } as const;
+const LEAVE_JOINT = { kind: "leave-joint" } as const;
+const three = applied(founded(1, 2, 3), RAISE);
+
+function seen(membership: Membership, health: Record<number, Partial<MemberHealth>> = {}, more: Partial<Situation> = {}): Situation {
+  return { membership, healthOf: (id) => ({ ...WELL, ...health[Number(id)] }), isDisputed: false, now: NOW, limits: LIMITS, ...more };
+}
+
+function asks(situation: Situation, applicant: Partial<Applicant> = {}, isTrial = false): ReturnType<typeof judgeRequest> {
+  const whole = { ...memberOf(13, applicant.name ?? "m3"), wish: "return", clusterVersionMax: 9, ...applicant } as const;
+  return judgeRequest({ kind: "admit", applicant: whole, isTrial }, situation);
+}
+
+const verdict = (kind: "wait" | "refused", why: string) => ({ kind, why: expect.stringContaining(why) as string });
+const withHeir = applied(three, asks(seen(three, { 3: GONE })));
+const withSpare = applied(three, asks(seen(three), { id: idOf(9), name: "spare", wish: "spare" }));
+
+describe("a member that comes back without data", () => {
+  it("joins as a learner, and takes the place of its former self in one change once it is stable", () => {
+    expect(withHeir.configuration).toEqual({ incoming: [1n, 2n, 3n], outgoing: [], learners: [13n] });
+    expect(asks(seen(withHeir))).toEqual({ kind: "granted", clusterId: 7n });
+    expect(nextStep(seen(withHeir, { 3: GONE, 13: { stableMs: 4999 } }))).toEqual(verdict("wait", "be stable"));
+    const healed = applied(withHeir, nextStep(seen(withHeir, { 3: GONE })), LEAVE_JOINT);
+    expect(healed).toMatchObject({ configuration: { incoming: [1n, 2n, 13n], learners: [] }, removed: [3n] });
+    expect(healed.members.at(-1)).toEqual(memberOf(13, "m3"));
+    expect(nextStep(seen(healed))).toBeUndefined();
+  });
+
+  it.each<readonly [string, Situation, string]>([
+    ["its former self answers", seen(three, { 3: ILL }), "still answers"],
+    ["its former self has just fallen silent", seen(three, { 3: silent(2999) }), "is gone"],
+    ["the others are no healthy majority", seen(three, { 2: ILL, 3: GONE }), "no majority"],
+    ["the members' data differ", seen(three, { 3: GONE }, { isDisputed: true }), "differ"],
+    ["a member has an older build", seen(founded(1, 2, 3), { 2: { clusterVersionMax: 8 }, 3: GONE }), "m2 (2) is older"],
+    ["a change is unfinished", seen(applied(three, { kind: "replace", id: idOf(2), by: memberOf(4) }), { 3: GONE }), "not finished"],
+  ])("waits while %s", (_, situation, why) => {
+    expect(asks(situation)).toEqual(verdict("wait", why));
+    expect(asks(situation, {}, true)).toEqual(verdict("wait", why));
+  });
+
+  it("gets no vote while the others are no healthy majority, or its former self is back", () => {
+    expect(nextStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
+    expect(nextStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));
+    expect(nextStep(seen(withHeir))).toEqual(verdict("wait", "answers again"));
+    expect(applied(withHeir, nextStep(seen(withHeir, { 13: silent(60_000) }))).members).toEqual(three.members);
+    expect(asks(seen(applied(withHeir, { kind: "remove", id: idOf(13) })))).toMatchObject({ kind: "expired" });
+  });
+
+  it("changes nothing by a trial", () => {
+    expect(asks(seen(three, { 3: GONE }), {}, true)).toEqual({ kind: "granted", clusterId: 7n });
+  });
+
+  it("lets the cluster version rise if only its former self held it back", () => {
+    expect(asks(seen(founded(1, 2, 3), { 3: { ...GONE, clusterVersionMax: 8 } }))).toMatchObject({ change: RAISE });
+  });
+
+  it("waits for another one that is catching up, but not for one that is gone", () => {
+    const five = applied(founded(1, 2, 3, 4, 5), RAISE);
+    const health = { 3: GONE, 4: GONE };
+    const busy = applied(five, asks(seen(five, health)));
+    const second = { id: idOf(14), name: "m4" };
+    expect(asks(seen(busy, health), second)).toEqual(verdict("wait", "one member joins at a time"));
+    expect(asks(seen(busy, { ...health, 13: GONE }), second).kind).toBe("step");
+  });
+
+  it("supersedes its own unfinished healing, but only so often within an hour", () => {
+    const health = { 3: GONE, 13: GONE, 23: GONE };
+    const twice = applied(withHeir, asks(seen(withHeir, health), { id: idOf(23) }));
+    expect(twice.members.at(-1)).toMatchObject({ id: 23n, standing: "joining", replaces: 3n });
+    expect(twice.removed).toEqual([13n]);
+    const after = (ms: number) => asks(seen(twice, health, { now: NOW + ms }), { id: idOf(33) });
+    expect(after(HOUR_MS - 1)).toEqual(verdict("wait", "--auto-heal-limit"));
+    expect(after(HOUR_MS).kind).toBe("step");
+  });
+
+  it.each<readonly [string, Membership, Partial<Applicant>, string]>([
+    ["it was never a member", three, { name: "m4" }, "--join"],
+    ["it belongs to another cluster", three, { clusterId: 8n }, "cluster 8"],
+    ["its build is too old", three, { clusterVersionMax: 8 }, "too old"],
+    ["another member has its peer URL", three, { peerUrls: ["http://m2"] }, "same peer URL"],
+    ["a person has removed it", applied(three, { kind: "remove", id: idOf(3) }), { formerId: idOf(3), wish: "voter" }, "a person"],
+  ])("is refused if %s", (_, membership, applicant, why) => {
+    expect(asks(seen(membership, { 3: GONE }), applicant)).toEqual(verdict("refused", why));
+  });
+});
+
+describe("a learner", () => {
+  it("is promoted if it has asked to be a voter", () => {
+    const joining = applied(three, asks(seen(three), { name: "m4", wish: "voter" }));
+    expect(applied(joining, nextStep(seen(joining))).configuration.incoming).toEqual([1n, 2n, 3n, 13n]);
+  });
+
+  it("is left alone if a person has added it, also after it has lost its data", () => {
+    const added = applied(three, { kind: "add", member: memberOf(4), learner: true, learnersMax: 1 });
+    const healed = applied(added, asks(seen(added, { 4: GONE }), { name: "m4" }));
+    expect(healed.configuration.learners).toEqual([13n]);
+    for (const membership of [added, healed]) expect(nextStep(seen(membership, { 3: silent(HOUR_MS) }))).toBeUndefined();
+  });
+});
+
+describe("a spare", () => {
+  const late = { 3: silent(60_000) };
+
+  it("waits until a voter has been silent for the set time, and it is stable itself", () => {
+    expect(nextStep(seen(withSpare, { 3: ILL }))).toBeUndefined();
+    expect(nextStep(seen(withSpare, { 3: silent(59_999) }))).toEqual(verdict("wait", "after 60 s"));
+    expect(nextStep(seen(withSpare, { ...late, 9: ILL }))).toEqual(verdict("wait", "no spare is stable"));
+  });
+
+  it("takes the voter's place, which comes back as a spare whatever it wishes", () => {
+    const displaced = applied(withSpare, nextStep(seen(withSpare, late)), LEAVE_JOINT);
+    expect(displaced.configuration.incoming).toEqual([1n, 2n, 9n]);
+    const back = asks(seen(displaced), { wish: "voter", formerId: idOf(3) }) as Step;
+    expect(back.change).toMatchObject({ kind: "admit", member: { standing: "spare" } });
+  });
+
+  it("gives way to the voter's own successor while that answers, and else makes a spare of it", () => {
+    const both = applied(withSpare, asks(seen(withSpare, late)));
+    expect(nextStep(seen(both, { ...late, 13: ILL }))).toEqual(verdict("wait", "be stable"));
+    const displaced = applied(both, nextStep(seen(both, { ...late, 13: GONE })), LEAVE_JOINT);
+    expect(displaced.members.at(-1)).toEqual({ ...memberOf(13, "m3"), standing: "spare" });
+  });
+});
+
+describe("a member that leaves", () => {
+  const leaves = (situation: Situation) => judgeRequest({ kind: "leave", id: idOf(3) }, situation);
+
+  it("is removed, and may join again", () => {
+    const two = applied(three, leaves(seen(three)));
+    expect(two.configuration.incoming).toEqual([1n, 2n]);
+    expect(leaves(seen(two)).kind).toBe("granted");
+    expect(asks(seen(two), { wish: "voter", formerId: idOf(3) })).toMatchObject({ change: { member: { standing: "joining" } } });
+  });
+
+  it("stays if the rest would be no healthy majority", () => {
+    expect(leaves(seen(three, { 2: GONE }))).toEqual(verdict("wait", "only 1 of 2"));
+    expect(leaves(seen(applied(founded(3), RAISE)))).toEqual(verdict("refused", "only voter"));
+  });
+});

@@ -1,0 +1,55 @@
+import type { MemberId } from "@quorate/raft";
+import type { SurveyReport } from "./heal-messages";
+import { HealthRecord, type Sighting } from "./health-record";
+
+const [WITNESS, WATCHED] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
+const REPORT: SurveyReport = { kind: "report", incarnation: 1, applied: 10, isServing: true, answering: [] };
+const WELL = { report: REPORT, isActive: true, isSound: true, clusterVersionMax: 9 };
+const QUIET = { report: undefined, isActive: false };
+
+type Round = Partial<Sighting> & { readonly answering?: readonly MemberId[]; readonly pauseMs?: number };
+
+/** Returns the health after surveys that are a second apart. */
+function after(...rounds: readonly Round[]) {
+  const record = new HealthRecord(2000);
+  let at = 0;
+  for (const { answering = [], pauseMs = 1000, ...watched } of rounds) {
+    at += pauseMs;
+    const sightings = [
+      { ...WELL, member: WITNESS, report: { ...REPORT, answering } },
+      { ...WELL, member: WATCHED, ...watched },
+    ];
+    record.note({ sightings, beganAt: at, endedAt: at, applied: 10 });
+  }
+  return record.healthOf(WATCHED);
+}
+
+describe("the health of a member", () => {
+  it("counts silence from the first survey in which nobody heard it", () => {
+    expect(after({}, QUIET, QUIET, QUIET)).toMatchObject({ isHealthy: false, silentMs: 2000, stableMs: 0 });
+  });
+
+  it.each<readonly [string, Round]>([
+    ["another member hears it", { ...QUIET, answering: [WATCHED] }],
+    ["Raft hears it", { report: undefined }],
+    ["it answers the survey", { isActive: false }],
+  ])("begins silence anew once %s", (_, round) => {
+    expect(after(QUIET, round).silentMs).toBeUndefined();
+    expect(after(QUIET, round, QUIET, QUIET).silentMs).toBe(1000);
+  });
+
+  it("doesn't count the time in which nobody asked", () => {
+    expect(after(QUIET, { ...QUIET, pauseMs: 2001 }).silentMs).toBe(0);
+    expect(after({}, { pauseMs: 2001 }).stableMs).toBe(0);
+  });
+
+  it.each<readonly [string, Round]>([
+    ["restarts", { report: { ...REPORT, incarnation: 0 } }],
+    ["lags", { report: { ...REPORT, applied: 9 } }],
+    ["doesn't serve", { report: { ...REPORT, isServing: false } }],
+    ["has another hash", { isSound: false }],
+  ])("begins stability anew when it %s", (_, round) => {
+    expect(after({}, {}, {}, {}).stableMs).toBe(3000);
+    expect(after({}, round, {}, {}).stableMs).toBe(1000);
+  });
+});
