@@ -1,5 +1,6 @@
 import { BACKUP_MUTANTS } from "./backup.mutants";
 import { GATEWAY_MUTANTS } from "./gateway.mutants";
+import { HEALING_MUTANTS } from "./healing.mutants";
 import { LEASE_MUTANTS } from "./lease.mutants";
 import type { Mutant } from "./mutant";
 import { MVCC_MUTANTS } from "./mvcc.mutants";
@@ -16,4 +17,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEASE_MUTANTS,
   ...GATEWAY_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...HEALING_MUTANTS,
 ];

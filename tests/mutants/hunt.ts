@@ -107,6 +107,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("raft", "src/paper/");
     case "core-random":
       return specs("raft", "random-cluster");
+    case "healing":
+      return specs("tests/simulation", "healing");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

@@ -3,11 +3,11 @@ import { join } from "node:path";
 
 /**
  * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs: of the Raft
- * core by its transcripts, by the rules of the paper, or by random clusters of cores; scenes on simulated time; or the
+ * core by its transcripts, by the rules of the paper, or by random clusters of cores; scenes or healings on simulated time; or the
  * specs of one project. A path behind the slash selects some of its files.
  */
 export type Suite = "simulation" | SpecSuite;
-export type SpecSuite = "transcripts" | "paper" | "core-random" | "scenes" | `unit:${string}`;
+export type SpecSuite = "transcripts" | "paper" | "core-random" | "scenes" | "healing" | `unit:${string}`;
 
 /** A planted bug, as data. Production code doesn't know it. */
 export interface Mutant {

@@ -1,0 +1,59 @@
+import type { Mutant } from "./mutant";
+
+const RULES = "services/raft-node/src/healing/heal-rules.ts";
+const SCENES = {
+  suites: ["healing"],
+  unsimulated: "only the seeds of healing.spec.ts wipe disks and have spares",
+} as const;
+
+/** Planted bugs in healing. */
+export const HEALING_MUTANTS: readonly Mutant[] = [
+  {
+    name: "healing-asks-only-the-leader",
+    breaks: "a member that answers anybody is not replaced",
+    file: "services/raft-node/src/healing/health-record.ts",
+    find: " && !heard.has(member)",
+    replace: "",
+    ...SCENES,
+  },
+  {
+    name: "healing-removes-first",
+    breaks: "the number of voters never falls",
+    file: "libs/state-machine/src/membership/change-membership.ts",
+    find: "if (!noted.configuration.learners.includes(former)) return added(noted);",
+    replace: "",
+    ...SCENES,
+  },
+  {
+    name: "healing-keeps-the-old-voter",
+    breaks: "a healed cluster has its former size",
+    file: RULES,
+    find: 'return { standing: "joining", replaces: id };',
+    replace: 'return { standing: "joining" };',
+    ...SCENES,
+  },
+  {
+    name: "healing-without-limit",
+    breaks: "the same member is not replaced again and again",
+    file: RULES,
+    find: "if (recent.length < limits.perHourMax) return undefined;",
+    replace: "return undefined;",
+    ...SCENES,
+  },
+  {
+    name: "spare-steps-in-at-once",
+    breaks: "a spare waits for the set time",
+    file: RULES,
+    find: "isSilentFor(voter.id, limits.spareAfterMs, situation)",
+    replace: "isSilentFor(voter.id, 0, situation)",
+    ...SCENES,
+  },
+  {
+    name: "removed-learner-never-told",
+    breaks: "a member that was replaced comes back",
+    file: "services/raft-node/src/healing/removal-check.ts",
+    find: "void this.#ask();",
+    replace: "",
+    ...SCENES,
+  },
+];
