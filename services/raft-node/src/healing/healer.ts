@@ -59,6 +59,8 @@ const STABLE_TIMEOUTS = 5;
 /** How long a member may take for a sign of life, in milliseconds. */
 const SIGN_MS = 500;
 const SURVEY_MS = 2 * SIGN_MS;
+/** A member that Raft hears gets longer. It waits for the signs of the quiet ones first, and its machine may be slow. */
+const REPORT_MS = 5 * SIGN_MS;
 /** Surveys go on for this long after a request, because the applicant will ask again. */
 const ASKED_MS = 3000;
 const GAP_MS_MAX = 2000;
@@ -191,7 +193,9 @@ export class Healer {
     const beganAt = clock.now();
     this.#isSurveying = true;
     const reports = await Promise.all(
-      members.map((id) => this.#ask(id, quiet.includes(id) ? [] : quiet, SURVEY_MS)),
+      members.map((id) =>
+        quiet.includes(id) ? this.#ask(id, [], SURVEY_MS) : this.#ask(id, quiet, REPORT_MS),
+      ),
     );
     this.#isSurveying = false;
     const status = this.#leading();
