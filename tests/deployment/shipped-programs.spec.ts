@@ -55,6 +55,7 @@ describe("what a release brings along", () => {
       "@aws-sdk/client-s3",
       "@peculiar/asn1-x509",
       "preact",
+      "uplot",
     ];
     expect(names.length).toBeGreaterThan(50);
     expect(names.filter((name) => !licences.includes(`=\n${name} `))).toEqual([]);

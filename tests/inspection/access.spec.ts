@@ -105,6 +105,16 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
     await tab.openKey("open/a");
     await tab.sees("Value", "5 B value");
     expect(await tab.page.getByLabel("Allow editing").count()).toBe(0);
+    const root = await as("root");
+    await http.post("/v3/lease/grant", { ID: 0xab, TTL: 600 }, root);
+    for (const name of ["hidden/lock", "open/lock"])
+      await http.post("/v3/lock/lock", { name: base64(name), lease: 0xab }, root);
+    await tab.go("Locks");
+    await tab.sees("Locks and elections", /Queue open\/lock lock lease ab [^/]*$/);
+    await tab.go("Cluster");
+    await tab.sees("Members", "m1 leader");
+    expect(await tab.card("Services").count()).toBe(0);
+    await tab.openKey("open/a");
     await tab.press("Log out guest");
     await logIn("root", "secret");
     await tab.page.getByLabel("Allow editing").check();

@@ -60,6 +60,20 @@ export class Tab implements AsyncDisposable {
     });
   }
 
+  async isTitled(wanted: string | RegExp): Promise<void> {
+    await eventually(String(wanted), { withinMs, everyMs: 100 }, async () => {
+      expect(await this.page.title()).toMatch(wanted);
+      return true;
+    });
+  }
+
+  /** Returns the cards, tables and cells whose content is wider than they are. */
+  cutParts(): Promise<string[]> {
+    return this.page.evaluate(
+      `[...document.querySelectorAll("section, .table, td")].filter((part) => part.scrollWidth > part.clientWidth + 1).map((part) => part.innerText)`,
+    );
+  }
+
   /** Returns what axe finds: missing labels, low contrast, parts that a keyboard can't reach. */
   barriers(): Promise<string[]> {
     const check =

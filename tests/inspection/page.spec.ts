@@ -33,6 +33,23 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     expect([plain.status, await plain.text()]).toEqual([404, "404 page not found\n"]);
   });
 
+  it("name the cluster, its members and its services", async () => {
+    const { name } = scene.cluster;
+    const id = BigInt(String((await scene.client.status()).header!.memberId)).toString(16);
+    // A certificate of m2 ends tomorrow.
+    await tab.sees(tab.page.getByRole("heading", { level: 1 }), `${name} Needs attention`);
+    await tab.isTitled(`Needs attention · ${name} · Quorate`);
+    await tab.sees("Members", new RegExp(`m1 \\w+ http://${scene.address()} 0*${id} \\d+ (s|minutes) `));
+    await tab.sees("Services", `gateway m3 http://${scene.address("m3")} 0 watchers`);
+    await tab.sees(
+      "Services",
+      /fan-out m2 \S+ \d+ streams? \d+ (s|minutes) .* broker m3 \S+ used by 3 services/,
+    );
+    await tab.go("Timeline");
+    await tab.page.getByLabel("Show").selectOption("elections");
+    await tab.sees("Timeline", /Today \d\d:\d\d:\d\d m\d /);
+  });
+
   it("find the client with 90 % of the requests, although it uses another member", async () => {
     const busy = scene.connect("m3");
     await using _load = scene.load(() =>
@@ -43,6 +60,23 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees("Busiest prefixes", /noisy\/ (8[5-9]|9[0-5]) % .* calm\//);
     await tab.sees("Requests per second", /writes [1-9]/);
     expect(await printed("top")).toMatch(/CLIENT [^\d]+127\.0\.0\.1:\d+ \d+ %.* PREFIX [^\d]+ noisy\/ /);
+  });
+
+  it("tell the values of a second, by keyboard and pointer", async () => {
+    const chart = tab.page.getByRole("slider", { name: "Latency" });
+    await eventually("a second with requests", { withinMs, everyMs: 0 }, async () => {
+      await chart.press("ArrowLeft");
+      return /^\d\d:\d\d:\d\d, p50 [\d.]+, p99 [\d.]+, max /.test(
+        (await chart.getAttribute("aria-valuetext"))!,
+      );
+    });
+    await chart.press("Escape");
+    await tab.sees(chart, /^$/);
+    await chart.hover();
+    await tab.sees(
+      tab.page.getByRole("slider", { name: "Requests" }),
+      /^\d\d:\d\d:\d\d reads \d+ writes \d+/,
+    );
   });
 
   it("find the prefix with 80 % of the bytes", async () => {
@@ -97,13 +131,42 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees("Value", '{ "replicas": 2, "id": 12345678901234567890 }');
     await tab.sees(
       "History",
-      new RegExp(`- "replicas": 1, \\+ "replicas": 2,.* Revision ${created}: created`),
+      new RegExp(`- "replicas": 1, \\+ "replicas": 2,.*\\d\\d:\\d\\d Revision ${created}: created`),
     );
     await scene.client.call(etcdMethods.leaseGrant, { ID: 0xabc, TTL: 3000 });
     await scene.client.put({ key: Buffer.from("apps/web"), value: Buffer.from("live"), lease: 0xabc });
     await tab.sees("Value", /Lease abc deletes this key in \d+ minutes.* live/);
+    await tab.press("Copy: quorate history apps/web");
+    await tab.page.getByLabel("Prefix or key").press("Control+V");
+    expect(await tab.page.getByLabel("Prefix or key").inputValue()).toBe("quorate history apps/web");
     await tab.go("Storage");
     await tab.sees("Leases", /abc .* apps\/web/);
+  });
+
+  it("show locks and elections with holder and queue, also behind more keys than a search reads", async () => {
+    for (const [name, ID, value] of [
+      ["vote", 0xe2, "first"],
+      ["vote", 0xe1, "second"],
+      ["a/lock", 0xe3, ""],
+    ] as const) {
+      await scene.client.call(etcdMethods.leaseGrant, { ID, TTL: 3000 });
+      await scene.client.put({
+        key: Buffer.from(`${name}/${ID.toString(16)}`),
+        value: Buffer.from(value),
+        lease: ID,
+      });
+    }
+    const success = (batch: number): object[] =>
+      Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: Buffer.from(`many/${batch}/${at}`) } }));
+    await Promise.all(
+      Array.from({ length: 20 }, (_, batch) => scene.client.txn({ success: success(batch) })),
+    );
+    await tab.go("Locks");
+    await tab.sees(
+      "Locks and elections",
+      /Queue a\/lock lock lease e3 .*\d\d:\d\d 0 vote election first .*\d\d:\d\d 1 second$/,
+    );
+    await scene.client.deleteRange({ key: Buffer.from("many/"), rangeEnd: Buffer.from("many0") });
   });
 
   it("show changes as they happen, and markup as text", async () => {
@@ -162,6 +225,8 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     scene.launchAgent();
     await tab.go("Storage");
     await tab.sees("Backups", `has revision ${revision}.`);
+    await tab.go("Cluster");
+    await tab.sees("Services", /backup agent \S+ \S+ makes the backups/);
     await scene.client.deleteRange({ key: Buffer.from("saved/"), rangeEnd: Buffer.from("saved1") });
     await scene.put("saved/b", "newer");
     await scene.client.compact({ revision: await scene.put("elsewhere") });
@@ -194,7 +259,9 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.page.setViewportSize({ width, height: 700 });
     for (const [place, card, text] of [
       ["cluster", "Members", "leader"],
+      ["timeline", "Timeline", "Today"],
       ["load", "Watchers", "m3"],
+      ["locks", "Locks and elections", "second"],
       ["keys?key=apps/web", "History", "live"],
       ["watch", "Changes", "Prefix"],
       ["storage", "Largest prefixes", "registry"],
@@ -203,6 +270,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       await tab.sees(card, text);
       expect(await tab.barriers()).toEqual([]);
       expect(await tab.page.evaluate("document.documentElement.scrollWidth")).toBe(width);
+      expect(await tab.cutParts()).toEqual([]);
     }
   });
 
@@ -216,14 +284,22 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     // The number of answers doesn't depend on the machine's speed. The first may have been on its way.
     await tab.page.waitForResponse(/overview/);
     const next = tab.page.waitForResponse(/overview/).then((response) => response.json());
-    await tab.sees("Members", "m3 down");
+    await tab.sees("Members", /m3 down .* down since \d\d:\d\d:\d\d/);
     process.stderr.write(
       `the page showed a killed member after ${Math.round(performance.now() - killedAt)} ms\n`,
     );
     expect(JSON.parse((await next).json).members[2]).not.toHaveProperty("state");
     await tab.sees(status, "2 of 3 voting members are up. One more failure stops the cluster.");
+    await tab.sees("Services", /gateway m3 \S+ silent since/);
+    await tab.isTitled(/^At risk · /);
+    const icon = (): Promise<string | null> => tab.page.locator("link[rel=icon]").getAttribute("href");
+    const iconAtRisk = await icon();
+    expect(await tab.barriers()).toEqual([]);
     scene.cluster.signal("m2", "SIGSTOP");
     await tab.sees(status, "1 of 3 voting members is up. Writes need a majority: start 1 more.");
+    await tab.isTitled(/^Failing · /);
+    expect(await icon()).not.toBe(iconAtRisk);
+    expect(await tab.barriers()).toEqual([]);
     await eventually(
       "m1 to step down",
       { withinMs },

@@ -1,43 +1,75 @@
 // Takes the pictures of docs/operating/page.md, of a real cluster with made-up keys.
+// With a folder as argument, it also puts each view there, in every size, scheme and state.
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
-import { stallSyncs } from "../harness/disk-faults";
 import { repositoryRoot } from "../harness/repository";
 import { Tab } from "./browser";
 import { Scene } from "./scene";
 
 const FOLDER = join(repositoryRoot, "docs/operating/pictures");
 const SHOWN_KEY = "/registry/deployments/shop/web";
-/** Nearly the width of a chart. */
-const LOAD_MS = 50_000;
+/** Half the width of a chart. */
+const LOAD_MS = 20_000;
+const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, "locks", "storage"];
 
-async function main(): Promise<void> {
+async function main(allFolder: string | undefined): Promise<void> {
   await using scene = new Scene();
   await scene.start({ members: 3 });
-  await scene.lead("m1");
+  await scene.lead("m2");
   await fill(scene);
-  stallSyncs(scene.diskOf("m3"), { eachMs: 60 });
+  scene.launchAgent();
   const busy = scene.connect("m2");
-  const putEvent = (): Promise<number> =>
-    scene.put(`/registry/events/shop/${randomInt(1e9)}`, "x".repeat(900), busy);
-  scene.owned.use(scene.load(() => Promise.all(Array.from({ length: randomInt(4, 15) }, putEvent))));
+  const putEvents = (count: number): Promise<unknown> =>
+    Promise.all(
+      Array.from({ length: count }, () =>
+        scene.put(`/registry/events/shop/${randomInt(1e9)}`, "x".repeat(900), busy),
+      ),
+    );
+  scene.owned.use(scene.load(() => putEvents(randomInt(4, 15))));
   scene.owned.use(scene.load(() => scene.client.range({ key: Buffer.from(SHOWN_KEY) })));
   await using tab = await Tab.open();
-  await pause(LOAD_MS);
-  for (const [name, place, colorScheme, width] of [
-    ["cluster", "cluster", "light", 1200],
-    ["load", "load", "dark", 1200],
-    ["keys", `keys?key=${SHOWN_KEY}`, "light", 1200],
-    ["storage", "storage", "dark", 1200],
-    ["phone", "cluster", "dark", 360],
-  ] as const) {
+  const take = async (
+    path: string,
+    place: string,
+    colorScheme: "light" | "dark",
+    width: number,
+  ): Promise<void> => {
     await tab.page.emulateMedia({ colorScheme });
-    await tab.page.setViewportSize({ width, height: 600 });
+    await tab.page.setViewportSize({ width, height: width > 400 ? 300 : 760 });
     await tab.page.goto(`http://${scene.address()}/#${place}`);
     await pause(1500);
-    await tab.page.screenshot({ path: join(FOLDER, `${name}.png`), fullPage: true });
+    await tab.page.getByText(/Searching…|Counting…/).waitFor({ state: "detached" });
+    if (place === "load") await tab.page.getByRole("slider").first().press("PageDown");
+    await tab.page.screenshot({ path: `${path}.png`, fullPage: true });
+  };
+  const takeAll = async (state: string, places: readonly string[]): Promise<void> => {
+    for (const place of allFolder === undefined ? [] : places) {
+      const path = join(allFolder!, `${state}-${place.split("?")[0]}`);
+      await take(`${path}-desktop`, place, "dark", 1200);
+      await take(`${path}-phone`, place, "light", 360);
+    }
+  };
+  await pause(LOAD_MS);
+  await putEvents(3000);
+  await scene.lead("m1");
+  await pause(LOAD_MS);
+  await take(join(FOLDER, "cluster"), "cluster", "light", 1200);
+  await take(join(FOLDER, "load"), "load", "dark", 1200);
+  await take(join(FOLDER, "keys"), `keys?key=${SHOWN_KEY}`, "light", 1200);
+  await take(join(FOLDER, "locks"), "locks", "light", 1200);
+  await take(join(FOLDER, "storage"), "storage", "dark", 1200);
+  await takeAll("well", VIEWS);
+  for (const [name, picture, colorScheme, width] of [
+    ["m3", "phone", "dark", 360],
+    ["m2", "outage", "light", 1200],
+  ] as const) {
+    await scene.cluster.kill(name);
+    await tab.go("Cluster");
+    await pause(10_000);
+    await take(join(FOLDER, picture), "cluster", colorScheme, width);
+    await takeAll(`without-${name}`, VIEWS.slice(0, 2));
   }
 }
 
@@ -57,11 +89,17 @@ async function fill(scene: Scene): Promise<void> {
     Array.from({ length: 40 }, (_, at) => scene.put(`/registry/${prefix}/${at}`, "x".repeat(8000))),
   );
   await Promise.all(objects);
-  const { ID } = await scene.client.leaseGrant({ TTL: 600 });
-  await scene.client.put({ key: Buffer.from("locks/scheduler"), lease: ID });
+  for (const [name, value] of [
+    ...["scheduler-1", "scheduler-2", "scheduler-3"].map((candidate) => ["elections/scheduler", candidate]),
+    ...["migration", "invoices", "invoices"].map((lock) => [`locks/${lock}`, ""]),
+  ]) {
+    const { ID } = await scene.client.leaseGrant({ TTL: 600 });
+    const key = Buffer.from(`${name}/${BigInt(String(ID)).toString(16)}`);
+    await scene.client.put({ key, value: Buffer.from(value!), lease: ID });
+  }
 }
 
-main().catch((error: unknown) => {
+main(process.argv[2]).catch((error: unknown) => {
   console.error(error);
   process.exitCode = 1;
 });

@@ -10,6 +10,8 @@ export interface Overview {
   /** Empty if no member has answered yet. */
   readonly members: readonly MemberOverview[];
   readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
+  /** What healing does or waits for, as the leader says. Missing if there is nothing to heal. */
+  readonly healing?: string | undefined;
   /** Why watches get no events through this gateway. Missing while they work. */
   readonly watchFault?: string | undefined;
   /** Missing for users without the role root, because it names keys, users and clients. */

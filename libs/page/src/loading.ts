@@ -24,11 +24,12 @@ export function useWork<T>(
   return loaded;
 }
 
-/** Loads a value, and again after each pause of `everyMs`. A hidden tab asks nothing. */
+/** Loads a value, and again after each pause of `everyMs`. A hidden tab asks after `hiddenEveryMs`. */
 export function useLoaded<T>(
   load: (signal: AbortSignal) => Promise<T>,
   inputs: readonly unknown[],
   everyMs?: number,
+  hiddenEveryMs = Infinity,
 ): Loaded<T> {
   return useWork(async (signal, show) => {
     while (!signal.aborted) {
@@ -38,8 +39,9 @@ export function useLoaded<T>(
         show({ error: error as Error });
       }
       if (everyMs === undefined) return;
+      const dueAt = performance.now() + hiddenEveryMs;
       do await new Promise((resolve) => window.setTimeout(resolve, everyMs));
-      while (document.hidden);
+      while (document.hidden && !signal.aborted && performance.now() < dueAt);
     }
   }, inputs);
 }

@@ -1,6 +1,13 @@
-import type { Overview, Usage } from "@quorate/inspection";
+import type {
+  ClusterEvent,
+  Overview,
+  RevisionTime,
+  RevisionTimes,
+  Timeline,
+  Usage,
+} from "@quorate/inspection";
 import { decodedKey, encodedKey } from "./keys";
-import { call, session } from "./requests";
+import { call } from "./requests";
 
 /** A gateway answers within about a second, even if members hang. */
 const OVERVIEW_MS = 5000;
@@ -16,6 +23,19 @@ export interface Lease {
 
 export function readOverview(signal: AbortSignal): Promise<Overview> {
   return report("overview", {}, AbortSignal.any([signal, AbortSignal.timeout(OVERVIEW_MS)]));
+}
+
+/** Oldest first. */
+export async function readEvents(signal: AbortSignal): Promise<readonly ClusterEvent[]> {
+  return (await report<Timeline>("events", {}, AbortSignal.any([signal, AbortSignal.timeout(OVERVIEW_MS)])))
+    .events;
+}
+
+export async function readRevisionTimes(
+  revisions: readonly number[],
+  signal: AbortSignal,
+): Promise<readonly RevisionTime[]> {
+  return (await report<RevisionTimes>("revisiontimes", { revisions }, signal)).times;
 }
 
 export function readUsage(prefix: string, from: string, signal: AbortSignal): Promise<Usage> {
@@ -37,16 +57,6 @@ export async function readLease(ID: string, withKeys: boolean, signal: AbortSign
   } = await call<Answer>("lease/timetolive", { ID, keys: withKeys }, signal);
   const id = BigInt.asUintN(64, BigInt(ID)).toString(16);
   return { id, leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys: keys.map(decodedKey) };
-}
-
-/** Whether the user may write any key. It only decides what the page offers: members check each write. */
-export async function mayWrite(signal: AbortSignal): Promise<boolean> {
-  if (session.user === undefined) return true;
-  const { roles = [] } = await call<{ roles?: string[] }>("auth/user/get", { name: session.user }, signal);
-  if (roles.includes("root")) return true;
-  type Role = { perm?: { permType?: string }[] };
-  const read = await Promise.all(roles.map((role) => call<Role>("auth/role/get", { role }, signal)));
-  return read.some(({ perm = [] }) => perm.some(({ permType = "READ" }) => permType !== "READ"));
 }
 
 async function report<T>(name: string, request: object, signal: AbortSignal): Promise<T> {

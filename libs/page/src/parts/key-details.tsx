@@ -1,14 +1,18 @@
-import { durationText, shortened, sizeText } from "@quorate/inspection";
+import { durationText, shortened, sizeText, type RevisionTime } from "@quorate/inspection";
 import { structuredPatch } from "diff";
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { readLease } from "../gateway/cluster";
 import type { Version } from "../gateway/keys";
 import { useLoaded } from "../loading";
+import { shellWord } from "../values/commands";
 import { readableValue } from "../values/readable-value";
+import { Command } from "./command";
 import { KeyEditor } from "./key-editor";
 import { useKeyHistory, VERSIONS_MAX } from "./key-history";
 import { Card, Failure } from "./layout";
+import { useRevisionTimes } from "./revision-times";
+import { WrittenAt } from "./times";
 
 const LEASE_EVERY_MS = 2000;
 const SHOWN_CHARACTERS_MAX = 200_000;
@@ -28,6 +32,8 @@ export function KeyDetails({
   const [wantsWhole, setWantsWhole] = useState(false);
   const { value: history, error } = useKeyHistory(name, wantsWhole);
   const { versions = [], current, compactRevision } = history ?? {};
+  const times = useRevisionTimes(versions.map(({ revision }) => revision));
+  const word = shellWord(name);
   return (
     <div class="stack">
       <Card title="Value">
@@ -40,7 +46,13 @@ export function KeyDetails({
       </Card>
       <Card title="History">
         {versions.map((version, at) => (
-          <Change key={version.revision} version={version} before={versions[at + 1]} isNewest={at === 0} />
+          <Change
+            key={version.revision}
+            version={version}
+            time={times.get(version.revision)}
+            before={versions[at + 1]}
+            isNewest={at === 0}
+          />
         ))}
         {history && versions.length === 0 && <p class="quiet">No change of this key was found so far.</p>}
         {compactRevision !== undefined && (
@@ -54,6 +66,17 @@ export function KeyDetails({
           history?.isWhole === false && <button onClick={() => setWantsWhole(true)}>Look further back</button>
         )}
       </Card>
+      {history && word !== undefined && (
+        <Card title="In a terminal">
+          {[current ? `get ${word}` : `undelete ${word}`, `history ${word}`, `audit --key ${word}`].map(
+            (words) => (
+              <p>
+                <Command text={`quorate ${words}`} />
+              </p>
+            ),
+          )}
+        </Card>
+      )}
     </div>
   );
 }
@@ -104,10 +127,12 @@ function LeaseLine({ id }: { readonly id: string }): VNode {
 
 function Change({
   version,
+  time,
   before,
   isNewest,
 }: {
   readonly version: Version;
+  readonly time: RevisionTime | undefined;
   readonly before: Version | undefined;
   readonly isNewest: boolean;
 }): VNode {
@@ -118,6 +143,11 @@ function Change({
     <div class="change">
       <button aria-expanded={isOpen} onClick={() => setChosen(!isOpen)}>
         <span>
+          {time && (
+            <span class="when">
+              <WrittenAt {...time} />{" "}
+            </span>
+          )}
           Revision {version.revision}: {what}
         </span>{" "}
         {version.value && (

@@ -1,11 +1,27 @@
-import { numberText, problemsOf, sizeText, type MemberOverview, type Overview } from "@quorate/inspection";
+import {
+  downSince,
+  numberText,
+  problemsOf,
+  sizeText,
+  type ClusterEvent,
+  type MemberOverview,
+  type Overview,
+  type ServiceOverview,
+} from "@quorate/inspection";
 import type { ComponentChildren, VNode } from "preact";
 import { Charts } from "../parts/charts";
+import { Advice } from "../parts/command";
+import { Events } from "../parts/events";
 import { Card, Table } from "../parts/layout";
+import { Sign } from "../parts/sign";
+import { Time, uptimeText } from "../parts/times";
+import { linkTo } from "../place";
 
 const MEMBER_HEAD = [
   "Member",
   "Role",
+  "Address and id",
+  "Uptime",
   "Entries behind",
   "Revision",
   "Data",
@@ -14,8 +30,16 @@ const MEMBER_HEAD = [
   "Memory",
   "Version",
 ];
+const RECENT_EVENTS = 10;
 
-export function ClusterView({ overview }: { readonly overview: Overview }): VNode {
+export function ClusterView({
+  overview,
+  events,
+}: {
+  readonly overview: Overview;
+  readonly events: readonly ClusterEvent[];
+}): VNode {
+  const { members, details, time, healing } = overview;
   const problems = problemsOf(overview);
   return (
     <>
@@ -24,10 +48,13 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
           <ul class="problems">
             {problems.map(({ state, subject, text, remedy }) => (
               <li class={state}>
-                <b>
-                  {subject}: {text}.
-                </b>{" "}
-                {remedy}
+                <Sign tone={state} />
+                <p>
+                  <b>
+                    {subject}: {text}.
+                  </b>{" "}
+                  <Advice text={remedy} />
+                </p>
               </li>
             ))}
           </ul>
@@ -36,29 +63,112 @@ export function ClusterView({ overview }: { readonly overview: Overview }): VNod
       <Card title="Members">
         <Table
           head={MEMBER_HEAD}
-          rows={overview.members.map(memberCells)}
+          numeric={[3, 4, 5, 6, 7, 8, 9, 10]}
+          rows={members.map((member) => memberCells(member, overview, events))}
           empty="No member has answered yet."
         />
+        {healing !== undefined && (
+          <p class="healing">
+            <b>Healing:</b> <Advice text={`${healing.replace(/\.$/, "")}.`} />
+          </p>
+        )}
       </Card>
-      {overview.details && <Charts seconds={overview.details.activity.seconds} />}
+      {details && <Charts seconds={details.activity.seconds} time={time} events={events} />}
+      <div class={details?.services && "columns uneven"}>
+        {details?.services && (
+          <Card title="Services">
+            <Table
+              head={["Service", "Address or host", "Doing", "Uptime", "Version"]}
+              numeric={[3, 4]}
+              rows={details.services.map((service) => serviceCells(service, time))}
+              empty="No service has reported yet."
+            />
+          </Card>
+        )}
+        <Card title="Recent events" aside={<a href={linkTo({ view: "timeline" })}>All events</a>}>
+          <Events events={events.slice(-RECENT_EVENTS).reverse()} />
+          {events.length === 0 && <p class="quiet">No event is known.</p>}
+        </Card>
+      </div>
     </>
   );
 }
 
-function memberCells({ name, id, role, state }: MemberOverview): ComponentChildren[] {
-  const title = <b title={id}>{name}</b>;
-  if (state === undefined)
-    return [title, <span class="badge error">down</span>, ...MEMBER_HEAD.slice(2).map(() => "")];
+function memberCells(
+  member: MemberOverview,
+  overview: Overview,
+  events: readonly ClusterEvent[],
+): ComponentChildren[] {
+  const { name, id, role, state, clientUrls } = member;
+  const address = (
+    <>
+      {clientUrls.map((url) => (
+        <div>{url}</div>
+      ))}
+      <code class="id">{id}</code>
+    </>
+  );
+  if (state === undefined) return [<b>{name}</b>, ...silenceCells(member, address, overview, events)];
   const { machine } = state;
   return [
-    title,
-    <span class={role === "leader" ? "badge ok" : "badge"}>{role}</span>,
+    <b>{name}</b>,
+    <span class={state.fault === undefined ? `badge ${role}` : "badge error"}>
+      {state.fault === undefined ? role : "faulty"}
+    </span>,
+    address,
+    uptimeText(machine?.process?.startedAt, overview.time),
     numberText(state.lagEntries),
-    state.revision,
+    numberText(state.revision),
     sizeText(state.usedBytes),
     machine?.disk && sizeText(machine.disk.freeBytes),
     machine?.syncMs !== undefined && `${numberText(machine.syncMs)} ms`,
     machine && sizeText(machine.memoryBytes),
-    `${state.version}, cluster ${state.clusterVersion}`,
+    <>
+      {state.version} <small>cluster {state.clusterVersion}</small>
+    </>,
+  ];
+}
+
+function silenceCells(
+  { id, isUnstarted, silentSince }: MemberOverview,
+  address: VNode,
+  { members }: Overview,
+  events: readonly ClusterEvent[],
+): ComponentChildren[] {
+  // If no member answers, it may be this gateway that is cut off.
+  if (members.every(({ state }) => state === undefined))
+    return [<span class="badge">unknown</span>, address, "This gateway can't ask it."];
+  const since = downSince(events, id) ?? silentSince;
+  return [
+    <span class="badge error">down</span>,
+    address,
+    <span class="failure">
+      {isUnstarted
+        ? "never started"
+        : since !== undefined && (
+            <>
+              down since <Time time={since} />
+            </>
+          )}
+    </span>,
+  ];
+}
+
+function serviceCells(
+  { kind, name, address, work, startedAt, version, silentSince }: ServiceOverview,
+  time: number,
+): ComponentChildren[] {
+  const title = (
+    <span>
+      <span class="quiet">{kind}</span> <b>{name}</b>
+    </span>
+  );
+  if (silentSince === undefined) return [title, address, work, uptimeText(startedAt, time), version];
+  return [
+    title,
+    address,
+    <span class="failure">
+      silent since <Time time={silentSince} />
+    </span>,
   ];
 }

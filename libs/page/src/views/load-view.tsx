@@ -6,7 +6,8 @@ import {
   ROWS_MAX,
   slowedTable,
   slowTable,
-  type OverviewDetails,
+  type ClusterEvent,
+  type Overview,
 } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { Charts } from "../parts/charts";
@@ -14,18 +15,24 @@ import { Card, Table } from "../parts/layout";
 
 const RANKING_ROWS = 8;
 
-export function LoadView({ details }: { readonly details: OverviewDetails | undefined }): VNode {
+export function LoadView({
+  overview: { details, time },
+  events,
+}: {
+  readonly overview: Overview;
+  readonly events: readonly ClusterEvent[];
+}): VNode {
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;
   const { activity, gateways } = details;
   // The table of connections has keys, so it needs the whole width.
   const [connections, ...others] = RANKINGS.map((ranking) => (
     <Card title={`Busiest ${ranking}`}>
-      <Table {...rankingTable(activity, ranking, RANKING_ROWS)} empty="No requests." />
+      <Table {...rankingTable(activity, ranking, RANKING_ROWS)} numeric={[1, 2, 3, 4]} empty="No requests." />
     </Card>
   ));
   return (
     <>
-      <Charts seconds={activity.seconds} />
+      <Charts seconds={activity.seconds} time={time} events={events} />
       <p>{loadText(activity)}</p>
       {connections}
       <div class="columns">
@@ -33,6 +40,7 @@ export function LoadView({ details }: { readonly details: OverviewDetails | unde
         <Card title="Watchers">
           <Table
             head={["Gateway", "Watchers", "Revisions behind"]}
+            numeric={[1, 2]}
             rows={gateways.map(({ name, watchers, watchLag }) => [
               name,
               numberText(watchers),
@@ -41,15 +49,20 @@ export function LoadView({ details }: { readonly details: OverviewDetails | unde
             empty="No gateway has reported yet."
           />
         </Card>
+        <Card title="Slowed down">
+          <Table
+            {...slowedTable(activity, ROWS_MAX)}
+            numeric={[1, 2, 3, 4]}
+            empty="Nobody was delayed or refused in the last ten seconds."
+          />
+        </Card>
       </div>
-      <Card title="Slowed down">
-        <Table
-          {...slowedTable(activity, ROWS_MAX)}
-          empty="Nobody was delayed or refused in the last ten seconds."
-        />
-      </Card>
       <Card title="Slow requests">
-        <Table {...slowTable(activity, ROWS_MAX)} empty="No request of the last five minutes took 100 ms." />
+        <Table
+          {...slowTable(activity, ROWS_MAX)}
+          numeric={[1, 4]}
+          empty="No request of the last five minutes took 100 ms."
+        />
       </Card>
     </>
   );

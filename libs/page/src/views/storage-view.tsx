@@ -19,6 +19,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { readLease, readLeaseIds, readUsage } from "../gateway/cluster";
 import { useLoaded } from "../loading";
+import { Advice, Command } from "../parts/command";
 import { Card, Failure, Table } from "../parts/layout";
 import { linkTo } from "../place";
 
@@ -34,7 +35,9 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
       <div class="columns">
         <Space overview={overview} />
         <Card title="Backups">
-          <p>{backupText(overview)}</p>
+          <p>
+            <Advice text={backupText(overview)} />
+          </p>
         </Card>
       </div>
       {overview.details?.quotas && <Quotas gauges={overview.details.quotas} />}
@@ -60,7 +63,7 @@ function Space({ overview }: { readonly overview: Overview }): VNode {
         const { text, remedy } = alarmProblem(type, memberId);
         return (
           <p class="failure">
-            Alarm {type}: {text}. {remedy}
+            Alarm {type}: {text}. <Advice text={remedy} />
           </p>
         );
       })}
@@ -73,16 +76,18 @@ function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   const withBars = rows.map((cells, at) => [
     ...cells.slice(0, -1),
     <>
-      <progress aria-hidden value={gauges[at]!.used} max={gauges[at]!.limit} /> {cells.at(-1)}
+      <progress aria-hidden value={gauges[at]!.used} max={gauges[at]!.limit} />{" "}
+      <span class="share">{cells.at(-1)}</span>
     </>,
   ]);
   return (
     <Card title="Fullest quotas">
-      <Table
-        head={head}
-        rows={withBars}
-        empty="No prefix or user has a quota. Set one with quorate quota set."
-      />
+      <Table head={head} rows={withBars} numeric={[2, 3, 4]} empty="No prefix or user has a quota." />
+      {gauges.length === 0 && (
+        <p class="quiet">
+          Set one with <Command text="quorate quota set" />.
+        </p>
+      )}
     </Card>
   );
 }
@@ -119,7 +124,8 @@ function Prefixes(): VNode {
     </a>,
     sizeText(row.bytes),
     <>
-      <progress aria-hidden value={row.bytes} max={total || 1} /> {shareText(row.bytes, total)}
+      <progress aria-hidden value={row.bytes} max={total || 1} />{" "}
+      <span class="share">{shareText(row.bytes, total)}</span>
     </>,
     numberText(row.keys),
     growthText(row),
@@ -141,6 +147,7 @@ function Prefixes(): VNode {
       />
       <Table
         head={["Prefix or key", "Size", "Share", "Keys", "Growth"]}
+        numeric={[1, 2, 3, 4]}
         rows={rows}
         empty={error ? "" : "Counting…"}
       />
@@ -165,7 +172,12 @@ function Leases(): VNode {
     <Card title="Leases">
       <Failure to="list the leases" error={error} />
       {rows && (
-        <Table head={["Lease", "Time left", "Keys", "First key"]} rows={rows} empty="There are no leases." />
+        <Table
+          head={["Lease", "Time left", "Keys", "First key"]}
+          numeric={[1, 2]}
+          rows={rows}
+          empty="There are no leases."
+        />
       )}
       {value && value.count > LEASES_MAX && (
         <p class="quiet">These are the oldest of {numberText(value.count)} leases.</p>

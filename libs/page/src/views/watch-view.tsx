@@ -1,11 +1,11 @@
-import { shortened, sizeText } from "@quorate/inspection";
+import { shortened } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { watch, type Version, type WatchRequest } from "../gateway/keys";
 import { useWork } from "../loading";
 import { Card, Failure, submitted, Table } from "../parts/layout";
 import { linkTo } from "../place";
-import { plainTextOf } from "../values/plain-text";
+import { previewOf } from "../values/plain-text";
 
 const CHANGES_MAX = 100;
 
@@ -60,16 +60,11 @@ function Changes({ request }: { readonly request: WatchRequest }): VNode {
   return (
     <>
       <Failure to="watch" error={error} />
-      {rows && <Table head={["Key", "Revision", "Value"]} rows={rows} empty={empty} />}
+      {rows && <Table head={["Key", "Revision", "Value"]} numeric={[1]} rows={rows} empty={empty} />}
       {rows?.length === CHANGES_MAX && <p class="quiet">These are the newest {CHANGES_MAX}.</p>}
       {value?.since !== undefined && (
         <p class="quiet">The history before revision {value.since} was compacted.</p>
       )}
     </>
   );
-}
-
-function previewOf(value: Uint8Array): string {
-  const text = value.length > 1024 ? undefined : plainTextOf(value);
-  return text === undefined ? sizeText(value.length) : shortened(text, 60);
 }

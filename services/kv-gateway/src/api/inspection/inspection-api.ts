@@ -165,7 +165,8 @@ export class InspectionApi {
     const members = this.#rollCall.members(overview.members, overview.time);
     const notes = [...statuses, ...ofNew].flatMap((status) => status.notes ?? []);
     const services = this.#rollCall.services(notes, members, overview.time);
-    const details = { ...overview.details, quotas: quotas.fullest, services };
+    const activity = this.#rollCall.activity(notes, overview.time);
+    const details = { ...overview.details, quotas: quotas.fullest, services, activity };
     return { ...overview, cluster: this.dependencies.clusterName, members, watchFault, details };
   }
 

@@ -1,6 +1,9 @@
 import type { NoteContents } from "@quorate/inspection";
 import type { AgedNote } from "@quorate/wire";
 
+/** One overview reads a note several times, and that of a busy gateway is large. */
+const PARSED = new WeakMap<AgedNote, unknown>();
+
 /** Returns the newest note of each sender, newest first. Several members may have notes of one sender. */
 export function contentsOf<Kind extends keyof NoteContents>(
   kind: Kind,
@@ -10,8 +13,13 @@ export function contentsOf<Kind extends keyof NoteContents>(
     .filter((note) => note.kind === kind)
     .sort((a, b) => a.ageMs - b.ageMs)
     .filter(({ sender }, at, all) => all.findIndex((other) => other.sender === sender) === at)
-    .map(({ json, ageMs }) => ({
-      ...(JSON.parse(json) as NoteContents[Kind]),
-      ageSeconds: Math.floor(ageMs / 1000),
+    .map((note) => ({
+      ...(parsed(note) as NoteContents[Kind]),
+      ageSeconds: Math.floor(note.ageMs / 1000),
     }));
+}
+
+function parsed(note: AgedNote): unknown {
+  if (!PARSED.has(note)) PARSED.set(note, JSON.parse(note.json));
+  return PARSED.get(note);
 }

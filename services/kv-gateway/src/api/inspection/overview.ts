@@ -1,5 +1,5 @@
 import { hexId, maxOf } from "@quorate/base";
-import { mergeActivity, type MemberState, type Overview, type OverviewDetails } from "@quorate/inspection";
+import { type MemberState, type Overview, type OverviewDetails } from "@quorate/inspection";
 import { ALARM_NAMES, type AgedNote, type NodeMember, type NodeStatus } from "@quorate/wire";
 import { contentsOf } from "./note-contents";
 
@@ -13,7 +13,7 @@ export function overviewOf(
   members: readonly NodeMember[],
   statuses: readonly NodeStatus[],
   time: number,
-): Overview & { readonly details: OverviewDetails } {
+): Omit<Overview, "details"> & { readonly details: Omit<OverviewDetails, "activity"> } {
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
@@ -33,6 +33,7 @@ export function overviewOf(
     time,
     members: listed.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
+    healing: leader?.healing,
     details: detailsOf(statuses.flatMap(({ notes = [] }) => notes)),
   };
 }
@@ -60,10 +61,9 @@ function faultOf({ repairing, heldIndex }: NodeStatus): string | undefined {
   return heldIndex > 0 ? `it can't apply entry ${heldIndex}` : undefined;
 }
 
-function detailsOf(notes: readonly AgedNote[]): OverviewDetails {
+function detailsOf(notes: readonly AgedNote[]): Omit<OverviewDetails, "activity"> {
   const gateways = contentsOf("gateway", notes);
   return {
-    activity: mergeActivity(gateways),
     gateways: gateways.map(({ activity: _, process: _listedInServices, ...facts }) => facts).sort(byName),
     growingPrefix: contentsOf("machine", notes).find((each) => each.growingPrefix)?.growingPrefix,
     backups: contentsOf("backups", notes)[0],

@@ -1,4 +1,4 @@
-import type { MemberOverview, MemberState, NoteContents } from "@quorate/inspection";
+import { mergeActivity, type MemberOverview, type MemberState, type NoteContents } from "@quorate/inspection";
 import type { AgedNote } from "@quorate/wire";
 import { RollCall } from "./roll-call";
 
@@ -49,6 +49,23 @@ describe("RollCall", () => {
       new RollCall().services(notes, [up], T).flatMap(({ startedAt }) => startedAt ?? []);
     expect(starts(fanout("a", 4000, 1), fanout("a", 0, T - 1000))).toEqual([T - 1000]);
     expect(starts(fanout("a", 0, 1), fanout("a", 0, 2))).toEqual([1, 2]);
+  });
+
+  it("keeps the seconds of a gateway that has ended or started again", () => {
+    const calls = new RollCall();
+    const seconds = [{ secondsAgo: 1, requests: 5, writes: 0, failed: 0, totalMs: 5, longestMs: 1 }];
+    const gateway = (startedAt: number): AgedNote => {
+      const json = JSON.stringify({
+        name: "g",
+        process: { startedAt },
+        activity: { ...mergeActivity([]), seconds },
+      });
+      return { sender: "g", kind: "gateway", json, ageMs: 0 };
+    };
+    const ages = (time: number, ...notes: AgedNote[]): number[] =>
+      calls.activity(notes, time).seconds.map(({ secondsAgo }) => secondsAgo);
+    expect([ages(T, gateway(1)), ages(T + 1000, gateway(1)), ages(T + 5000)]).toEqual([[1], [1], [5]]);
+    expect([ages(T + 9000, gateway(2)), ages(T + 400_000)]).toEqual([[1, 9], []]);
   });
 
   it("lists a gateway of an earlier build", () => {

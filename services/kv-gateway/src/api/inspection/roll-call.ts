@@ -1,5 +1,8 @@
 import {
+  KEPT_SECONDS,
+  mergeActivity,
   numberText,
+  type Activity,
   type MemberOverview,
   type ProcessFacts,
   type ServiceOverview,
@@ -17,6 +20,7 @@ const SILENT_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
 /** A process may have been stopped on purpose, so it leaves the list in the end. */
 const FORGET_MS = 10 * 60_000;
 const REMEMBERED_MAX = 256;
+const ENDED_REPORTS_MAX = 16;
 /** A member may have been up and down again between two overviews that are further apart. */
 const GAP_MS = 60_000;
 
@@ -29,6 +33,7 @@ interface Heard {
 export class RollCall {
   #services = new Map<string, Heard>();
   #silentSince = new Map<string, number>();
+  #reports = new Map<string, { readonly activity: Activity; readonly at: number }>();
   #lastAt = -Infinity;
 
   /** Adds `silentSince` to the members that haven't answered. */
@@ -38,6 +43,32 @@ export class RollCall {
     this.#silentSince = new Map(silent.map(({ id }) => [id, before?.get(id) ?? time]));
     this.#lastAt = time;
     return members.map((member) => ({ ...member, silentSince: this.#silentSince.get(member.id) }));
+  }
+
+  /** Adds up the activity of the gateways, also of those that have ended. Else a failure would erase the charts that explain it. */
+  activity(notes: readonly AgedNote[], time: number): Activity {
+    const current = contentsOf("gateway", notes);
+    const reports = new Map(
+      current.flatMap(({ name, process, activity, ageSeconds }) =>
+        process
+          ? [
+              [
+                [name, process.host, process.startedAt].join(),
+                { activity, at: time - 1000 * ageSeconds },
+              ] as const,
+            ]
+          : [],
+      ),
+    );
+    const ended = [...this.#reports]
+      .filter(([id, { at }]) => !reports.has(id) && time - at <= 1000 * KEPT_SECONDS)
+      .slice(0, ENDED_REPORTS_MAX);
+    this.#reports = new Map([...reports, ...ended]);
+    const aged = ended.map(([, { activity, at }]) => ({
+      activity,
+      ageSeconds: Math.floor(time / 1000) - Math.floor(at / 1000),
+    }));
+    return mergeActivity([...current, ...aged]);
   }
 
   /** Returns the services that the notes tell of, and those that have lately fallen silent. */
@@ -55,8 +86,9 @@ export class RollCall {
     return all
       .map((each) => {
         const { service, at } = each;
-        const isSilent =
-          time - at > SILENT_AFTER_MS[service.kind] || (down.has(service.name) && missing.includes(each));
+        // Only an idle gateway leaves its note unchanged for seconds.
+        const hasStopped = missing.includes(each) || (service.kind !== "gateway" && time - at > 1000);
+        const isSilent = time - at > SILENT_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
         return isSilent ? { ...service, work: "", silentSince: at } : service;
       })
       .sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.name.localeCompare(b.name));

@@ -1,0 +1,42 @@
+import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
+import { call, session } from "./requests";
+
+/** They only decide what the page offers and asks for: members check each request. */
+export interface Rights {
+  readonly readable: readonly KeyRange[];
+  readonly readsAll: boolean;
+  readonly mayWrite: boolean;
+}
+
+interface PermissionJson {
+  readonly permType?: "WRITE" | "READWRITE" | "READ";
+  readonly key?: string;
+  readonly range_end?: string;
+}
+
+const ALL_KEYS: KeyRange = { start: "\0", end: NO_END };
+const ALL_RIGHTS: Rights = { readable: [ALL_KEYS], readsAll: true, mayWrite: true };
+
+export async function readRights(signal: AbortSignal): Promise<Rights> {
+  if (session.user === undefined) return ALL_RIGHTS;
+  const { roles = [] } = await call<{ roles?: string[] }>("auth/user/get", { name: session.user }, signal);
+  if (roles.includes("root")) return ALL_RIGHTS;
+  const read = await Promise.all(
+    roles.map((role) => call<{ perm?: PermissionJson[] }>("auth/role/get", { role }, signal)),
+  );
+  const permissions = read.flatMap(({ perm = [] }) => perm);
+  const readable = coveredParts(
+    ALL_KEYS,
+    permissions.filter(({ permType }) => permType !== "WRITE").map(rangeOf),
+  );
+  return {
+    readable,
+    readsAll: readable[0]?.start === ALL_KEYS.start && readable[0].end === NO_END,
+    mayWrite: permissions.some(({ permType = "READ" }) => permType !== "READ"),
+  };
+}
+
+function rangeOf({ key = "", range_end = "" }: PermissionJson): KeyRange {
+  const [start, end] = [atob(key), atob(range_end)];
+  return { start, end: end === "" ? `${start}\0` : end === "\0" ? NO_END : end };
+}
