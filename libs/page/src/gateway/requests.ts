@@ -24,6 +24,11 @@ export const session = {
     return sessionStorage.getItem("user") ?? undefined;
   },
 
+  /** A login without a leader shows only how the members are doing. */
+  get isOnlyForHealth(): boolean {
+    return sessionStorage.getItem("token")?.startsWith("health.") === true;
+  },
+
   async logIn(name: string, password: string): Promise<void> {
     this.logOut();
     // With this in place of a token, a login also works without a leader. The page then shows only the members.
