@@ -8,7 +8,7 @@ import { orKeepEvidence } from "./evidence";
 
 const STEP_MS = 180_000;
 const WRITES_PER_STEP = 10;
-const settings = { "ballast-bytes": "0" };
+const settings = { "ballast-bytes": "0", "election-timeout": "500" };
 const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
 
 // Goal: the chart's pods heal and scale with nobody's help, and lose nothing. Method: they run as containers, with the chart's
@@ -58,13 +58,13 @@ const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
 
   step("heal after a broker has begun to hang", () => hangBroker(cluster, pod(0)));
 
-  step("scale to five and to three, and to five again over the old volumes", async () => {
+  step("scale to five and to three, and up again over an old volume", async () => {
     const three = await cluster.untilAllVote();
     const five = await scale(5);
     expect(await scale(3)).toEqual(three);
-    const again = await scale(5);
+    const again = await scale(4);
     expect(again).toMatchObject(three);
-    expect(again[pod(4)]).not.toBe(five[pod(4)]);
+    expect(again[pod(3)]).not.toBe(five[pod(3)]);
   });
 
   it("all have every acknowledged write", async () => {

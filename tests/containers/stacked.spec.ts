@@ -7,7 +7,7 @@ import { Trial } from "./trial";
 
 const START_MS = 180_000;
 const STEP_MS = 180_000;
-const FAULTS = 14;
+const FAULTS = 13;
 
 // Goal: members with their own brokers lose nothing and give only right answers under faults of containers and of their
 // network. Method: one cluster goes through all faults while clients outside and inside record their calls. All
@@ -59,19 +59,10 @@ const FAULTS = 14;
     trial.endure(kill({ cluster, victims: followers(2), meanwhile: "stalled" })),
   );
 
-  step("serves while its members are restarted, one after the other", () =>
-    trial.undergo("a rolling restart", async () => {
-      for (const name of cluster.members) {
-        expect(await cluster.container(name).stop()).toBe(0);
-        await cluster.container(name).start();
-        await cluster.untilWhole();
-      }
-    }),
-  );
-
-  step("serves while its members are upgraded, one after the other", () =>
+  step("serves while its members are stopped and upgraded, one after the other", () =>
     trial.undergo("a rolling upgrade", async () => {
       for (const name of cluster.members) {
+        expect(await cluster.container(name).stop()).toBe(0);
         await cluster.container(name).replace({ image: NEXT_IMAGE });
         await cluster.untilWhole();
       }

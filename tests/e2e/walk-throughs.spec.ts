@@ -35,7 +35,13 @@ interface WalkThrough {
 }
 
 const walkThroughs: readonly WalkThrough[] = [
-  { page: "topologies.md", sections: ["Add a member", "Remove a member", "Move the leader"] },
+  {
+    page: "topologies.md",
+    sections: ["Join", "Add a member", "Remove a member", "Move the leader"],
+    given: `for machine in m1 m2 m3; do
+      ssh "$machine" "echo ETCD_AUTO_HEAL=true >> $env_file && systemctl restart $unit"
+    done`,
+  },
   { page: "topologies.md", start: "Start services apart", sections: ["Replace or stop a broker"] },
   { page: "upgrade.md", sections: ["Rolling upgrade", "Cluster version"] },
   { page: "monitoring.md", sections: ["Health pages"] },

@@ -47,7 +47,7 @@ export interface NodeProcessDependencies {
 
 /** How long a member that has fenced itself may take to tell the others, in milliseconds. */
 const ANNOUNCE_MS = 5000;
-/** How long a member waits for the leader's word on its leaving, or on its return after a removal, in milliseconds. */
+/** How long a member waits for the leader's word on its return after a removal, in milliseconds. */
 const VERDICT_MS = 20_000;
 
 /**
@@ -60,7 +60,6 @@ export class NodeProcess {
   #pages: PageServer | undefined;
   #isStopping = false;
   #isFencing = false;
-  #isLeaving = false;
   /** Tells the other members of damage that is found before the node is up. */
   #announce: ((why: string) => Promise<void>) | undefined;
 
@@ -140,22 +139,6 @@ export class NodeProcess {
     });
   }
 
-  /**
-   * Leaves the cluster for good, which makes it smaller. The caller ends the process. A later start with `--join` joins anew.
-   *
-   * @returns Whether this member was removed.
-   */
-  async leave(withinMs = VERDICT_MS): Promise<boolean> {
-    this.#isLeaving = true;
-    const verdict = await this.#running?.ask({ kind: "leave", id: this.options.memberId }, withinMs);
-    if (verdict?.kind === "granted") return true;
-    this.#isLeaving = false;
-    this.dependencies.logger.error(
-      `cannot leave the cluster: ${verdict?.why ?? "this member has not started"}`,
-    );
-    return false;
-  }
-
   /** Also called for other services of this process that log in to the broker. */
   denied(error: BrokerDeniedError): void {
     if (this.#isStopping) return;
@@ -203,10 +186,6 @@ export class NodeProcess {
   async #leaveRemoved(why: string): Promise<void> {
     if (this.#isStopping) return;
     const { memberId, dataDir, autoHeal } = this.options;
-    if (this.#isLeaving) {
-      this.dependencies.logger.info("healing: this member has left the cluster", { member: hexId(memberId) });
-      return this.#end(0);
-    }
     // A leader of an older build never answers.
     const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
     const verdict = autoHeal

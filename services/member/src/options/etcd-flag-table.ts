@@ -249,8 +249,7 @@ export const ETCD_FLAGS = {
 
 /** Flags that are handled before all others. */
 export const ETCD_COMMAND_FLAGS = {
-  "config-file":
-    "A YAML file in etcd's format. All other flags and variables are ignored then, with a warning.",
+  "config-file": "A YAML file in etcd's format. Other flags and variables are ignored then, with a warning.",
   "feature-gates": "`InitialCorruptCheck` works. The others have no effect.",
   version: "Prints the version of etcd whose API is served.",
   help: "Prints the options of a member.",

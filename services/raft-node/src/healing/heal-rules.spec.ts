@@ -13,9 +13,17 @@ const silent = (silentMs: number): Partial<MemberHealth> => ({ ...ILL, silentMs 
 const GONE = silent(3000);
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
-const memberOf = (id: number, name = `m${id}`) => ({ id: idOf(id), name, peerUrls: [`http://${name}`], clientUrls: [] });
+const memberOf = (id: number, name = `m${id}`) => ({
+  id: idOf(id),
+  name,
+  peerUrls: [`http://${name}`],
+  clientUrls: [],
+});
 
-function applied(membership: Membership, ...changes: readonly (MembershipChange | ReturnType<typeof nextStep | typeof judgeRequest>)[]): Membership {
+function applied(
+  membership: Membership,
+  ...changes: readonly (MembershipChange | ReturnType<typeof nextStep | typeof judgeRequest>)[]
+): Membership {
   return changes.reduce((before, given) => {
     const change = given?.kind === "step" ? given.change : (given as MembershipChange);
     const result = changeMembership(before, { changeId: 0n, change });
@@ -24,21 +32,45 @@ function applied(membership: Membership, ...changes: readonly (MembershipChange 
   }, membership);
 }
 
-const founded = (...ids: number[]): Membership => applied(UNFOUNDED, { kind: "found", clusterId: 7n, members: ids.map((id) => memberOf(id)) });
+const founded = (...ids: number[]): Membership =>
+  applied(UNFOUNDED, { kind: "found", clusterId: 7n, members: ids.map((id) => memberOf(id)) });
 const RAISE = { kind: "raise-version", version: 9 } as const;
 const LEAVE_JOINT = { kind: "leave-joint" } as const;
 const three = applied(founded(1, 2, 3), RAISE);
 
-function seen(membership: Membership, health: Record<number, Partial<MemberHealth>> = {}, more: Partial<Situation> = {}): Situation {
-  return { membership, healthOf: (id) => ({ ...WELL, ...health[Number(id)] }), isDisputed: false, now: NOW, limits: LIMITS, ...more };
+function seen(
+  membership: Membership,
+  health: Record<number, Partial<MemberHealth>> = {},
+  more: Partial<Situation> = {},
+): Situation {
+  return {
+    membership,
+    healthOf: (id) => ({ ...WELL, ...health[Number(id)] }),
+    isDisputed: false,
+    now: NOW,
+    limits: LIMITS,
+    ...more,
+  };
 }
 
-function asks(situation: Situation, applicant: Partial<Applicant> = {}, isTrial = false): ReturnType<typeof judgeRequest> {
-  const whole = { ...memberOf(13, applicant.name ?? "m3"), wish: "return", clusterVersionMax: 9, ...applicant } as const;
+function asks(
+  situation: Situation,
+  applicant: Partial<Applicant> = {},
+  isTrial = false,
+): ReturnType<typeof judgeRequest> {
+  const whole = {
+    ...memberOf(13, applicant.name ?? "m3"),
+    wish: "return",
+    clusterVersionMax: 9,
+    ...applicant,
+  } as const;
   return judgeRequest({ kind: "admit", applicant: whole, isTrial }, situation);
 }
 
-const verdict = (kind: "wait" | "refused", why: string) => ({ kind, why: expect.stringContaining(why) as string });
+const verdict = (kind: "wait" | "refused", why: string) => ({
+  kind,
+  why: expect.stringContaining(why) as string,
+});
 const withHeir = applied(three, asks(seen(three, { 3: GONE })));
 const withSpare = applied(three, asks(seen(three), { id: idOf(9), name: "spare", wish: "spare" }));
 
@@ -46,7 +78,9 @@ describe("a member that comes back without data", () => {
   it("joins as a learner, and takes the place of its former self in one change once it is stable", () => {
     expect(withHeir.configuration).toEqual({ incoming: [1n, 2n, 3n], outgoing: [], learners: [13n] });
     expect(asks(seen(withHeir))).toEqual({ kind: "granted", clusterId: 7n });
-    expect(nextStep(seen(withHeir, { 3: GONE, 13: { stableMs: 4999 } }))).toEqual(verdict("wait", "be stable"));
+    expect(nextStep(seen(withHeir, { 3: GONE, 13: { stableMs: 4999 } }))).toEqual(
+      verdict("wait", "be stable"),
+    );
     const healed = applied(withHeir, nextStep(seen(withHeir, { 3: GONE })), LEAVE_JOINT);
     expect(healed).toMatchObject({ configuration: { incoming: [1n, 2n, 13n], learners: [] }, removed: [3n] });
     expect(healed.members.at(-1)).toEqual(memberOf(13, "m3"));
@@ -58,8 +92,16 @@ describe("a member that comes back without data", () => {
     ["its former self has just fallen silent", seen(three, { 3: silent(2999) }), "is gone"],
     ["the others are no healthy majority", seen(three, { 2: ILL, 3: GONE }), "no majority"],
     ["the members' data differ", seen(three, { 3: GONE }, { isDisputed: true }), "differ"],
-    ["a member has an older build", seen(founded(1, 2, 3), { 2: { clusterVersionMax: 8 }, 3: GONE }), "m2 (2) is older"],
-    ["a change is unfinished", seen(applied(three, { kind: "replace", id: idOf(2), by: memberOf(4) }), { 3: GONE }), "not finished"],
+    [
+      "a member has an older build",
+      seen(founded(1, 2, 3), { 2: { clusterVersionMax: 8 }, 3: GONE }),
+      "m2 (2) is older",
+    ],
+    [
+      "a change is unfinished",
+      seen(applied(three, { kind: "replace", id: idOf(2), by: memberOf(4) }), { 3: GONE }),
+      "not finished",
+    ],
   ])("waits while %s", (_, situation, why) => {
     expect(asks(situation)).toEqual(verdict("wait", why));
     expect(asks(situation, {}, true)).toEqual(verdict("wait", why));
@@ -69,8 +111,12 @@ describe("a member that comes back without data", () => {
     expect(nextStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
     expect(nextStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));
     expect(nextStep(seen(withHeir))).toEqual(verdict("wait", "answers again"));
-    expect(applied(withHeir, nextStep(seen(withHeir, { 13: silent(60_000) }))).members).toEqual(three.members);
-    expect(asks(seen(applied(withHeir, { kind: "remove", id: idOf(13) })))).toMatchObject({ kind: "expired" });
+    expect(applied(withHeir, nextStep(seen(withHeir, { 13: silent(60_000) }))).members).toEqual(
+      three.members,
+    );
+    expect(asks(seen(applied(withHeir, { kind: "remove", id: idOf(13) })))).toMatchObject({
+      kind: "expired",
+    });
   });
 
   it("changes nothing by a trial", () => {
@@ -78,7 +124,9 @@ describe("a member that comes back without data", () => {
   });
 
   it("lets the cluster version rise if only its former self held it back", () => {
-    expect(asks(seen(founded(1, 2, 3), { 3: { ...GONE, clusterVersionMax: 8 } }))).toMatchObject({ change: RAISE });
+    expect(asks(seen(founded(1, 2, 3), { 3: { ...GONE, clusterVersionMax: 8 } }))).toMatchObject({
+      change: RAISE,
+    });
   });
 
   it("waits for another one that is catching up, but not for one that is gone", () => {
@@ -105,7 +153,12 @@ describe("a member that comes back without data", () => {
     ["it belongs to another cluster", three, { clusterId: 8n }, "cluster 8"],
     ["its build is too old", three, { clusterVersionMax: 8 }, "too old"],
     ["another member has its peer URL", three, { peerUrls: ["http://m2"] }, "same peer URL"],
-    ["a person has removed it", applied(three, { kind: "remove", id: idOf(3) }), { formerId: idOf(3), wish: "voter" }, "a person"],
+    [
+      "a person has removed it",
+      applied(three, { kind: "remove", id: idOf(3) }),
+      { formerId: idOf(3), wish: "voter" },
+      "a person",
+    ],
   ])("is refused if %s", (_, membership, applicant, why) => {
     expect(asks(seen(membership, { 3: GONE }), applicant)).toEqual(verdict("refused", why));
   });
@@ -121,7 +174,8 @@ describe("a learner", () => {
     const added = applied(three, { kind: "add", member: memberOf(4), learner: true, learnersMax: 1 });
     const healed = applied(added, asks(seen(added, { 4: GONE }), { name: "m4" }));
     expect(healed.configuration.learners).toEqual([13n]);
-    for (const membership of [added, healed]) expect(nextStep(seen(membership, { 3: silent(HOUR_MS) }))).toBeUndefined();
+    for (const membership of [added, healed])
+      expect(nextStep(seen(membership, { 3: silent(HOUR_MS) }))).toBeUndefined();
   });
 });
 
@@ -152,11 +206,20 @@ describe("a spare", () => {
 describe("a member that leaves", () => {
   const leaves = (situation: Situation) => judgeRequest({ kind: "leave", id: idOf(3) }, situation);
 
+  it("stays while it answers, if another member has asked", () => {
+    const request = { kind: "leave", id: idOf(3), ifSilent: true } as const;
+    expect(judgeRequest(request, seen(three))).toEqual(verdict("wait", "once it is silent"));
+    expect(judgeRequest(request, seen(three, { 3: silent(2999) })).kind).toBe("wait");
+    expect(judgeRequest(request, seen(three, { 3: GONE }))).toMatchObject({ change: { kind: "leave" } });
+  });
+
   it("is removed, and may join again", () => {
     const two = applied(three, leaves(seen(three)));
     expect(two.configuration.incoming).toEqual([1n, 2n]);
     expect(leaves(seen(two)).kind).toBe("granted");
-    expect(asks(seen(two), { wish: "voter", formerId: idOf(3) })).toMatchObject({ change: { member: { standing: "joining" } } });
+    expect(asks(seen(two), { wish: "voter", formerId: idOf(3) })).toMatchObject({
+      change: { member: { standing: "joining" } },
+    });
   });
 
   it("stays if the rest would be no healthy majority", () => {
