@@ -75,11 +75,13 @@ export class QuorateSource implements AsyncDisposable {
           await this.backUp("fulls", "--full");
           return await this.#restore("fulls");
         });
+      const snapshot = stage.path("quorate.db");
       await stage.copy("snapshot to etcd", facts, async () => {
-        const snapshot = stage.path("quorate.db");
         await etcdctl(...server.flags, "snapshot", "save", snapshot);
         return await stage.restored(snapshot, "etcd");
       });
+      if (kind === KINDS.at(-1))
+        await stage.copy("snapshot and back", facts, () => stage.restored(snapshot, "quorate"));
       await stage.copy("export and import", facts, async () => {
         const file = stage.path("export.jsonl");
         await quorate("export", "--output", file, "--force", ...server.flags);

@@ -20,6 +20,13 @@ export {
 export { type EtcdConfigurationChange, type EtcdEntryId } from "./log/raft-messages";
 export { decodeSnapshotFile, type EtcdSnapshotFile } from "./log/snapshot-file";
 export { InputFile } from "./file/input-file";
-export { etcdAuthRows, etcdChanges, EtcdHistory, etcdLeases, type EtcdChange } from "./rows/etcd-rows";
+export {
+  etcdAuthRows,
+  etcdChanges,
+  EtcdHistory,
+  etcdLeases,
+  quotasIn,
+  type EtcdChange,
+} from "./rows/etcd-rows";
 export { EtcdSnapshot } from "./snapshot/etcd-snapshot";
 export { SpoolFile } from "./snapshot/spool-file";

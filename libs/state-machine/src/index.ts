@@ -27,6 +27,7 @@ export { loadPosition, STATE_FORMAT, STATE_FORMATS } from "./meta-rows";
 export * from "./membership/membership";
 export { PrefixTable, type PrefixEntry } from "./quotas/prefix-table";
 export * from "./quotas/quota";
+export { storedQuotas } from "./quotas/quota-rows";
 export { PAGE_QUOTAS_MAX } from "./quotas/quota-page";
 export type { Founding } from "./restoring/founding";
 export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";

@@ -41,6 +41,9 @@ import type { GatewayProcessOptions } from "./options";
 import { SlowReaders } from "./middleware/limits/slow-readers";
 import { LargeRequests } from "./middleware/limits/large-requests";
 
+/** Large bodies that are read at once. Parsing JSON holds up all other clients, so this is little even with much memory. */
+const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
+
 export interface GatewayEnvironment {
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -244,6 +247,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       stopNotice,
       watchCheck: { name: "watch", run: (verdict) => gateway.watch.probe.check(verdict) },
       incomplete,
+      largeRequests: new LargeRequests(LARGE_JSON_BYTES_MAX, systemClock, memory),
     },
   );
   const ports = await ClientPorts.listen(

@@ -5,6 +5,7 @@ import type { StreamMethod } from "../src/call/stream-method";
 import type { ClientPort, ClientPortOptions } from "../src/front/client-port/client-port";
 import { ClientPortServer } from "../src/front/client-port/client-ports";
 import { httpApi, type HttpApi } from "../src/front/http/http-api";
+import type { LargeRequests } from "../src/middleware/limits/large-requests";
 import { IncompleteRequests } from "../src/middleware/limits/incomplete-requests";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 import { memberId } from "./bench";
@@ -20,10 +21,11 @@ export const INCOMPLETE_BYTES_MAX = 6 * 1024 * 1024;
 export interface TimeLimits {
   readonly bodyMs: number;
   readonly headersMs: number;
+  readonly largeRequests?: LargeRequests;
 }
 
 /** Long enough that a busy machine does not look like a slow client. */
-const LONG_LIMITS: TimeLimits = { bodyMs: 60_000, headersMs: 60_000 };
+export const LONG_LIMITS: TimeLimits = { bodyMs: 60_000, headersMs: 60_000 };
 /** Short enough for specs that wait until the limits pass. */
 export const SHORT_LIMITS: TimeLimits = { bodyMs: 200, headersMs: 100 };
 
@@ -42,7 +44,10 @@ export class TestHttpApi implements AsyncDisposable {
   readonly #connections: RawConnection[] = [];
   #port: ClientPort | undefined;
 
-  private constructor(streams: Readonly<Record<string, StreamMethod>>, { bodyMs, headersMs }: TimeLimits) {
+  private constructor(
+    streams: Readonly<Record<string, StreamMethod>>,
+    { bodyMs, headersMs, largeRequests }: TimeLimits,
+  ) {
     const { gateway } = this.parts;
     const registry = new MetricRegistry();
     const meters = new CallMeters({ registry, clock: systemClock });
@@ -69,6 +74,7 @@ export class TestHttpApi implements AsyncDisposable {
         transport: this.parts.transport,
         stopNotice: this.stopNotice,
         incomplete,
+        ...(largeRequests && { largeRequests }),
         memberChecks: [{ name: "caught_up", run: (verdict) => verdict(this.memberFault) }],
       },
     );

@@ -1,7 +1,8 @@
 import { copyOf } from "@quorate/base";
-import { EtcdBucket } from "./etcd-schema";
+import { EtcdBucket, QUOTA_BUCKET } from "./etcd-schema";
 import type { BucketReader, DatabaseReader, Row } from "../bbolt/database-reader";
-import { type EtcdAuthRows, decodeMessage, mvccpb } from "@quorate/wire";
+import type { QuotaDefinition } from "@quorate/state-machine";
+import { type EtcdAuthRows, decodeMessage, decodeQuotaCommand, mvccpb } from "@quorate/wire";
 import { type EtcdLease, decodeLeaseRow } from "./lease-row";
 import { type EtcdRevision, revisionKey, revisionOfKey } from "./revision-key";
 import { DamagedDatabaseError } from "../file/errors";
@@ -15,6 +16,14 @@ export function etcdAuthRows(reader: DatabaseReader): EtcdAuthRows {
     users: rowsOf(EtcdBucket.AUTH_USERS),
     roles: rowsOf(EtcdBucket.AUTH_ROLES),
   };
+}
+
+/** Reads the quotas of a snapshot that Quorate has made. @throws {DamagedDatabaseError | DecodeError} */
+export function quotasIn(reader: DatabaseReader): QuotaDefinition[] {
+  return reader.rowsOf(QUOTA_BUCKET).flatMap(({ value }) => {
+    const command = decodeQuotaCommand(copyOf(value));
+    return command.action === "set" ? [command] : [];
+  });
 }
 
 export function etcdLeases(reader: DatabaseReader): EtcdLease[] {

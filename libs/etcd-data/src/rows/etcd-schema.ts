@@ -15,6 +15,9 @@ export const EtcdBucket = {
   AUTH_ROLES: utf8("authRoles"),
 } as const;
 
+/** Quorate's quotas, which etcd ignores. A key is a number of 8 bytes, and a value is a `QuotaCommand` that sets one. */
+export const QUOTA_BUCKET = utf8("quorateQuotas");
+
 /** Keys of the bucket `meta`. */
 export const EtcdMeta = {
   /** The index of the last applied log entry (8 bytes, big endian), and its term (since etcd 3.5). */

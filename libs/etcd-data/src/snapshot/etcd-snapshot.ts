@@ -1,7 +1,7 @@
 import { assertNever, copyOf, hexId, utf8, writeUint64 } from "@quorate/base";
 import { DatabaseWriter } from "../bbolt/database-writer";
 import { encodeLeaseRow, leaseKey } from "../rows/lease-row";
-import { EtcdBucket, EtcdMeta } from "../rows/etcd-schema";
+import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
 import {
   changesAfter,
@@ -19,11 +19,12 @@ import {
   leaseInRow,
   STATE_COLUMNS,
   StateMachine,
+  storedQuotas,
   type Membership,
   type StateColumn,
 } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
-import { encodeEtcdAuth, type ColumnRows } from "@quorate/wire";
+import { encodeEtcdAuth, encodeQuotaCommand, type ColumnRows } from "@quorate/wire";
 import { largeValue, LargeValues, VALUE_IS_LARGE } from "./large-values";
 import type { SpoolFile } from "./spool-file";
 import { VersionSorter } from "./version-sorter";
@@ -95,6 +96,7 @@ export class EtcdSnapshot implements AsyncDisposable {
     const { ALARM, CLUSTER, MEMBERS_REMOVED } = EtcdBucket;
     for (const name of [ALARM, CLUSTER, MEMBERS_REMOVED]) this.#writer.beginBucket(name);
     this.#writeAuth();
+    this.#writeQuotas();
     const bytes = this.#writer.end();
     await this.dependencies.file.flush();
     return bytes;
@@ -207,6 +209,13 @@ export class EtcdSnapshot implements AsyncDisposable {
       this.#writer.beginBucket(name);
       for (const { key, value } of rows) this.#writer.put(key, value);
     }
+  }
+
+  #writeQuotas(): void {
+    const quotas = storedQuotas(this.#meta);
+    if (quotas.length > 0) this.#writer.beginBucket(QUOTA_BUCKET);
+    for (const [at, quota] of quotas.entries())
+      this.#writer.put(bigEndian(at), copyOf(encodeQuotaCommand({ action: "set", ...quota })));
   }
 
   #compactRevision(): Revision {

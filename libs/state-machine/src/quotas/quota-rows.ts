@@ -10,7 +10,7 @@ import {
 import { readLease, writeLease, type LeaseId } from "@quorate/lease";
 import type { StateView } from "../columns";
 import { Account } from "./account";
-import { QUOTA_LIMIT_NAMES, type QuotaLimitName } from "./quota";
+import { QUOTA_LIMIT_NAMES, type QuotaDefinition, type QuotaLimitName } from "./quota";
 
 /*
  * The rows of quotas in `meta`. Numbers have 8 bytes, big endian.
@@ -64,6 +64,12 @@ export function storedAccounts(view: StateView, kind: Account["kind"]): Account[
   for (let row = rows.next(); row !== undefined; row = rows.next())
     accounts.push(accountOf(kind, copyOf(row.key.subarray(start.length)), row.value));
   return accounts;
+}
+
+export function storedQuotas(view: StateView): QuotaDefinition[] {
+  return [...storedAccounts(view, "prefix"), ...storedAccounts(view, "user")].map(
+    ({ definition }) => definition,
+  );
 }
 
 export function storedOwners(view: StateView): (readonly [id: LeaseId, user: Uint8Array])[] {

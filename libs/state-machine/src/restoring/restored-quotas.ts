@@ -1,5 +1,8 @@
-import { ScratchMemory } from "@quorate/base";
+import { ScratchMemory, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import type { StateBatch } from "../columns";
+import { Account } from "../quotas/account";
+import type { QuotaDefinition } from "../quotas/quota";
 import { accountKey, encodeAccount, storedAccounts } from "../quotas/quota-rows";
 import type { RestoringStore } from "./restoring-store";
 
@@ -14,4 +17,15 @@ export function recountQuotas(store: RestoringStore, revision: Revision): void {
     batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
   }
   batch.write({ sync: false });
+}
+
+/** Stores quotas without their use. The first leader has their keys counted, as for new ones. */
+export function storeUncounted(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
+  const [keys, rows] = [new ScratchMemory(), new ScratchMemory()];
+  for (const { prefix, user, limits } of quotas) {
+    const account =
+      user === "" ? new Account("prefix", prefix, limits) : new Account("user", utf8(user), limits);
+    if (user === "") account.uncount();
+    batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
+  }
 }

@@ -37,9 +37,11 @@ import {
   storeStoredBytes,
   valueLayoutOf,
 } from "../meta-rows";
+import type { QuotaDefinition } from "../quotas/quota";
 import type { Alarm, AppliedPosition } from "../types";
 import { LoadedState } from "./loaded-state";
 import { hashOfVersion, LoadingHash, type LoadingSums } from "./loading-hash";
+import { storeUncounted } from "./restored-quotas";
 import type { RestoringStore } from "./restoring-store";
 
 /** What an etcd store holds besides its history. */
@@ -55,6 +57,8 @@ export interface LoadedPosition {
   }[];
   readonly alarms: readonly Alarm[];
   readonly auth: AuthState;
+  /** Only a snapshot of Quorate has them. */
+  readonly quotas?: readonly QuotaDefinition[];
 }
 
 export interface StateLoaderOptions {
@@ -201,7 +205,7 @@ export class StateLoader<Note> {
   }
 
   /** Ends the loading. After a crash before the state is sealed, the store must be deleted. */
-  finish({ position, membership, leases, alarms, auth }: LoadedPosition): LoadedState {
+  finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
     const { clusterVersion } = membership;
     invariant(clusterVersion === this.#options.clusterVersion, "a state is loaded for one cluster version");
     const batch = this.#store.batch();
@@ -214,6 +218,7 @@ export class StateLoader<Note> {
     storePosition(batch, position);
     storeMembership(batch, membership);
     storeAuth(batch, auth);
+    storeUncounted(batch, quotas);
     const active = new Alarms(this.#store);
     for (const alarm of alarms) active.change({ action: "activate", ...alarm });
     active.flush(batch);

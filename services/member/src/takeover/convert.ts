@@ -280,6 +280,7 @@ function positionOf(folder: EtcdFolder): LoadedPosition {
     })),
     alarms: store.alarms,
     auth: store.auth(drawTokenKey()),
+    quotas: store.quotas,
   }));
 }
 

@@ -10,8 +10,9 @@ import {
   EtcdHistory,
   type EtcdChange,
   etcdLeases,
+  quotasIn,
 } from "@quorate/etcd-data";
-import type { Alarm, StateLoader } from "@quorate/state-machine";
+import type { Alarm, QuotaDefinition, StateLoader } from "@quorate/state-machine";
 import {
   alarmsFromWire,
   decodeEtcdAuth,
@@ -66,6 +67,10 @@ export class EtcdStore {
   /** @param tokenKey For tokens of the new cluster. */
   auth(tokenKey: string): ReturnType<typeof decodeEtcdAuth> {
     return decodeEtcdAuth(etcdAuthRows(this.reader), tokenKey);
+  }
+
+  get quotas(): readonly QuotaDefinition[] {
+    return quotasIn(this.reader);
   }
 
   get alarms(): readonly Alarm[] {

@@ -24,7 +24,13 @@ import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { shareOfSender, type Sender } from "../../call/shares";
 import type { CallContext } from "../../call/api-method";
-import { FIRST_BYTES, type LargeRequest, type LargeRequests } from "../../middleware/limits/large-requests";
+import {
+  FIRST_BYTES,
+  RETRY_MS,
+  WRITES,
+  type LargeRequest,
+  type LargeRequests,
+} from "../../middleware/limits/large-requests";
 
 export interface GrpcCallOptions {
   /** `etcdserverpb.KV/Range` */
@@ -55,11 +61,6 @@ export interface GrpcCallHandler {
   /** The caller disconnected, or its deadline passed. Nothing may be sent any more. */
   cancel(): void;
 }
-
-/** The calls whose large requests wait for their turn. Others may run for long, and would keep their place. */
-const WRITES = new Set(["etcdserverpb.KV/Put", "etcdserverpb.KV/Txn"]);
-
-const RETRY_MS = 1000;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
 export class GrpcCall implements IncompleteRequest, LargeRequest {

@@ -18,6 +18,7 @@ import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
 import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
+import type { LargeRequests } from "../../middleware/limits/large-requests";
 import type { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
@@ -49,6 +50,7 @@ export interface HttpApiDependencies {
   readonly memberLife?: MemberLife;
   readonly watchCheck?: HealthCheck;
   readonly incomplete: IncompleteRequests;
+  readonly largeRequests?: LargeRequests;
 }
 
 /**
@@ -124,6 +126,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     bodyBytesMax: BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax,
     messageBytesMax,
     incomplete,
+    largeRequests: dependencies.largeRequests,
   });
   return {
     everything:

@@ -1,9 +1,11 @@
 import { tokenOf } from "@quorate/tokens";
-import type { HttpRequest } from "@quorate/service";
+import type { HttpRequest, HttpResponse } from "@quorate/service";
 import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
 import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import type { IncompleteRequests, IncompleteRequest } from "../../middleware/limits/incomplete-requests";
+import { FIRST_BYTES, type LargeRequest, type LargeRequests } from "../../middleware/limits/large-requests";
+import { shareOfSender } from "../../call/shares";
 import type { CallContext } from "../../call/api-method";
 import { addressOf } from "../../call/client-origin";
 
@@ -16,6 +18,8 @@ export interface RouteDependencies {
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
   readonly incomplete: IncompleteRequests;
+  /** Set if large bodies must wait for their turn. */
+  readonly largeRequests?: LargeRequests | undefined;
 }
 
 /** The standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
@@ -49,6 +53,32 @@ export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "g
  * gets the error. The connection of a client that sends even more is closed.
  */
 const DISCARD_FACTOR = 4;
+
+/** Leaves a large body in its socket until it is its turn, and keeps its place until the answer. */
+export function awaitTurn(
+  request: HttpRequest,
+  response: HttpResponse,
+  { largeRequests, bodyBytesMax }: RouteDependencies,
+  settled: (isAdmitted: boolean) => void,
+): void {
+  // A paused stream of HTTP/2 would hold up its whole connection.
+  const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
+  if (largeRequests === undefined || !(bytes > FIRST_BYTES && bytes <= bodyBytesMax)) return settled(true);
+  const settle = (isAdmitted: boolean): void => {
+    settled(isAdmitted);
+    request.resume();
+  };
+  const large: LargeRequest = {
+    get isIncomplete() {
+      return !request.complete;
+    },
+    admit: () => settle(true),
+    giveUp: () => settle(false),
+  };
+  request.pause();
+  response.on("close", () => largeRequests.leave(large));
+  largeRequests.enter(large, bytes, shareOfSender({ address: addressOf(request.socket ?? {}) }));
+}
 
 /** Reads a whole body. `done` is called once. @param incomplete Limits the bodies that have arrived in part. */
 export function readBody(

@@ -1,9 +1,10 @@
 import { Client, credentials } from "@grpc/grpc-js";
-import { utf8 } from "@quorate/base";
+import { utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb } from "@quorate/wire";
 import { postText } from "../../../testing/http-client";
 import { largeDeletion, responseAt } from "../../../testing/scripted-node";
-import { TestHttpApi } from "../../../testing/test-http-api";
+import { LONG_LIMITS, TestHttpApi } from "../../../testing/test-http-api";
+import { LargeRequests } from "../../middleware/limits/large-requests";
 
 const put = JSON.stringify({ key: "aw==", value: "dg==", nonsense: { is: ["ignored"] } });
 const error = (code: number, message: unknown) => ({ error: message, code, message, details: [] });
@@ -167,5 +168,32 @@ describe("a unary method over HTTP/JSON", () => {
     expect((await api.get("/metrics")).text).toMatch(
       /^grpc_server_handled_total\{.*"Put",grpc_code="OK"\} 40$/m,
     );
+  });
+});
+
+describe("a large put over HTTP/JSON", () => {
+  const large = JSON.stringify({ key: "aw==", value: "A".repeat(200_000) });
+
+  it("waits for its turn while small ones pass, and is refused if the turn never comes", async () => {
+    const time = new VirtualTime();
+    const largeRequests = new LargeRequests(300_000, time);
+    await using api = await TestHttpApi.start({}, { ...LONG_LIMITS, largeRequests });
+    const enter = largeRequests.enter.bind(largeRequests);
+    const entered = () =>
+      new Promise<void>((resolve) => (largeRequests.enter = (...given) => resolve(enter(...given))));
+    const other = { isIncomplete: false, admit() {}, giveUp() {} };
+    enter(other, 200_000, ["other", "other"]);
+
+    const refused = api.post("/v3/kv/put", large);
+    await entered();
+    expect((await api.post("/v3/kv/put", put)).status).toBe(200);
+    time.advance(21_000);
+    expect((await refused).status).toBe(429);
+
+    const admitted = [api.post("/v3/kv/put", large), api.post("/v3/kv/put", large)];
+    await entered();
+    largeRequests.leave(other);
+    expect((await Promise.all(admitted)).map(({ status }) => status)).toEqual([200, 200]);
+    expect(api.parts.nodes[0].proposals).toHaveLength(3);
   });
 });

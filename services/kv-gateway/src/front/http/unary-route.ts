@@ -3,29 +3,33 @@ import { rpcSchemaOf } from "@quorate/wire";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
-import { definite, type RequestFailure, statusOf, type FailureListener } from "../../call/request-failure";
+import {
+  definite,
+  type RequestFailure,
+  statusOf,
+  tooManyRequests,
+  type FailureListener,
+} from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
+import { RETRY_MS, WRITES } from "../../middleware/limits/large-requests";
 import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
-import { contextOf, readBody, type RouteDependencies } from "./request";
+import { awaitTurn, contextOf, readBody, type RouteDependencies } from "./request";
 
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
  *
  * @param name `etcdserverpb.KV/Range`
  */
-export function unaryRoute(
-  name: string,
-  method: ApiMethod,
-  { failed, meters, bodyBytesMax, messageBytesMax, incomplete }: RouteDependencies,
-): HttpHandler {
+export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
+  const { failed, meters, bodyBytesMax, messageBytesMax, incomplete } = dependencies;
   const call = metered(jsonMethod(limited(method, messageBytesMax), rpcSchemaOf(name)), meters.ofRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const refused = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
-  return (request, response) => {
+  const serve: HttpHandler = (request, response) => {
     const context = contextOf(request);
     readBody(request, bodyBytesMax, incomplete, (body) => {
       const done = (outcome: CallOutcome): void => show(response, name, outcome, failed);
@@ -41,6 +45,12 @@ export function unaryRoute(
       });
     });
   };
+  if (!WRITES.has(name)) return serve;
+  return (request, response) =>
+    awaitTurn(request, response, dependencies, (isAdmitted) => {
+      if (isAdmitted) void serve(request, response);
+      else show(response, name, { kind: "failed", failure: tooManyRequests(RETRY_MS) }, failed);
+    });
 }
 
 /** The failure for a path whose method is not served yet. */

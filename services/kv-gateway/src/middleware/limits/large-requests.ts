@@ -6,6 +6,9 @@ import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 /** A request of which the client may send only this much before it is its turn. HTTP/2 begins with this window. */
 export const FIRST_BYTES = 65_535;
 
+/** The calls whose large requests wait for their turn. Others may run for long, and would keep their place. */
+export const WRITES: ReadonlySet<string> = new Set(["etcdserverpb.KV/Put", "etcdserverpb.KV/Txn"]);
+
 /** A request whose size is known, and whose client waits for the permission to send the rest. */
 export interface LargeRequest {
   /** True until all of it has arrived. */
@@ -27,6 +30,8 @@ const CHECK_MS = 500;
 const ARRIVAL_MS = 2000;
 /** A request that has waited for this long is refused. */
 const WAIT_MS = 20_000;
+/** Its client is told to come back after this time. */
+export const RETRY_MS = 1000;
 
 /**
  * Lets clients send large requests in turn, as fast as they are answered. If all sent at once, a small memory would be full of halves of

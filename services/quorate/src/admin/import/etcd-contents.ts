@@ -5,9 +5,10 @@ import {
   etcdAuthRows,
   etcdChanges,
   etcdLeases,
+  quotasIn,
 } from "@quorate/etcd-data";
 import { decodeEtcdAuth, signedId } from "@quorate/wire";
-import type { ExportedUsers } from "../export/export-format";
+import type { ExportedQuota, ExportedUsers } from "../export/export-format";
 import type { CurrentKey, ImportSource } from "./import-source";
 
 /**
@@ -19,6 +20,7 @@ export class EtcdContents implements ImportSource {
   readonly revision: number;
   readonly leases: readonly EtcdLease[];
   readonly users: ExportedUsers | undefined;
+  readonly quotas: readonly ExportedQuota[];
   /** Index of the last change of each existing key. */
   readonly #last = new Map<string, number>();
 
@@ -35,6 +37,10 @@ export class EtcdContents implements ImportSource {
     this.revision = revision;
     this.leases = etcdLeases(reader);
     this.users = usersIn(reader);
+    this.quotas = quotasIn(reader).map(({ prefix, user, limits }) => ({
+      quota: user === "" ? { prefix } : { user },
+      limits,
+    }));
   }
 
   get keyCount(): number {

@@ -95,6 +95,7 @@ async function importContents(
   // Quotas come after the keys, which may be above them, and after their users.
   const setQuotas = async (): Promise<void> => {
     const kept = await writeQuotas(client, quotas);
+    if (quotas.length > kept) process.stderr.write(`Quotas set: ${quotas.length - kept}.\n`);
     if (kept > 0) process.stderr.write(`${kept} quotas were there already, and stay as they are.\n`);
   };
   if (users === undefined) return await setQuotas();

@@ -22,6 +22,7 @@ describe("the flags of quorate quota", () => {
     [PREFIX, { bytes: "-5MiB" }, "--bytes must be at least 1, not -5MiB."],
     [PREFIX, { bytes: "99999TiB" }, "--bytes must be at most 2^50"],
     [PREFIX, { keys: "9".repeat(400) }, "--keys must be at most 2^50"],
+    [PREFIX, { bytes: "1.5" }, '--bytes "1.5" is no size'],
     [PREFIX, { bytes: "10XB" }, '--bytes "10XB" is no size'],
     [PREFIX, { bytes: "1MiB/s" }, '--bytes "1MiB/s" is no size'],
     [PREFIX, { writeRate: "1MiB/h" }, '--write-rate "1MiB/h" is no size, such as 1MiB/s'],

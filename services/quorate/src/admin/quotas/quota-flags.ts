@@ -71,7 +71,13 @@ export function limitsOf(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
 function limitOf(name: QuotaLimitName, text: string): number {
   const { value, example } = LIMIT_FLAGS[name];
   const amount = (name.endsWith("rate") ? text.replace(/\/s$/, "") : text).replace(/^-/, "");
-  const limit = value === "size" ? bytesOfSize(amount) : /^\d+$/.test(amount) ? Number(amount) : NaN;
+  // "1.5" is most likely a size whose unit was forgotten.
+  const limit =
+    value === "size" && !/\d$/.test(amount)
+      ? bytesOfSize(amount)
+      : /^\d+$/.test(amount)
+        ? Number(amount)
+        : NaN;
   if (Number.isNaN(limit))
     throw usageError(
       value === "size"
