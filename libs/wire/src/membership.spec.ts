@@ -23,7 +23,10 @@ const member: fc.Arbitrary<ClusterMember> = fc.record({
   clientUrls: urls,
 });
 const at = fc.maxSafeNat();
-const place = fc.record({ standing: fc.constantFrom("joining" as const, "spare" as const), replaces: id }, { requiredKeys: [] });
+const place = fc.record(
+  { standing: fc.constantFrom("joining" as const, "spare" as const), replaces: id },
+  { requiredKeys: [] },
+);
 const admitted = fc.tuple(member, place).map(([one, its]): ClusterMember => ({ ...one, ...its }));
 
 const change: fc.Arbitrary<Exclude<MembershipChange, { kind: "leave-joint" }>> = fc.oneof(
@@ -35,7 +38,10 @@ const change: fc.Arbitrary<Exclude<MembershipChange, { kind: "leave-joint" }>> =
   fc.record({ kind: kind("refound"), clusterId: identity, member }),
   fc.record({ kind: kind("publish"), id, name: fc.string(), clientUrls: urls, clusterVersionMax: fc.nat() }),
   fc.record({ kind: kind("raise-version"), version: fc.nat() }),
-  fc.record({ kind: kind("admit"), member: admitted, former: id, at }, { requiredKeys: ["kind", "member", "at"] }),
+  fc.record(
+    { kind: kind("admit"), member: admitted, former: id, at },
+    { requiredKeys: ["kind", "member", "at"] },
+  ),
   fc.record({ kind: kind("displace"), id, by: id, at }),
   fc.record({ kind: kind("leave"), id, at }),
 );

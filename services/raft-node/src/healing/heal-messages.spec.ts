@@ -3,7 +3,16 @@ import type { MemberId } from "@quorate/raft";
 import { decodeHealMessage, encodeHealMessage, type Applicant, type HealMessage } from "./heal-messages";
 
 const id = (2n ** 64n - 1n) as MemberId;
-const applicant: Applicant = { id, formerId: id, clusterId: 1n, name: "m", peerUrls: ["a"], clientUrls: [], wish: "spare", clusterVersionMax: 9 };
+const applicant: Applicant = {
+  id,
+  formerId: id,
+  clusterId: 1n,
+  name: "m",
+  peerUrls: ["a"],
+  clientUrls: [],
+  wish: "spare",
+  clusterVersionMax: 9,
+};
 
 describe("a message about healing", () => {
   it("is decoded as it was encoded", () => {
@@ -16,10 +25,22 @@ describe("a message about healing", () => {
   });
 
   it("is ignored if it is incomplete, or a question of a founder", () => {
-    const texts = ["", "null", '{"kind":"admit"}', '{"kind":"leave","id":"x"}', '{"asker":"1","hasBegun":true}'];
+    const texts = [
+      "",
+      "null",
+      '{"kind":"admit"}',
+      '{"kind":"leave","id":"x"}',
+      '{"asker":"1","hasBegun":true}',
+    ];
     const wrong = [{ id: 0n }, { name: "" }, { peerUrls: "a" }, { wish: "leader" }].map((field) =>
-      encodeHealMessage({ kind: "admit", applicant: { ...applicant, ...field } as Applicant, isTrial: false }),
+      encodeHealMessage({
+        kind: "admit",
+        applicant: { ...applicant, ...field } as Applicant,
+        isTrial: false,
+      }),
     );
-    expect([...texts.map((text) => utf8(text)), ...wrong].filter((payload) => decodeHealMessage(payload))).toEqual([]);
+    expect(
+      [...texts.map((text) => utf8(text)), ...wrong].filter((payload) => decodeHealMessage(payload)),
+    ).toEqual([]);
   });
 });

@@ -10,7 +10,8 @@ const PARTS = [0.5, 0.8, 0.9];
 
 const EFFECTS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "writes that need space are refused. Delete keys and compact, or raise --quota-backend-bytes",
-  corrupt: "the data of a member are damaged. Run `quorate member recover` on its machine, unless it has --auto-heal",
+  corrupt:
+    "the data of a member are damaged. Run `quorate member recover` on its machine, unless it has --auto-heal",
 };
 
 /** Logs every change of the alarms, and warns a few times before the store is full. */

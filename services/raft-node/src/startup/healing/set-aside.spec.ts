@@ -34,7 +34,9 @@ describe("setting a member's data aside", () => {
   });
 
   it("is done to a state only so often within an hour", () => {
-    expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now: Date.now() })).toContain("--auto-heal-limit");
+    expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now: Date.now() })).toContain(
+      "--auto-heal-limit",
+    );
     expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now: Date.now() + 3_601_000 })).toBeUndefined();
   });
 });
