@@ -24,6 +24,7 @@ export { comparedValue } from "./compared-value";
 export { RESTORED_REVISION_MAX } from "./last-revision";
 export { leaseInRow } from "./lease-rows";
 export { loadPosition, STATE_FORMAT, STATE_FORMATS } from "./meta-rows";
+export { changeMembership } from "./membership/change-membership";
 export * from "./membership/membership";
 export { PrefixTable, type PrefixEntry } from "./quotas/prefix-table";
 export * from "./quotas/quota";

@@ -1,6 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
-import { changeMembership } from "../../../../libs/state-machine/src/membership/change-membership";
+import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Applicant } from "./heal-messages";
 import { judgeRequest, nextStep, type MemberHealth, type Situation, type Step } from "./heal-rules";
 
