@@ -44,6 +44,24 @@ describe("quorate history", () => {
     expect(shown("fields")).toContain('"Type" : "put"\n"Key" : "a"\n');
   });
 
+  it("says when a version was written, and how exact that is, only if it is known", () => {
+    const time = (earliest: number, latest: number) => ({ revision: 0, earliest, latest });
+    const versions = [
+      { ...version("delete", 4), time: time(3_600_200, 3_600_700) },
+      { ...version("put", 3, "blue"), time: time(1000, 601_000) },
+      version("put", 2, "red"),
+    ];
+    expect(
+      Buffer.from(renderHistory({ ...history, versions }, "simple"))
+        .toString()
+        .split("\n"),
+    ).toEqual([
+      "DELETE at revision 4, 1970-01-01T01:00:00Z ±1 s",
+      "PUT at revision 3, 1970-01-01T00:05:01Z ±5 min",
+      ...["blue", "PUT at revision 2", "red", ""],
+    ]);
+  });
+
   it("tells why the history ends", () => {
     expect(endOf(history)).toBeUndefined();
     expect(endOf({ ...history, more: true })).toContain("--limit");

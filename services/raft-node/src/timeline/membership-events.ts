@@ -22,14 +22,19 @@ export function membershipEvents(before: Membership, after: Membership, time: nu
     void events.push({ id: `${what}/${hexId(id)}`, time, kind: `member-${what}`, text, memberId: hexId(id) });
   const has = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
   for (const { id } of before.members)
-    if (!has(after, id)) add("removed", id, `${nameOf(before, id)} was removed`);
+    if (!has(after, id)) add("removed", id, `${labelOf(before, id)} was removed`);
   for (const { id, peerUrls } of after.members) {
     const isLearner = after.configuration.learners.includes(id);
     const place = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
     if (!has(before, id))
-      add("added", id, `${nameOf(after, id)}${place} was added as a ${isLearner ? "learner" : "voter"}`);
+      add("added", id, `${labelOf(after, id)}${place} was added as a ${isLearner ? "learner" : "voter"}`);
     else if (!isLearner && before.configuration.learners.includes(id))
-      add("promoted", id, `${nameOf(after, id)} was promoted to a voter`);
+      add("promoted", id, `${labelOf(after, id)} was promoted to a voter`);
   }
   return events;
+}
+
+/** A member and its replacement have the same name. */
+function labelOf({ members }: Membership, id: MemberId): string {
+  return `${members.find((member) => member.id === id)?.name || "a member"} (${hexId(id)})`;
 }

@@ -8,7 +8,7 @@ import type { TimelineContents } from "./timeline-store";
 const FILE = "timeline.json";
 export const TIMELINE_FORMAT = 1;
 /** A new event is saved soon. The times of revisions and the sums change all the time, so they wait longer. */
-const SAVE_MS = { soon: 100, later: 10_000 };
+const SAVE_MS = { soon: 100, later: 3000 };
 
 interface Contents extends TimelineContents {
   readonly format: number;

@@ -174,6 +174,7 @@ describe("Timeline", () => {
     bench.start(2);
     bench.run(1);
     bench.change(membershipOf([1, 2, 3], [4]));
+    bench.run(4);
     bench.start(4);
     bench.run(1);
     bench.change(membershipOf([1, 2, 3, 4]));
@@ -183,9 +184,9 @@ describe("Timeline", () => {
       "m1 is the leader of term 2",
       "m2 is down",
       "m2 is back",
-      "m4 was added as a learner",
-      "m4 was promoted to a voter",
-      "m3 was removed",
+      "m4 (4) was added as a learner",
+      "m4 (4) was promoted to a voter",
+      "m3 (3) was removed",
     ]);
     expect(bench.members.get(2)!.store.events).toEqual(bench.members.get(1)!.store.events);
     expect(bench.times(4, 1, 2, 3)).toEqual([{ revision: 2, earliest: EPOCH + 3000, latest: EPOCH + 3500 }]);

@@ -95,7 +95,7 @@ export class Timeline {
   }
 
   healingWaits(why: string): void {
-    this.#sum("healing-waits", "healing", `healing waits: ${why}`);
+    this.#sum(`healing-waits/${why}`, "healing", `healing waits: ${why}`);
   }
 
   /** Answers a `TimelineQuery` with a `TimelineAnswer`, both in JSON. */
@@ -251,8 +251,7 @@ export class Timeline {
   }
 
   #notePresence(member: MemberId, answers: boolean | undefined): void {
-    const hasStarted = this.#membership.members.some(({ id, name }) => id === member && name !== "");
-    if (answers === undefined || !hasStarted) return;
+    if (answers === undefined || (!answers && !this.#hasStarted(member))) return;
     const now = this.dependencies.wallClock();
     if (this.#presence.get(member)?.answers !== answers) this.#presence.set(member, { answers, since: now });
     const found = this.#presence.get(member)!;
@@ -272,6 +271,17 @@ export class Timeline {
       answers || found.isTold ? now : found.since,
     );
     found.isTold = true;
+  }
+
+  /** A member that was just added isn't down. It publishes its name and addresses when it starts, but a healing gives it the name before. */
+  #hasStarted(member: MemberId): boolean {
+    const { name = "", clientUrls = [] } = this.#membership.members.find(({ id }) => id === member) ?? {};
+    const has = (prefix: string): boolean =>
+      this.dependencies.store.events.some(({ id }) => id.startsWith(prefix));
+    return (
+      name !== "" &&
+      (clientUrls.length > 0 || !has(`added/${hexId(member)}`) || has(`started/${hexId(member)}/`))
+    );
   }
 
   #noteAlarms(): void {

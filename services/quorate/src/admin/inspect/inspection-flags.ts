@@ -21,8 +21,8 @@ export function numberUpTo(flag: string, text: string, max: number): number {
 
 /** Reads `--since`, and returns milliseconds since 1970. @throws {CommandError} */
 export function sinceTime(text: string, now: number): number {
-  const isDuration = /^\d/.test(text) && !text.includes("-");
-  const time = new Date(isDuration ? now - (parseDurationMs(text) ?? NaN) : text).getTime();
+  const ago = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
+  const time = new Date(ago === undefined ? text : now - ago).getTime();
   if (Number.isNaN(time))
     throw usageError(
       `--since "${text}" is neither a time such as 2026-01-31T12:00:00Z nor a duration such as 2h.`,
