@@ -2,6 +2,9 @@ import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { BackupRepository, BlobStoreError, type Manifest } from "@quorate/backup";
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
+import type { TimelineQuery } from "@quorate/inspection";
+import type { MemberId } from "@quorate/raft";
+import { decodeNodeStatusRequest } from "@quorate/wire";
 import { MetricRegistry, SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";
@@ -184,6 +187,22 @@ describe("BackupAgent", () => {
     expect(bed.events.slice(0, 4)).toEqual(["started", "finished", "started", "finished"]);
     expect(bed.registry.text()).toContain('quorate_backup_runs_total{outcome="made"} 2');
     expect(bed.cluster.opened.every(({ member }) => member !== 1n)).toBe(true);
+  });
+
+  it("tells the members of a failed backup and of a good one, for the timeline", async () => {
+    const bed = new TestBed();
+    const told: string[] = [];
+    bed.client.subscribe(SUBJECTS.node(1n as MemberId, "status"), ({ payload }) => {
+      const query = JSON.parse(decodeNodeStatusRequest(payload).timeline ?? "{}") as TimelineQuery;
+      for (const { kind, text } of query.told ?? []) told.push(`${kind}: ${text}`);
+    });
+    jest.spyOn(bed.store, "write").mockRejectedValueOnce(new Error("the disk is full"));
+    bed.start("a");
+    await bed.pass(90 * SECOND);
+    expect(told).toEqual([
+      expect.stringMatching(/^backup-failed: the full backup failed: .*the disk is full/),
+      expect.stringMatching(/^backup: full backup \S+ of revision 5 was made/),
+    ]);
   });
 
   it("makes one backup after a restart for all that were missed", async () => {
