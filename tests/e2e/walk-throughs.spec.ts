@@ -45,16 +45,16 @@ const walkThroughs: readonly WalkThrough[] = [
   { page: "topologies.md", start: "Start services apart", sections: ["Replace or stop a broker"] },
   { page: "upgrade.md", sections: ["Rolling upgrade", "Cluster version"] },
   { page: "monitoring.md", sections: ["Health pages"] },
-  { page: "disasters.md", sections: ["Replace a member"], given: "lose m3" },
   {
     page: "disasters.md",
     sections: ["A majority is lost"],
     // The survivor has led to the end, so it has all that was acknowledged.
-    given: 'etcdctl move-leader "$(id_of m1)" || true\nlose m2\nlose m3',
+    given: 'etcdctl move-leader "$(id_of m1)" || true\ncrash m2\ncrash m3',
   },
   {
     page: "disasters.md",
-    sections: ["A member has damaged data", "The quota is reached"],
+    sections: ["A member has damaged data", "The quota is reached", "Replace a member"],
+    betweenSections: "lose m3",
     given: `
       ssh m3 'systemctl stop quorate-member; rm /var/lib/quorate/member/member/state/CURRENT; systemctl start quorate-member'
       while kill -0 "$(command cat "$PRACTICE/m3/quorate-member.pid")"; do sleep 0.2; done`,

@@ -95,6 +95,12 @@ export function silenceProblem(
   );
 }
 
+/** @param text What the leader's healing does or waits for. */
+export function healingProblem(text: string): Problem {
+  const remedy = "The cluster heals itself. If this lasts, see docs/operating/healing.md.";
+  return { subject: "healing", state: "warning", text: text.replace(/\.$/, ""), remedy };
+}
+
 /** The last way out for a cluster without a leader. */
 export const RECOVERY_REMEDY =
   "If a majority is lost for good, run `quorate recover` on a member that is left.";

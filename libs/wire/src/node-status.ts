@@ -25,6 +25,8 @@ export interface NodeStatus {
   readonly term: Term;
   readonly leader: MemberId | undefined;
   readonly lastIndex: LogIndex;
+  /** The term of that entry. Missing from earlier builds. */
+  readonly lastTerm?: Term;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly revision: Revision;
@@ -190,6 +192,7 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     term: termOf(message.term),
     leader: knownMember(message.leader),
     lastIndex: counterOf(message.lastIndex, "last_index") as LogIndex,
+    ...(saturatingNumber(message.lastTerm) > 0 && { lastTerm: termOf(message.lastTerm) }),
     commitIndex: counterOf(message.commitIndex, "commit_index") as LogIndex,
     appliedIndex: counterOf(message.appliedIndex, "applied_index") as LogIndex,
     revision: revisionOf(message.revision),

@@ -5,9 +5,9 @@ export { checkClocks } from "./check/clocks";
 export { ok, warning, type Finding, failure } from "./check/finding";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
-export { writeMember } from "./folder/member-file";
+export { readMember, writeMember } from "./folder/member-file";
 export { foundedClusterId, founderId, foundersOf, parseInitialCluster } from "./folder/member-ids";
-export { localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
+export { defaultFolders, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";
@@ -16,3 +16,16 @@ export { StoredMemberError } from "./folder/member-file";
 export { checkTakeover } from "./check/check-takeover";
 export { becomeUserOfEtcd } from "./takeover/etcd-user";
 export { prepareTakeover } from "./takeover/prepare";
+export { lockHolder } from "./folder/lock-holder";
+export { ownDirectoryIn } from "./folder/member-directory";
+export { becomeOwnerOf } from "./folder/owner";
+export { drawClusterId } from "./joining/broker-names";
+export {
+  carryOutOrder,
+  readOrder,
+  removeOrder,
+  stage,
+  writeOrder,
+  type RecoveryOrder,
+} from "./recovery/recovery-order";
+export { freeAsideName } from "./takeover/settle-folder";

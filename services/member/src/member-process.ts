@@ -1,7 +1,13 @@
 import { readdir } from "node:fs/promises";
 import { promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
-import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
+import {
+  EXIT,
+  NodeProcess,
+  restartProcess,
+  type StoppableService,
+  type RunningNode,
+} from "@quorate/raft-node";
 import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
@@ -26,6 +32,8 @@ import { ScaleIn } from "./joining/scale-in";
 import { OtherNameError } from "./joining/shared-name";
 import { givenDirectory } from "./folder/member-directory";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
+import { awaitRecovery } from "./recovery/member-recovery";
+import { readSuccession, successionTag } from "./recovery/succession";
 import type { NatsPorts } from "./broker/nats-port";
 import type { ServiceNotices } from "./status/service-notices";
 import { publishedCheck, voteCheck } from "./status/ready-checks";
@@ -49,6 +57,8 @@ export class MemberProcess {
   /** `undefined` with `--nats-url`. */
   #broker: MemberBroker | undefined;
   #direct: DirectConnections | undefined;
+  #node: RunningNode | undefined;
+  #isStopping = false;
   readonly #settings: MemberSettings;
   readonly #identification: MemberIdentification;
 
@@ -72,6 +82,7 @@ export class MemberProcess {
     if (this.options.natsUrl === undefined) this.#broker = await this.#startBroker(stored);
     const identity = await this.#identification.identify(stored).catch(async (error: unknown) => {
       if (!(error instanceof OtherNameError)) throw error;
+      this.#isStopping = true;
       await this.#identification[Symbol.asyncDispose]();
       await this.#broker?.stop();
       throw error;
@@ -91,10 +102,11 @@ export class MemberProcess {
       this.#logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
     const isForced = this.options.forcedClusterId !== undefined;
     const isOfEtcd = settings.dataDir !== givenDirectory(this.options);
+    const etcdTag = stored !== undefined && isOfEtcd && !isForced ? etcdClusterTag(stored.clusterId) : "";
     const broker = await startMemberBroker(this.options, {
       settings,
       peers: isForced ? [] : (stored?.peers ?? []),
-      tag: stored !== undefined && isOfEtcd && !isForced ? etcdClusterTag(stored.clusterId) : "",
+      tag: successionTag(readSuccession(givenDirectory(this.options))) + etcdTag,
       // A direct connection has no certificate. Its secret came through the brokers.
       revoked: () => this.#direct?.renew(),
       logger: this.#logger,
@@ -103,7 +115,21 @@ export class MemberProcess {
     this.dependencies.natsPorts.inUse();
     for (const url of applicationUrls(this.options))
       this.#logger.info("the broker serves applications", { url, admits: this.options.natsAdmits });
+    void this.#restartForRecovery(broker);
     return broker;
+  }
+
+  async #restartForRecovery(broker: MemberBroker): Promise<void> {
+    const member = {
+      brokerCluster: this.options.brokerCluster,
+      hasLeader: () => this.#node?.status().leader !== undefined,
+      isStopping: () => this.#isStopping,
+    };
+    if (!(await awaitRecovery(this.options, member, this.#logger))) return;
+    this.#logger.warn("this member starts again, because of quorate recover");
+    await broker.stop();
+    restartProcess();
+    process.exit(EXIT.storageFailed); // a supervisor starts it again
   }
 
   #createNode(identity: MemberIdentity): NodeProcess {
@@ -120,7 +146,9 @@ export class MemberProcess {
     const shortWay: ShortWay = { join: (link) => exchange.join(direct?.join(link) ?? link) };
     const failed = (error: BrokerDeniedError): void => member.denied(error);
     const options = { ...this.options, forceNewCluster: this.options.forcedClusterId !== undefined };
-    const member: NodeProcess = new NodeProcess(nodeOptionsOf(options, this.#settings, identity), {
+    const isRecovered = readSuccession(givenDirectory(options)).formerIds.length > 0;
+    const nodeOptions = { ...nodeOptionsOf(options, this.#settings, identity), isRecovered };
+    const member: NodeProcess = new NodeProcess(nodeOptions, {
       logger,
       tracing,
       shortWay,
@@ -139,6 +167,7 @@ export class MemberProcess {
     await using stack = new AsyncDisposableStack();
     const { memberId } = identity;
     const store = (changed: MemberIdentity): Promise<void> => writeMember(this.#settings.dataDir, changed);
+    this.#node = node;
     const running = { ...identity, hasRun: true };
     await store(running);
     await this.#identification[Symbol.asyncDispose](); // from now on the raft-node answers
@@ -201,6 +230,7 @@ export class MemberProcess {
     const owned = stack.move();
     return {
       stop: () => {
+        this.#isStopping = true;
         notices.stopping();
         return owned.disposeAsync();
       },

@@ -16,6 +16,7 @@ import { MemberProcess, type MemberProcessDependencies } from "./member-process"
 import { named, planCluster } from "./identity/plan-cluster";
 import { JoinError } from "./joining/find-cluster";
 import { OtherNameError } from "./joining/shared-name";
+import { finishRecovery, withRejoin, yieldToSuccessor } from "./recovery/member-recovery";
 import { NatsPorts } from "./broker/nats-port";
 import { checkOwnAddresses } from "./check/addresses";
 import { ServiceNotices } from "./status/service-notices";
@@ -41,8 +42,13 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const unwatch = onUnexpectedError(refuse);
   try {
     // Which flags count, and the name of the cluster, depend on the data.
-    if (await settleFolder({ ...given.options, folder: givenDirectory(given.options) }, { logger }))
-      given = optionsOfProcess(() => parseMemberOptions(argv, env));
+    const folder = givenDirectory(given.options);
+    for (const changesFolder of [
+      () => finishRecovery(folder, logger),
+      () => settleFolder({ ...given.options, folder }, { logger }),
+      () => yieldToSuccessor(given.options, logger),
+    ])
+      if (await changesFolder()) given = optionsOfProcess(() => parseMemberOptions(argv, env));
     for (const warning of given.warnings) logger.warn(warning);
     const notices = await ServiceNotices.take(process.env, { logger });
     const natsPorts = new NatsPorts(memberSettingsOf(given.options).dataDir);
@@ -51,7 +57,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
         ? { ...given.options, ...(await natsPorts.choose(given.options, given.choosesNatsPort)) }
         : given.options;
     await checkOwnAddresses(options);
-    const node = await startMember(options, { logger, notices, natsPorts });
+    const node = await startMember(withRejoin(options), { logger, notices, natsPorts });
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
     unwatch();

@@ -15,6 +15,7 @@ import { usageCommand } from "./admin/inspect/usage-command";
 import { undeleteCommand } from "./admin/restore/undelete-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
 import { kvCommands } from "./etcdctl-commands";
+import { recoverCommand } from "./admin/recover/recover-command";
 import { restoreCommand } from "./admin/restore/restore-command";
 
 describe("the examples in the help", () => {
@@ -24,6 +25,7 @@ describe("the examples in the help", () => {
     exportCommand(),
     importCommand(),
     restoreCommand(),
+    recoverCommand(),
     undeleteCommand(),
     backupCommand(),
     certsCommand(),

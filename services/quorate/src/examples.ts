@@ -77,6 +77,11 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   ],
   "backup list": ["quorate backup list --from ./backups"],
   "backup verify": ["quorate backup verify --from ./backups"],
+  recover: [
+    "quorate recover --dry-run",
+    "quorate recover --data-dir /var/lib/quorate/member --from ./backups",
+    "quorate recover --data-dir /var/lib/quorate/member --from ./backups --name m1 --yes",
+  ],
   restore: [
     "quorate restore --from ./backups",
     "quorate restore --from ./backups --same-members --name m1 --initial-cluster-token prod-2",

@@ -13,6 +13,7 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   export: async () => (await import("./admin/export/export-command.js")).exportCommand(),
   import: async () => (await import("./admin/import/import-command.js")).importCommand(),
   restore: async () => (await import("./admin/restore/restore-command.js")).restoreCommand(),
+  recover: async () => (await import("./admin/recover/recover-command.js")).recoverCommand(),
   undelete: async () => (await import("./admin/restore/undelete-command.js")).undeleteCommand(),
   doctor: async () => (await import("./admin/doctor/doctor-command.js")).doctorCommand(),
   top: async () => (await import("./admin/inspect/top-command.js")).topCommand(),

@@ -41,3 +41,5 @@ export { askLeader, awaitVerdict, type PeerAccess } from "./healing/ask-leader";
 export type { Applicant, HealRequest, Verdict, Wish } from "./healing/heal-messages";
 export { OwnHealing } from "./startup/healing/own-healing";
 export { readAdmission } from "./startup/healing/admission-file";
+export { isLogInUse, openMemberCopy } from "./startup/restore/member-copy";
+export { restartProcess } from "./startup/healing/restart-process";

@@ -66,6 +66,8 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly quotaBytes: number;
   readonly alarmClear: AlarmClearing;
   readonly autoHeal: boolean;
+  /** `quorate recover` has made this cluster, so members may add themselves also without `autoHeal`. */
+  readonly isRecovered?: boolean | undefined;
   /** A duration, such as "1m". */
   readonly autoHealAfter: string;
   readonly autoHealLimit: number;

@@ -49,6 +49,8 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
+  /** See `NodeOptions`. */
+  readonly isRecovered?: boolean | undefined;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Shown in its status until the next start. */
@@ -197,7 +199,7 @@ export class RaftNode {
     this.#healer = new Healer(
       {
         ...options.healing,
-        admitsNoOthers: !options.autoHeal,
+        admitsNoOthers: !options.autoHeal && options.isRecovered !== true,
         memberId,
         incarnation: start.incarnation,
         electionTimeoutMs,
@@ -346,6 +348,7 @@ export class RaftNode {
       term: raft.term,
       leader: raft.leader,
       lastIndex: raft.last.index,
+      lastTerm: raft.last.term,
       commitIndex: raft.commit,
       appliedIndex: position.index as LogIndex,
       revision: position.revision,

@@ -272,6 +272,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       initialCorruptCheck: options.initialCorruptCheck === "on",
     },
     autoHeal: options.autoHeal,
+    isRecovered: options.isRecovered,
     healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,

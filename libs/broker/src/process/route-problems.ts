@@ -38,7 +38,7 @@ function problemIn(line: string): RouteProblem | undefined {
   if (names !== undefined)
     return {
       level: "warn",
-      text: `a peer is kept out, because the clusters differ: ${names}. --force-new-cluster adds the new id to a name`,
+      text: `a peer is kept out, because the clusters differ: ${names}. --force-new-cluster adds the new id to a name, as does quorate recover`,
     };
   return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT, "") } : undefined;
 }

@@ -34,7 +34,7 @@ export function localCredentials(
     ?.brokerCredentials;
 }
 
-function defaultFolders(): string[] {
+export function defaultFolders(): string[] {
   const names = readdirSync(".").filter((name) => name.endsWith(".quorate"));
   return [...names.map((name) => resolve(name)), SERVICE_DATA_DIR];
 }
@@ -42,13 +42,19 @@ function defaultFolders(): string[] {
 /**
  * Finds the broker and a user's secret in the data directory of a `quorate member`.
  *
+ * @param address "inner": that of the broker itself, which needs no certificate.
  * @returns `undefined` if no member with a broker of its own has run there, or if this user may not read the files.
  */
-export function memberLogin(folder: string, user: MemberUser = "admin"): MemberLogin | undefined {
+export function memberLogin(
+  folder: string,
+  user: MemberUser = "admin",
+  address: "public" | "inner" = "public",
+): MemberLogin | undefined {
   const dataDir = ownDirectoryIn(folder);
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
-    const listen = (/^# entrance: nats:\/\/(.*)$/m.exec(config) ?? /^listen: "(.*)"$/m.exec(config))?.[1];
+    const entrance = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;
+    const listen = (entrance ?? /^listen: "(.*)"$/m.exec(config))?.[1];
     const member = readMember(dataDir);
     if (listen === undefined || member === undefined) return undefined;
     const brokerCredentials = brokerCredentialsPath(dataDir, user);

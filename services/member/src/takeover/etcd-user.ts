@@ -1,8 +1,5 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only in a command */
-import { statSync } from "node:fs";
 import { join } from "node:path";
-import { loadEngine } from "@quorate/raft-node";
-import { loadFileLocks } from "../folder/file-lock";
+import { becomeOwnerOf } from "../folder/owner";
 import type { MemberOptions } from "../options/member-options";
 import { folderToTakeOver } from "./prepare";
 
@@ -12,12 +9,5 @@ import { folderToTakeOver } from "./prepare";
  * @throws {StoredMemberError} The folder has no data of etcd that wait for a takeover.
  */
 export async function becomeUserOfEtcd(options: MemberOptions): Promise<void> {
-  const { uid, gid } = statSync(join(folderToTakeOver(options), "member", "snap", "db"));
-  if (process.getuid?.() !== 0 || uid === 0) return;
-  // That user may be unable to read the program's files.
-  loadEngine();
-  await loadFileLocks();
-  process.setgroups!([gid]);
-  process.setgid!(gid);
-  process.setuid!(uid);
+  await becomeOwnerOf(join(folderToTakeOver(options), "member", "snap", "db"));
 }

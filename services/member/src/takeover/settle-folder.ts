@@ -165,13 +165,17 @@ function mustBeFree(dataDir: string): void {
   );
 }
 
-/** Returns `former-N` with a higher number than all others. */
 function freeName(folder: string): string {
-  const numbers = readdirSync(folder)
+  return join(folder, freeAsideName(folder));
+}
+
+/** Returns `former-N` with a higher number than all others. */
+export function freeAsideName(folder: string): string {
+  const numbers = (existsSync(folder) ? readdirSync(folder) : [])
     .filter((name) => name.startsWith(ASIDE_PREFIX))
     .map((name) => Number(name.slice(ASIDE_PREFIX.length)))
     .filter(Number.isInteger);
-  return join(folder, `${ASIDE_PREFIX}${1 + maxOf([0, ...numbers])}`);
+  return `${ASIDE_PREFIX}${1 + maxOf([0, ...numbers])}`;
 }
 
 function move(folder: string, from: string, to: string): void {

@@ -89,6 +89,10 @@ describe("quorate doctor", () => {
     expect(troubles({ members: [member(1), member(2, status), member(3)] })).toEqual([expected]);
   });
 
+  it("says what healing waits for", () => {
+    expect(troubles({ healing: "m3 must catch up" })).toEqual(["warning healing: m3 must catch up"]);
+  });
+
   it("looks after backups", () => {
     const agent = { late: true, last: undefined, lastFailure: { at: 1, reason: "no space" } } as AgentStatus;
     expect(troubles({ backups: { silence: "no agent is active" } })).toEqual([

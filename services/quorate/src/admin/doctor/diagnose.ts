@@ -3,6 +3,7 @@ import type { Alarm, Member, MemberStatus } from "@quorate/client";
 import {
   alarmProblem,
   backupProblem,
+  healingProblem,
   lagProblem,
   memberProblems,
   quotaProblem,
@@ -28,6 +29,8 @@ export interface ExaminedMember {
 }
 
 export interface ClusterFacts {
+  /** What the leader's healing does or waits for. */
+  readonly healing?: string | undefined;
   /** See `Situation`. */
   readonly heals?: boolean | undefined;
   readonly members: readonly ExaminedMember[];
@@ -47,6 +50,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
   const situation = { hasLeader: true, heals: facts.heals };
   const findings = [
     majorityFinding(facts.members),
+    facts.healing === undefined ? undefined : healingProblem(facts.healing),
     ...facts.alarms.map(({ type, memberId }) => alarmProblem(type, hexId(memberId), situation)),
     ...facts.members.flatMap((one) => memberFindings(one, facts.members, situation)),
     ...facts.members.flatMap(memoryFindings),

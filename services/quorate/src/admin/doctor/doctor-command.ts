@@ -91,6 +91,7 @@ async function examine(
   });
   return [
     ...diagnose({
+      healing: overview?.healing,
       heals: overview && situationOf(overview).heals,
       members,
       alarms,

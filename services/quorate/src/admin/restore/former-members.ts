@@ -7,6 +7,7 @@ interface MembershipRow {
     readonly id: string;
     readonly name: string;
     readonly peerUrls: readonly string[];
+    readonly clientUrls: readonly string[];
   }[];
   readonly learners: readonly string[];
 }
@@ -29,7 +30,7 @@ export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<
   );
 }
 
-async function membershipIn(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
+export async function membershipIn(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;

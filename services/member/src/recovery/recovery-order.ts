@@ -1,0 +1,137 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { hexId, parseHexId } from "@quorate/base";
+import { isLogInUse, openMemberCopy, restoreMembers, type RestoreMembersRequest } from "@quorate/raft-node";
+import { replaceFile, syncDirectory } from "@quorate/storage";
+import { tryLock } from "../folder/file-lock";
+import { ownDirectoryIn } from "../folder/member-directory";
+import { MEMBER_FILE, writeMember } from "../folder/member-file";
+import { readSuccession, writeSuccession } from "./succession";
+
+/**
+ * What the operator has confirmed in `quorate recover`: this folder becomes the only member of a new cluster. It is a file in the folder,
+ * so only the folder's owner can give it, and a run that was interrupted is finished by the next run or by the member's next start.
+ */
+export interface RecoveryOrder {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly cluster: string;
+  /** All ids are in hexadecimal. */
+  readonly memberId: string;
+  readonly clusterId: string;
+  /** The clusters whose members shall join the new one. */
+  readonly formerIds: readonly string[];
+  /** The new revision, which counts as compacted. */
+  readonly revision: number;
+  /** The directory for the former data. */
+  readonly aside: string;
+  /** True once the new data are whole. Until then they are made of the folder's own. */
+  readonly isStaged: boolean;
+}
+
+const ORDER_FILE = "recovery.json";
+const LOCK_FILE = "recovery.lock";
+const STAGED = "recovery.new";
+const SCRATCH = "recovery.copy";
+
+export function hasOrder(folder: string): boolean {
+  return existsSync(join(folder, ORDER_FILE));
+}
+
+export function readOrder(folder: string): RecoveryOrder | undefined {
+  return hasOrder(folder)
+    ? (JSON.parse(readFileSync(join(folder, ORDER_FILE), "utf8")) as RecoveryOrder)
+    : undefined;
+}
+
+export function writeOrder(folder: string, order: RecoveryOrder): void {
+  replaceFile(join(folder, ORDER_FILE), `${JSON.stringify(order, null, 2)}\n`);
+}
+
+export function removeOrder(folder: string): void {
+  rmSync(join(folder, ORDER_FILE), { force: true });
+  rmSync(join(folder, STAGED), { recursive: true, force: true });
+  syncDirectory(folder);
+}
+
+/** Makes the data of the new cluster beside the former ones, which don't change. */
+export async function stage(
+  folder: string,
+  order: RecoveryOrder,
+  state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected">,
+): Promise<void> {
+  const { name, peerUrls, cluster, formerIds } = order;
+  const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
+  const directory = join(folder, STAGED);
+  rmSync(directory, { recursive: true, force: true });
+  try {
+    await restoreMembers({
+      cluster: {
+        ...{ cluster, clusterId, members: [{ id: memberId, name, peerUrls }] },
+        ...{ source: hexId(clusterId), formerIds: formerIds.map((id) => parseHexId(id)) },
+        bumpRevision: Math.max(1, order.revision - state.revision),
+      },
+      places: [{ memberId, directory }],
+      ...state,
+    });
+  } catch (error) {
+    rmSync(directory, { recursive: true, force: true });
+    throw error;
+  }
+  writeOrder(folder, { ...order, isStaged: true });
+}
+
+/**
+ * Carries out the folder's order, if it has one. Each step follows from what is on disk.
+ *
+ * @returns "busy": another process does it just now. "running": the member must stop first.
+ * @throws The new data can't be made. The order is then withdrawn, and the former data are as they were.
+ */
+export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "running"> {
+  if (!hasOrder(folder)) return "done";
+  using lock = await tryLock(join(folder, LOCK_FILE), "exclusive");
+  if (lock === undefined) return "busy";
+  const order = readOrder(folder);
+  if (order === undefined) return "done";
+  const dataDir = ownDirectoryIn(folder);
+  const nodeDir = join(dataDir, "member");
+  if (await isLogInUse(nodeDir)) return "running";
+  if (!order.isStaged) {
+    await stageOwnData(folder, nodeDir, order);
+    if (await isLogInUse(nodeDir)) return "running";
+  }
+  if (existsSync(join(folder, STAGED))) swap(folder, dataDir, order.aside);
+  const { name, cluster } = order;
+  const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
+  const identity = { name, memberId, clusterId, cluster, hasRun: true, peers: [], forced: null };
+  await writeMember(dataDir, { ...identity, origin: "founder" });
+  writeSuccession(folder, { formerIds: [...order.formerIds, ...readSuccession(folder).formerIds] });
+  removeOrder(folder);
+  return "done";
+}
+
+async function stageOwnData(folder: string, nodeDir: string, order: RecoveryOrder): Promise<void> {
+  try {
+    await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH));
+    const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
+    await stage(folder, order, { backups, revision: copy.position.revision });
+  } catch (error) {
+    removeOrder(folder);
+    throw error;
+  }
+}
+
+function swap(folder: string, dataDir: string, aside: string): void {
+  const [nodeDir, former] = [join(dataDir, "member"), join(folder, aside)];
+  if (existsSync(nodeDir)) {
+    mkdirSync(former, { recursive: true, mode: 0o700 });
+    if (existsSync(join(dataDir, MEMBER_FILE)))
+      copyFileSync(join(dataDir, MEMBER_FILE), join(former, MEMBER_FILE));
+    renameSync(nodeDir, join(former, "member"));
+    syncDirectory(former);
+  }
+  renameSync(join(folder, STAGED), nodeDir);
+  syncDirectory(dataDir);
+  syncDirectory(folder);
+}

@@ -1,0 +1,58 @@
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { carryOutOrder, readMember, readOrder, stage, writeOrder, type RecoveryOrder } from "@quorate/member";
+import { openMemberCopy } from "@quorate/raft-node";
+import { openRestorePoint } from "../restore/restore-point";
+
+const ORDER: RecoveryOrder = {
+  ...{ name: "m1", peerUrls: [], cluster: "north", memberId: "a", clusterId: "b", formerIds: [] },
+  ...{ revision: 1000, aside: "former-1", isStaged: false },
+};
+const AGAIN = { ...ORDER, clusterId: "c", formerIds: ["b"], revision: 2000 };
+
+describe("an interrupted recovery", () => {
+  let folder: string;
+  const revision = async (directory: string): Promise<number> => {
+    await using copy = await openMemberCopy(join(folder, directory), join(folder, "look"));
+    return copy.position.revision;
+  };
+
+  beforeEach(async () => {
+    folder = mkdtempSync(join(tmpdir(), "recover-"));
+    await using point = await openRestorePoint({
+      from: join(__dirname, "../restore/testdata/format-1/plain"),
+    });
+    await stage(folder, ORDER, point.state);
+    await carryOutOrder(folder);
+  });
+
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  it("starts anew if the new data were half made, and keeps the former ones", async () => {
+    writeOrder(folder, AGAIN);
+    mkdirSync(join(folder, "recovery.new/state"), { recursive: true });
+    writeFileSync(join(folder, "recovery.new/state/CURRENT"), "half");
+    expect(await carryOutOrder(folder)).toBe("done");
+    expect([await revision("member"), await revision("former-1/member")]).toEqual([2000, 1000]);
+  });
+
+  it.each(["before", "after"])("goes on from %s the new data were put in place", async (moment) => {
+    if (moment === "before") renameSync(join(folder, "member"), join(folder, "recovery.new"));
+    rmSync(join(folder, "member.json"));
+    writeOrder(folder, { ...ORDER, revision: 5, isStaged: true });
+    await carryOutOrder(folder);
+    expect([await revision("member"), readMember(folder)?.clusterId, readOrder(folder)]).toEqual([
+      1000,
+      0xbn,
+      undefined,
+    ]);
+  });
+
+  it("is withdrawn if the data are damaged, and moves nothing", async () => {
+    writeFileSync(join(folder, "member/state/CURRENT"), "damaged");
+    writeOrder(folder, AGAIN);
+    await expect(carryOutOrder(folder)).rejects.toThrow();
+    expect([readOrder(folder), existsSync(join(folder, "former-1"))]).toEqual([undefined, false]);
+  });
+});

@@ -1,0 +1,290 @@
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { hexId, messageOf, parseHexId, pause, printable } from "@quorate/base";
+import {
+  becomeOwnerOf,
+  carryOutOrder,
+  defaultFolders,
+  drawClusterId,
+  freeAsideName,
+  memberLogin,
+  ownDirectoryIn,
+  readMember,
+  readOrder,
+  removeOrder,
+  stage,
+  writeOrder,
+  type RecoveryOrder,
+} from "@quorate/member";
+import { RESTORED_REVISION_MAX } from "@quorate/restore";
+import { Command } from "commander";
+import type { ConnectionFlags } from "../../connection/cluster-address";
+import { textLines } from "../../output/output-format";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { AgentConnection } from "../backup/agent-connection";
+import { membershipIn } from "../restore/former-members";
+import { countOf } from "../restore/restore-flags";
+import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import { confirm } from "./confirm";
+import { BACKUP, fullestFirst, livingReason, lossLines, surveyLines, type Copy, type Survey } from "./copies";
+import { named, survey, type Finding } from "./survey";
+
+interface RecoverFlags extends Omit<ConnectionFlags, "dataDir"> {
+  readonly dataDir?: readonly string[];
+  readonly from?: string;
+  readonly clusterOf?: string;
+  readonly encryptionKeyFile?: string;
+  readonly name?: string;
+  readonly use?: string;
+  readonly bumpRevision: string;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/** Members notice within two election timeouts that their leader has lost its majority. */
+const LEADER_LOSS_MS = 3000;
+const STOP_MS = 60_000;
+const POLL_MS = 200;
+
+/** `quorate recover`: makes the fullest copy the cluster after a majority is lost for good. */
+export function recoverCommand(): Command {
+  return new Command("recover")
+    .description("after the loss of a majority: find the fullest copy, ask, and make it the cluster")
+    .option(
+      "--data-dir <dir>",
+      "data directory of a running or stopped member; may be repeated (ETCD_DATA_DIR, *.quorate, /var/lib/quorate/member)",
+      (dir: string, others: readonly string[] = []) => [...others, dir],
+    )
+    .option("--from <url>", "store of the backups (that of the running backup agent)")
+    .option("--cluster-of <name>", "name of the cluster that was backed up (that of the members)")
+    .option("--encryption-key-file <file>", "file with the key of the backups")
+    .option(
+      "--name <name>",
+      "the member that gets the backup, if its data directory is empty (env ETCD_NAME)",
+    )
+    .option("--use <name>", `take the copy of this member, or "${BACKUP}", even if it is not the fullest`)
+    .option("--bump-revision <count>", "raise the revision by this number", "1000000000")
+    .option("--dry-run", "only show the copies, and what would be done")
+    .option("--yes", "don't ask")
+    .option("--user <name[:password]>", "user for asking other members at their client addresses")
+    .option("--cacert <file>", "file with the CA of the certificates there (env ETCDCTL_CACERT)")
+    .option("--cert <file>", "file with this user's certificate (env ETCDCTL_CERT)")
+    .option("--key <file>", "file with the key of that certificate (env ETCDCTL_KEY)")
+    .option("--timeout <seconds>", "longest wait for an answer there (5)")
+    .action(recover);
+}
+
+async function recover(flags: RecoverFlags): Promise<void> {
+  const { dataDir, ...connection } = flags;
+  const bump = countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX);
+  const folders = foldersOf(dataDir);
+  const begun = folders.find((folder) => readOrder(folder) !== undefined);
+  if (begun !== undefined) {
+    say(`A recovery in ${begun} was confirmed, and has not finished. It goes on now.`);
+    return flags.dryRun === true ? undefined : await finish(begun, readOrder(begun)!);
+  }
+  await using stack = new AsyncDisposableStack();
+  const backup = await findBackup(folders, flags, stack);
+  const look = (): Promise<Survey> => lookAround(() => survey(folders, backup.finding, connection));
+  const found = await look();
+  say(...surveyLines(found));
+  const chosen = choose(found, flags.use);
+  const folder = chosen.folder ?? folders[0]!;
+  const order = orderFor(folder, found, {
+    name: flags.name ?? process.env["ETCD_NAME"],
+    bump,
+    backup: backup.point,
+  });
+  say(
+    `${chosen.name === BACKUP ? "The backup" : `The copy of ${chosen.name}`} becomes the cluster, with ${order.name} in ${folder} as its only member.`,
+    `It goes on at revision ${order.revision}. All earlier ones count as compacted, so watchers and caches read anew.`,
+    "The other members set their data aside and join it. Nothing is deleted.",
+    ...lossLines(chosen, found),
+  );
+  if (flags.dryRun === true) return say("This was a dry run. Nothing was changed.");
+  if (flags.yes !== true) {
+    await confirm("Recover the cluster? Type yes: ");
+    // Members may have come back while the question was open.
+    if (choose(await look(), flags.use).name !== chosen.name)
+      throw new CommandError(
+        "A fuller copy has appeared meanwhile. Nothing was changed. Run the command again.",
+      );
+  }
+  await becomeOwnerOf(folder);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  if (chosen.folder === undefined) await stage(folder, order, backup.point!.state).catch(unchanged);
+  else writeOrder(folder, order);
+  await finish(folder, order);
+}
+
+function foldersOf(given: readonly string[] | undefined): string[] {
+  const variable = process.env["ETCD_DATA_DIR"];
+  const folders = given ?? (variable ? [variable] : defaultFolders().filter((folder) => existsSync(folder)));
+  if (folders.length > 0) return [...new Set(folders.map((folder) => resolve(folder)))];
+  throw usageError(
+    "No member has its data here. Run this on the machine of a member, and give its --data-dir.",
+  );
+}
+
+async function lookAround(ask: () => Promise<Survey>): Promise<Survey> {
+  let found = await ask();
+  if (found.led !== undefined && livingReason({ ...found, led: undefined }) === undefined) {
+    await pause(LEADER_LOSS_MS);
+    found = await ask();
+  }
+  const reason = livingReason(found);
+  if (reason === undefined) return found;
+  say(...surveyLines(found));
+  throw new CommandError(
+    `The cluster lives (${reason}), so nothing was changed. \`quorate doctor\` tells what it needs. Members that hang must be stopped first.`,
+  );
+}
+
+/** A store that was given must be readable. One that an agent names may be on another machine. */
+async function findBackup(
+  folders: readonly string[],
+  flags: RecoverFlags,
+  stack: AsyncDisposableStack,
+): Promise<{ readonly finding: Finding; readonly point?: OpenRestorePoint }> {
+  const from = flags.from ?? (await agentTarget(folders));
+  if (from === undefined)
+    return { finding: { gap: { name: BACKUP, why: "no agent answers; give the store with --from" } } };
+  try {
+    const clusterOf =
+      flags.clusterOf ?? folders.map((folder) => readMember(ownDirectoryIn(folder))?.cluster).find(Boolean);
+    const { encryptionKeyFile } = flags;
+    const point = stack.use(
+      await openRestorePoint({
+        from,
+        ...(clusterOf && { clusterOf }),
+        ...(encryptionKeyFile && { encryptionKeyFile }),
+      }),
+    );
+    const manifest = point.point.chain.at(-1)!;
+    const { clusterId, revision, appliedTerm: term, appliedIndex: index, createdAt: madeAt } = manifest;
+    const row = await membershipIn(point.repository.read(manifest));
+    const members = row?.members.map((member) =>
+      named({ ...member, id: parseHexId(member.id), learner: row.learners.includes(member.id) }),
+    );
+    const copy = {
+      name: BACKUP,
+      where: `${manifest.id} in ${from}`,
+      clusterId,
+      revision,
+      last: { term, index },
+      madeAt,
+    };
+    return { finding: { copy, members: members ?? [] }, point };
+  } catch (error) {
+    if (flags.from !== undefined) throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
+    return { finding: { gap: { name: BACKUP, why: `${from}: ${messageOf(error)}` } } };
+  }
+}
+
+async function agentTarget(folders: readonly string[]): Promise<string | undefined> {
+  for (const login of folders.flatMap((folder) => memberLogin(folder, "admin", "inner") ?? [])) {
+    await using agents = await AgentConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
+    const status = await agents?.status().catch(() => undefined);
+    if (status !== undefined) return status.target;
+  }
+  return undefined;
+}
+
+function choose({ copies, gaps }: Survey, use: string | undefined): Copy {
+  const chosen = fullestFirst(copies).find(({ name }) => use === undefined || name === use);
+  if (chosen === undefined)
+    throw new CommandError(
+      use === undefined
+        ? "There is no copy. Give the --data-dir of a `quorate member` that has run, or the backups with --from."
+        : `There is no copy of "${use}".`,
+    );
+  const unasked = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
+  if (unasked.length > 0 && use === undefined)
+    throw new CommandError(
+      `${unasked.join(", ")} runs, and may have a fuller copy. Give --user, --cacert, --cert and --key to ask it, or start the member ` +
+        `here, which then asks it. To go on without it, give --use ${chosen.name}.`,
+    );
+  if (chosen.folder === undefined && chosen.name !== BACKUP)
+    throw new CommandError(
+      `The copy of ${chosen.name} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`,
+    );
+  return chosen;
+}
+
+function orderFor(
+  folder: string,
+  { members, copies }: Survey,
+  given: {
+    readonly name: string | undefined;
+    readonly bump: number;
+    readonly backup: OpenRestorePoint | undefined;
+  },
+): RecoveryOrder {
+  const dataDir = ownDirectoryIn(folder);
+  const stored = readMember(dataDir);
+  if (existsSync(join(folder, "member", "snap")) && stored?.hasRun !== true)
+    throw new CommandError(
+      `${folder} has the data of etcd. Start its member with --force-new-cluster instead.`,
+    );
+  // Only brokers of their own keep the former members away from the new cluster.
+  if (stored?.hasRun === true && memberLogin(folder) === undefined)
+    throw new CommandError(
+      `${stored.name} has run without a broker of its own. Start it with --force-new-cluster and a new --initial-cluster-token instead.`,
+    );
+  const name = stored?.name ?? given.name ?? (members.length === 1 ? members[0]!.name : undefined);
+  const member = members.find((each) => each.name === name);
+  if (member === undefined)
+    throw usageError(
+      `Say with --name which member runs in ${folder}: ${members.map((each) => each.name).join(", ")}.`,
+    );
+  const formerIds = [...(stored ? [stored] : []), ...copies].map(({ clusterId }) => hexId(clusterId));
+  return {
+    name: member.name,
+    peerUrls: member.peerUrls,
+    cluster: stored?.cluster ?? given.backup!.clusterOf,
+    memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
+    clusterId: hexId(drawClusterId(true)),
+    formerIds: [...new Set(formerIds)],
+    revision: Math.max(...copies.map(({ revision }) => revision)) + given.bump,
+    aside: freeAsideName(folder),
+    isStaged: false,
+  };
+}
+
+/** A running member sees the order, stops, and starts again. Whichever process comes first carries it out. */
+async function finish(folder: string, order: RecoveryOrder): Promise<void> {
+  await becomeOwnerOf(folder);
+  let waitedMs = 0;
+  for (let step; (step = await carryOutOrder(folder).catch(unchanged)) !== "done"; await pause(POLL_MS)) {
+    if (step === "running") waitedMs += POLL_MS;
+    if (waitedMs < STOP_MS) continue;
+    removeOrder(folder);
+    throw new CommandError(
+      `${order.name} hangs, or is of an earlier build. Nothing was changed. Stop it, and run the command again.`,
+    );
+  }
+  if (hexId(readMember(ownDirectoryIn(folder))?.clusterId ?? 0n) !== order.clusterId)
+    throw new CommandError(
+      `${order.name} could not be recovered, and its data are as they were. Its log says why.`,
+    );
+  const aside = join(folder, order.aside);
+  say(
+    `Recovered: ${order.name} is the cluster now, at revision ${order.revision}.${existsSync(aside) ? ` Its former data are in ${aside}.` : ""}`,
+    "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.",
+  );
+}
+
+function unchanged(error: unknown): never {
+  throw new CommandError(
+    `Cannot recover: ${messageOf(error)}. No data were deleted. The command may be repeated.`,
+    1,
+    {
+      cause: error,
+    },
+  );
+}
+
+function say(...lines: readonly string[]): void {
+  process.stdout.write(textLines(lines.map(printable)));
+}

@@ -1,0 +1,138 @@
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+
+import { testCertificate, testKey } from "@quorate/testing";
+
+import { run, type Finished } from "../harness/child-process";
+import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+
+const BUMP = 1_000_000_000;
+const WITHIN = { withinMs: 60_000 };
+
+function quorate(...words: readonly string[]): Promise<Finished> {
+  return run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 60_000 });
+}
+
+interface Answer {
+  readonly header?: { readonly revision: string; readonly cluster_id: string };
+  readonly kvs?: readonly unknown[];
+  readonly members?: readonly { readonly name?: string; readonly isLearner?: boolean }[];
+  readonly token?: string;
+  readonly message?: string;
+}
+
+async function ask(
+  cluster: MemberCluster,
+  name: string,
+  path: string,
+  body: object,
+  token = "",
+): Promise<Answer> {
+  const response = await fetch(`http://${cluster.planOf(name).address}/v3/${path}`, {
+    method: "POST",
+    body: JSON.stringify(body),
+    headers: { Authorization: token },
+    signal: AbortSignal.timeout(15_000),
+  });
+  return (await response.json()) as Answer;
+}
+
+const KEY = { key: btoa("kept") };
+
+describe("quorate recover", () => {
+  it.concurrent(
+    "makes a running survivor the cluster, with users and TLS, and the former members join it",
+    async () => {
+      const tls = [
+        ...["--peer-cert-file", testCertificate("server"), "--peer-key-file", testKey("server")],
+        ...["--peer-trusted-ca-file", testCertificate("authority"), "--peer-client-cert-auth=true"],
+      ];
+      await using cluster = await MemberCluster.plan({ members: 3, isEncrypted: "peers", flags: tls });
+      const folder = (name: string): string => cluster.planOf(name).dataDir;
+      const recover = (...flags: readonly string[]): Promise<Finished> =>
+        quorate("recover", "--data-dir", folder("m1"), ...flags);
+      cluster.startFounders();
+      await cluster.leader();
+      await ask(cluster, "m1", "kv/put", KEY);
+      await ask(cluster, "m1", "auth/user/add", { name: "root", password: "secret" });
+      await ask(cluster, "m1", "auth/user/grant", { user: "root", role: "root" });
+      await ask(cluster, "m1", "auth/enable", {});
+      const logIn = async (): Promise<string | undefined> =>
+        (await ask(cluster, "m1", "auth/authenticate", { name: "root", password: "secret" })).token;
+      const formerToken = await logIn();
+      expect(await recover("--yes")).toMatchObject({
+        exitCode: 1,
+        stderr: expect.stringContaining("The cluster lives"),
+      });
+
+      await Promise.all([cluster.kill("m2"), cluster.kill("m3")]);
+      const unasked = await recover();
+      expect(unasked.stdout).toMatch(/m1 +revision 2, .*Could not be asked:.*May be lost: .* only m\d, m\d/s);
+      expect(unasked).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("no terminal") });
+      expect(readdirSync(folder("m1")).filter((name) => /^(?:recover|former)/.test(name))).toEqual([]);
+
+      expect(await recover("--yes")).toMatchObject({ exitCode: 0, stderr: "" });
+      const token = await eventually("a login", WITHIN, logIn);
+      expect(await ask(cluster, "m1", "kv/range", KEY, token)).toMatchObject({
+        header: { revision: `${BUMP + 2}` },
+        kvs: [KEY],
+      });
+      expect((await ask(cluster, "m1", "kv/range", { ...KEY, revision: 2 }, token)).message).toContain(
+        "compacted",
+      );
+      expect((await ask(cluster, "m1", "kv/range", KEY, formerToken)).message).toContain(
+        "invalid auth token",
+      );
+
+      // With their data, the two would be a majority of the former cluster.
+      cluster.start("m2");
+      cluster.start("m3");
+      await eventually("three voters", WITHIN, async () => {
+        const { members = [] } = await ask(cluster, "m1", "cluster/member/list", {}, token);
+        return members.filter(({ isLearner }) => isLearner !== true).length === 3;
+      });
+      for (const name of cluster.founders)
+        expect(existsSync(join(folder(name), "former-1/member/raft"))).toBe(true);
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "takes a backup that is fuller than a stopped folder, and a member that waits without data joins it",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 3 });
+      const folder = (name: string): string => cluster.planOf(name).dataDir;
+      const backups = join(folder("m1"), "../backups");
+      cluster.startFounders();
+      await cluster.leader();
+      await cluster.stop("m1");
+      await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
+      await ask(cluster, "m3", "kv/range", KEY);
+      expect(await quorate("backup", "now", "--data-dir", folder("m2"), "--target", backups)).toMatchObject({
+        exitCode: 0,
+      });
+      const words = ["recover", "--data-dir", folder("m1"), "--from", backups];
+      expect((await quorate(...words, "--yes")).stderr).toContain("The cluster lives");
+
+      await Promise.all([cluster.kill("m2"), cluster.kill("m3")]);
+      await cluster.wipe("m2");
+      cluster.start("m2");
+      const both = await quorate(...words, "--data-dir", folder("m3"), "--dry-run");
+      expect(both.stdout).toMatch(/The copy of m3 becomes the cluster.*dry run/s);
+      expect(await quorate(...words, "--yes")).toMatchObject({
+        exitCode: 0,
+        stdout: expect.stringContaining("The backup becomes the cluster"),
+      });
+
+      cluster.start("m1");
+      const { header } = await eventually("m2 to have the key", WITHIN, async () => {
+        const answer = await ask(cluster, "m2", "kv/range", KEY);
+        return answer.kvs && answer;
+      });
+      expect(Number(header?.revision)).toBeGreaterThan(BUMP);
+    },
+    240_000,
+  );
+});
