@@ -113,6 +113,7 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
     await tab.sees("Locks and elections", /Queue open\/lock lock lease ab [^/]*$/);
     await tab.go("Cluster");
     await tab.sees("Members", "m1 leader");
+    expect(await tab.page.title()).not.toContain("At risk");
     expect(await tab.card("Services").count()).toBe(0);
     await tab.openKey("open/a");
     await tab.press("Log out guest");

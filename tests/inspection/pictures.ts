@@ -12,6 +12,7 @@ const FOLDER = join(repositoryRoot, "docs/operating/pictures");
 const SHOWN_KEY = "/registry/deployments/shop/web";
 /** Half the width of a chart. */
 const LOAD_MS = 20_000;
+const MANUAL_HEIGHT_MAX = 1160;
 const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, "locks", "storage"];
 
 async function main(allFolder: string | undefined): Promise<void> {
@@ -42,7 +43,8 @@ async function main(allFolder: string | undefined): Promise<void> {
     await pause(1500);
     await tab.page.getByText(/Searching…|Counting…/).waitFor({ state: "detached" });
     if (place === "load") await tab.page.getByRole("slider").first().press("PageDown");
-    await tab.page.screenshot({ path: `${path}.png`, fullPage: true });
+    const height = path.startsWith(FOLDER) ? MANUAL_HEIGHT_MAX : 10_000;
+    await tab.page.screenshot({ path: `${path}.png`, fullPage: true, clip: { x: 0, y: 0, width, height } });
   };
   const takeAll = async (state: string, places: readonly string[]): Promise<void> => {
     for (const place of allFolder === undefined ? [] : places) {
@@ -52,7 +54,7 @@ async function main(allFolder: string | undefined): Promise<void> {
     }
   };
   await pause(LOAD_MS);
-  await putEvents(3000);
+  await putEvents(1500);
   await scene.lead("m1");
   await pause(LOAD_MS);
   await take(join(FOLDER, "cluster"), "cluster", "light", 1200);

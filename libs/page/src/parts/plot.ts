@@ -125,11 +125,12 @@ export class Plot {
 }
 
 function dataOf({ times, lines, scale }: Picture): uPlot.AlignedData {
-  const heights = lines.map(({ values }) => {
-    // A red line along the axis would look like a fault.
-    const isFlat = values.every((value) => !value);
-    return values.map((value) => (value === null || isFlat ? null : scale.heightOf(value)));
-  });
+  // A red line along the axis would look like a fault, so a zero is drawn only beside another value.
+  const heights = lines.map(({ values }) =>
+    values.map((value, at) =>
+      value !== null && (value || values[at - 1] || values[at + 1]) ? scale.heightOf(value) : null,
+    ),
+  );
   return [[...times], ...heights.reverse()];
 }
 
