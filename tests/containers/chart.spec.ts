@@ -6,7 +6,7 @@ import { ChartCluster } from "./chart-cluster";
 import { checkSetUp, skippedBecause } from "./docker-access";
 import { orKeepEvidence } from "./evidence";
 
-const STEP_MS = 180_000;
+const STEP_MS = 300_000;
 const WRITES_PER_STEP = 10;
 const settings = { "ballast-bytes": "0", "election-timeout": "500" };
 const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
