@@ -1,3 +1,4 @@
+import { maxOf } from "@quorate/base";
 import { timeText } from "../restore/point-notes";
 
 /** The data of a member, or a backup. */
@@ -74,7 +75,7 @@ export function isMajority(names: readonly string[], members: readonly KnownMemb
 }
 
 export function surveyLines({ copies, gaps }: Survey): string[] {
-  const width = Math.max(0, ...[...copies, ...gaps].map(({ name }) => name.length));
+  const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
   const reach = ({ revision, last: { term, index }, madeAt }: Copy): string =>
     `revision ${revision}, log entry ${index}${term === undefined ? "" : ` of term ${term}`}` +

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { hexId, messageOf, parseHexId, pause, printable } from "@quorate/base";
+import { hexId, maxOf, messageOf, parseHexId, pause, printable } from "@quorate/base";
 import {
   becomeOwnerOf,
   carryOutOrder,
@@ -54,7 +54,7 @@ export function recoverCommand(): Command {
     .option(
       "--data-dir <dir>",
       "data directory of a running or stopped member; may be repeated (ETCD_DATA_DIR, *.quorate, /var/lib/quorate/member)",
-      (dir: string, others: readonly string[] = []) => [...others, dir],
+      (dir: string, others: readonly string[] | undefined) => [...(others ?? []), dir],
     )
     .option("--from <url>", "store of the backups (that of the running backup agent)")
     .option("--cluster-of <name>", "name of the cluster that was backed up (that of the members)")
@@ -246,7 +246,7 @@ function orderFor(
     memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(drawClusterId(true)),
     formerIds: [...new Set(formerIds)],
-    revision: Math.max(...copies.map(({ revision }) => revision)) + given.bump,
+    revision: maxOf(copies.map(({ revision }) => revision)) + given.bump,
     aside: freeAsideName(folder),
     isStaged: false,
   };

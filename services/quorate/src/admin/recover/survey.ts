@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { join } from "node:path";
-import { EMPTY_BYTES, hexId, messageOf } from "@quorate/base";
+import { EMPTY_BYTES, hexId, messageOf, pushAll } from "@quorate/base";
 import { lockHolder, memberLogin, ownDirectoryIn, readMember } from "@quorate/member";
 import { hasBegun, LOG_DIRECTORY, openMemberCopy } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
@@ -29,7 +29,7 @@ export async function survey(
   flags: ConnectionFlags,
 ): Promise<Survey> {
   const found: Finding[] = [];
-  for (const folder of folders) found.push(...(await askFolder(folder)));
+  for (const folder of folders) pushAll(found, await askFolder(folder));
   const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
@@ -41,7 +41,8 @@ export async function survey(
     .sort((a, b) => (b.copy?.last.index ?? 0) - (a.copy?.last.index ?? 0));
   const members = newest[0]?.members ?? backup.members ?? [];
   const unknown = members.filter(({ name }) => !found.some((finding) => nameOf(finding) === name));
-  found.push(...(await Promise.all(unknown.map((member) => askAddresses(member, flags)))), backup);
+  pushAll(found, await Promise.all(unknown.map((member) => askAddresses(member, flags))));
+  found.push(backup);
   // A member may have been heard through another's broker, and be here with its folder, too.
   const best = found
     .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
