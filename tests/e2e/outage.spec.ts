@@ -71,9 +71,9 @@ describe("the command line without a majority", () => {
     const { json } = (await (await post("inspection/overview", {}, token)).json()) as { json: string };
     expect(Object.keys(JSON.parse(json) as object)).toEqual(expect.arrayContaining(["members"]));
     expect(JSON.parse(json)).not.toHaveProperty("details");
-    // Without this header, the refusal of the token would wait for a leader.
-    const atOnce = { "Grpc-Metadata-Hasleader": "true" };
-    expect((await post("kv/range", { key: "YQ==", serializable: true }, token, atOnce)).ok).toBe(false);
+    // A full token would get the answer at once. This one waits for a leader to refuse it.
+    const soon = { "Grpc-Timeout": "1S" };
+    expect((await post("kv/range", { key: "YQ==", serializable: true }, token, soon)).ok).toBe(false);
   });
 
   it("ends every command by its deadline while the member is paused", async () => {
