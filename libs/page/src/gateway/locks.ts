@@ -75,12 +75,12 @@ async function searchKeys(
   signal: AbortSignal,
 ): Promise<Search> {
   const ranges = coveredParts(rangeOf(prefix), readable);
-  const names: string[] = [];
+  let names: string[] = [];
   let limit = SCANNED_KEYS_MAX;
   for (const range of ranges.slice(0, RANGES_MAX)) {
     const request = { ...jsonOf(range), limit, keys_only: true, serializable: true };
     const { kvs = [], more } = await call<RangeJson>("kv/range", request, signal);
-    names.push(...kvs.flatMap(({ key, lease = "0" }) => contenderName(decodedKey(key), lease) ?? []));
+    names = names.concat(kvs.flatMap(({ key, lease = "0" }) => contenderName(decodedKey(key), lease) ?? []));
     limit -= kvs.length;
     if (more === true || limit === 0) return { names, isWhole: false };
   }

@@ -9,8 +9,8 @@ export function Command({ text }: { readonly text: string }): VNode {
   const code = useRef<HTMLElement>(null);
   const [isCopied, setCopied] = useState(false);
   const copy = (): void => {
-    // `navigator.clipboard` exists only with TLS or on localhost, and many clusters have neither.
     getSelection()?.selectAllChildren(code.current!);
+    // eslint-disable-next-line @typescript-eslint/no-deprecated -- `navigator.clipboard` needs TLS or localhost, and many clusters have neither.
     if (!document.execCommand("copy")) return;
     getSelection()?.removeAllRanges();
     setCopied(true);

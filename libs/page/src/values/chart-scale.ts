@@ -12,7 +12,7 @@ const BURST_FACTOR = 6;
 /** Returns a linear scale, or a logarithmic one if there was a burst. @param lines Each with `null` where it has no value. */
 export function scaleFor(lines: readonly (readonly (number | null)[])[]): ChartScale {
   const tops = (lines[0] ?? [])
-    .map((_, at) => Math.max(...lines.map((line) => line[at] ?? 0)))
+    .map((_, at) => lines.reduce((top, line) => Math.max(top, line[at] ?? 0), 0))
     .filter((top) => top > 0)
     .sort((a, b) => a - b);
   const highest = tops.at(-1) ?? 0;
