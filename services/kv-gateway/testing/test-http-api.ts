@@ -42,6 +42,7 @@ export class TestHttpApi implements AsyncDisposable {
   readonly #http: HttpApi;
   readonly #server: ClientPortServer;
   readonly #connections: RawConnection[] = [];
+  readonly #incomplete: IncompleteRequests;
   #port: ClientPort | undefined;
 
   private constructor(
@@ -58,6 +59,7 @@ export class TestHttpApi implements AsyncDisposable {
       systemClock,
       limitReached,
     );
+    this.#incomplete = incomplete;
     const all = apiMethods(gateway, undefined);
     const methods = { ...all, streams: { ...all.streams, ...streams } };
     this.#http = httpApi(
@@ -111,6 +113,17 @@ export class TestHttpApi implements AsyncDisposable {
   /** Leaves the cluster without a leader, and waits until the gateway knows. */
   losesLeader(term: number): Promise<void> {
     return this.#heard(() => this.parts.nodes[0].follows(undefined, term));
+  }
+
+  /** Resolves when so many bytes of one body have arrived. */
+  hasRead(bytes: number): Promise<void> {
+    const hold = this.#incomplete.hold.bind(this.#incomplete);
+    return new Promise((resolve) => {
+      this.#incomplete.hold = (request, held): void => {
+        hold(request, held);
+        if (held >= bytes) resolve();
+      };
+    });
   }
 
   /** Opens a connection for hand-written requests. */

@@ -93,7 +93,7 @@ describe("Http1Server", () => {
     const half = `POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 4000000\r\n\r\n${" ".repeat(0.4 * INCOMPLETE_BYTES_MAX)}`;
     const [oldest, next, last] = [api.connection(), api.connection(), api.connection()];
     oldest.send(half);
-    await postPut(api);
+    await api.hasRead(Math.floor(0.4 * INCOMPLETE_BYTES_MAX));
     next.send(half);
     last.send(half);
     await oldest.read(/^HTTP\/1.1 429[^]*too many requests/);
