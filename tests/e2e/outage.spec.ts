@@ -65,6 +65,15 @@ describe("the command line without a majority", () => {
     expect(nobody).toMatchObject({ stdout: "", stderr: expect.stringContaining("wants a user") });
   });
 
+  it("shows the timeline to users only", async () => {
+    const [root, nobody] = await Promise.all([
+      quorate("events", ...ROOT),
+      quorate("events", "--timeout", "2"),
+    ]);
+    expect(root).toMatchObject({ exitCode: 0, stdout: expect.stringContaining("has lost the leader") });
+    expect(nobody).toMatchObject({ exitCode: 1, stdout: "" });
+  });
+
   it("gives a login that tells neither keys nor clients", async () => {
     const login = await post("auth/authenticate", { name: "root", password: "secret" }, "health");
     const { token } = (await login.json()) as { token: string };

@@ -1,5 +1,5 @@
 import { seededPrng } from "@quorate/base";
-import { FairQueue } from "./fair-queue";
+import { FairQueue, type Ticket } from "./fair-queue";
 
 /**
  * Plays a transcript, and returns it with the results that the queue gave:
@@ -17,21 +17,24 @@ function play(transcript: string): string {
     queue.remove(ticket);
     return ticket.item;
   };
-  return transcript.replace(/(\w+) (\S+)(?: (\d+))?(?: ×(\d+))?.*/g, (line, verb, path, cost, times = 1) => {
-    if (verb === "take" || verb === "refuse") {
-      const items = Array.from(
-        { length: Number(path) },
-        verb === "take" ? () => queue.shift() ?? "-" : refuse,
-      );
-      return `${verb} ${path} -> ${items.join(" ")}`;
-    }
-    if (verb === "charge") queue.charge(path.split("/"), Number(cost));
-    for (let left = verb === "push" ? Number(times) : 0; left > 0; left -= 1) {
-      counts.set(path, (counts.get(path) ?? 0) + 1);
-      queue.push(path.split("/"), `${path}${counts.get(path)}`, Number(cost));
-    }
-    return line;
-  });
+  return transcript.replace(
+    /(\w+) (\S+)(?: (\d+))?(?: ×(\d+))?.*/g,
+    (line, verb: string, path: string, cost: string, times = "1") => {
+      if (verb === "take" || verb === "refuse") {
+        const items = Array.from(
+          { length: Number(path) },
+          verb === "take" ? () => queue.shift() ?? "-" : refuse,
+        );
+        return `${verb} ${path} -> ${items.join(" ")}`;
+      }
+      if (verb === "charge") queue.charge(path.split("/"), Number(cost));
+      for (let left = verb === "push" ? Number(times) : 0; left > 0; left -= 1) {
+        counts.set(path, (counts.get(path) ?? 0) + 1);
+        queue.push(path.split("/"), `${path}${counts.get(path)}`, Number(cost));
+      }
+      return line;
+    },
+  );
 }
 
 const TRANSCRIPTS = {
@@ -100,7 +103,7 @@ describe("FairQueue", () => {
     const prng = seededPrng(7);
     const below = (limit: number) => Math.floor(prng.next() * limit);
     const queue = new FairQueue<number>();
-    const waiting = new Map();
+    const waiting = new Map<number, { path: string; cost: number; ticket: Ticket<number> }>();
     for (let item = 0; item < 40_000; item += 1) {
       const path = [below(3), below(item % 2 === 0 ? 4 : 1e6)];
       const cost = 1 + below(100);
@@ -113,7 +116,7 @@ describe("FairQueue", () => {
         continue;
       }
       const next = queue.shift()!;
-      const oldest = [...waiting].find(([, { path }]) => path === waiting.get(next).path)![0];
+      const oldest = [...waiting].find(([, { path }]) => path === waiting.get(next)!.path)![0];
       if (oldest !== next) throw new Error(`${next} has passed ${oldest}`);
       waiting.delete(next);
     }

@@ -47,7 +47,7 @@ export function App(): VNode {
     HIDDEN_EVERY_MS,
   );
   const overview = loaded.value;
-  const wantsEvents = overview !== undefined && !session.isOnlyForHealth && VIEWS_WITH_EVENTS.includes(view);
+  const wantsEvents = overview !== undefined && VIEWS_WITH_EVENTS.includes(view);
   const timeline = useLoaded(
     async (signal) => (wantsEvents ? await readEvents(signal) : undefined),
     [wantsEvents],
@@ -91,7 +91,10 @@ export function App(): VNode {
       <main class={loaded.error && "stale"}>
         <Verdict {...loaded} />
         {session.isOnlyForHealth && (
-          <p>You logged in without a leader, so you see only the members. Log in again once there is one.</p>
+          <p>
+            You logged in without a leader, so you see only members and timeline. Log in again once there is
+            one.
+          </p>
         )}
         {overview && view === "cluster" && <ClusterView overview={overview} events={events} />}
         {overview && view === "timeline" && <TimelineView {...timeline} />}

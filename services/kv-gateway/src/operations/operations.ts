@@ -164,7 +164,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     subject: "maintenance.usage",
   },
   "quorate.api.v1.Inspection/Events": {
-    permission: "user",
+    permission: "health",
     call: ({ inspection }) => inspection.events,
     subject: "maintenance.events",
   },

@@ -3,6 +3,14 @@ import { RoutedCall } from "../call/routed-call";
 import { CallQueue } from "./call-queue";
 
 const KIB = 1024;
+type Fields = {
+  bytes?: number;
+  address?: string;
+  kind?: string;
+  user?: string;
+  deadline?: number;
+  [other: string]: unknown;
+};
 const range = (key: string, end?: string) => ({
   key: utf8(key),
   rangeEnd: end === undefined ? end : utf8(end),
@@ -21,11 +29,11 @@ function build(options = {}) {
     (call, limit) => refused.push(`${names.get(call)}: ${limit}`),
   );
   /** Adds a write to the key `name`. */
-  const push = (name: string, fields: any = {}) => {
+  const push = (name: string, fields: Fields = {}) => {
     const { bytes = 10, address = "10.0.0.1:1", kind = "put", user, deadline = 1000, ...rest } = fields;
-    const caller = user && { user };
+    const caller = user === undefined ? user : { user, revision: undefined, since: undefined };
     const call = new RoutedCall({
-      kind,
+      kind: kind as "put",
       bytes: new Uint8Array(bytes),
       startedAt: 0,
       deadline,
@@ -38,7 +46,7 @@ function build(options = {}) {
     queue.push(call);
     return call;
   };
-  const flood = (count: number, fields: (at: number) => object = () => ({})) => {
+  const flood = (count: number, fields: (at: number) => Fields = () => ({})) => {
     for (let at = 0; at < count; at += 1) push(`/registry/events/${at}`, fields(at));
   };
   /** Takes all calls one by one. */
@@ -127,12 +135,12 @@ describe("CallQueue", () => {
     const read = { kind: "slice", isWrite: false, request };
     const other = { ...read, request: range("other"), address: "10.0.0.2:1" };
     const calls = [push("/a/b/c", read), push("other", other)];
-    const results = [answerBytes, 10].map((bytes) => ({ ok: true, bytes: new Uint8Array(bytes) }));
-    queue.costs.learn(queue.takeBatch(), results as any, workMs);
+    const results = [answerBytes, 10].map((bytes) => ({ ok: true, bytes: new Uint8Array(bytes) }) as const);
+    queue.costs.learn(queue.takeBatch(), results, workMs);
     push("/a/b/c", read);
     for (let at = 0; at < 100; at += 1) push("other", other);
     expect(order().indexOf("/a/b/c")).toBe(100);
-    queue.costs.learn(calls, [results[1], results[1]] as any, 0);
+    queue.costs.learn(calls, [results[1]!, results[1]!], 0);
     expect(queue.costs.of(calls[0]!)).toBe(queue.costs.of(calls[1]!));
   });
 

@@ -28,7 +28,7 @@ export function eventsCommand(): Command {
       const isJson = wantsJson(flags);
       const since = flags.since === undefined ? 0 : sinceTime(flags.since, Date.now());
       const { stdout, stderr } = process;
-      await withClient(flags, async (client) => {
+      await withClient({ ...flags, healthIsEnough: true }, async (client) => {
         const timeline = await client.inspection.events({ since }).catch(explainLack);
         const { events } = timeline;
         if (flags.follow === true)
