@@ -19,6 +19,7 @@ import { errorOfPast, observe, type Observation } from "./data-scene";
 
 const packed = join(repositoryRoot, "tests/upgrade/data");
 const unsupportedVersion = 78;
+const NEWER_VERSION = CLUSTER_VERSION_MAX + 1;
 
 /** Unpacks an archive of `make-data.ts`: the data directories of all members, and the expected answers. */
 async function unpacked(name: string): Promise<TemporaryFolder> {
@@ -144,7 +145,13 @@ describe("a member with data of a newer build", () => {
     };
   const raiseStateFormat = changeRow("format", (row) => row.with(7, 9));
   const raiseClusterVersion = changeRow("membership", (row) =>
-    Buffer.from(JSON.stringify({ ...JSON.parse(Buffer.from(row).toString()), format: 2, clusterVersion: 9 })),
+    Buffer.from(
+      JSON.stringify({
+        ...JSON.parse(Buffer.from(row).toString()),
+        format: 2,
+        clusterVersion: NEWER_VERSION,
+      }),
+    ),
   );
   const openWithLaterLogFormat = async (member: string): Promise<void> => {
     const log = await RocksLogStorage.open({ directory: join(member, "raft"), formatMax: LOG_FORMAT + 1 });
@@ -165,7 +172,11 @@ describe("a member with data of a newer build", () => {
 
   it.each<[string, (member: string) => Promise<void>, RegExp]>([
     ["state format", raiseStateFormat, /A newer build wrote the state in format 9.*Nothing was changed/],
-    ["cluster version", raiseClusterVersion, /The cluster is at version 9, and this build applies/],
+    [
+      "cluster version",
+      raiseClusterVersion,
+      new RegExp(`The cluster is at version ${NEWER_VERSION}, and this build applies`),
+    ],
     ["log format", openWithLaterLogFormat, /Cannot open the log in .* it has format 3.*Nothing was changed/],
     ["anchor format", raiseAnchorFormat, /Cannot read the anchor in .* it has format 2.*Nothing was changed/],
   ])(
@@ -199,7 +210,7 @@ describe("a member with data of a newer build", () => {
       bootNonce: 1,
       group: 0,
       messages: [],
-      clusterVersion: 9,
+      clusterVersion: NEWER_VERSION,
     });
     const subject = new Subjects(parseClusterName(cluster.name)).raft(other, self);
     await using caller = await NatsCaller.connect(cluster.brokerUrl);
@@ -211,6 +222,6 @@ describe("a member with data of a newer build", () => {
       return ended;
     });
     expect(ended?.exitCode).toBe(unsupportedVersion);
-    expect(ended?.stdout).toContain("member 4d says that the cluster is at version 9");
+    expect(ended?.stdout).toContain(`member 4d says that the cluster is at version ${NEWER_VERSION}`);
   }, 60_000);
 });
