@@ -12,6 +12,7 @@ const LONGEST = [
   "tests/copies/",
   "tests/e2e/walk-throughs.spec.ts",
   "tests/chaos/chaos.spec.ts",
+  "tests/chaos/healing/",
   "tests/containers/",
   "tests/e2e/command-line.spec.ts",
   "tests/release/",

@@ -29,7 +29,7 @@ import { Gateway } from "./gateway";
 import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";
 import { httpApi } from "./front/http/http-api";
-import { bundledPage } from "./front/http/live-page";
+import { bundledPage } from "./front/http/page-code";
 import type { CertificateFiles } from "./monitoring/certificates";
 import { startInspection } from "./monitoring/start-inspection";
 import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./middleware/limits/incomplete-requests";
@@ -254,7 +254,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     { ...options, messageBytesMax, maxConnections: options.maxConnections ?? budget.connections },
     {
       api,
-      page: options.page === "on" && servesJson ? bundledPage() : undefined,
+      page: options.page === "on" && servesJson ? () => bundledPage() : undefined,
       methods,
       clock: systemClock,
       meters,

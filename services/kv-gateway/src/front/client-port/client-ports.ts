@@ -14,7 +14,8 @@ import type { TlsOptions } from "@quorate/tls";
 import { type GrpcServerDependencies, type GrpcServerOptions, GrpcServer } from "../grpc/server";
 import { accessControl, type AccessOptions, type ConnectionHandler } from "../http/access-control";
 import type { HttpApi } from "../http/http-api";
-import { withLivePage, type PageCode } from "../http/live-page";
+import { withLivePage } from "../http/live-page";
+import type { PageCode } from "../http/page-code";
 import { ConnectionLimits, connectionsWithinOpenFiles } from "../../middleware/limits/connection-limits";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { Http1Server, type Http1ServerOptions } from "../http/http1-server";
@@ -40,7 +41,7 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Access
 export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others"> {
   readonly api: HttpApi;
   /** Default: no page is served. */
-  readonly page?: PageCode | undefined;
+  readonly page?: (() => PageCode | undefined) | undefined;
   readonly logger: Logger;
   readonly limitReached: LimitListener;
 }

@@ -1,24 +1,29 @@
 import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
 import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/service";
+import type { PageCode } from "./page-code";
 
-/** The bundled code of libs/page. */
-export interface PageCode {
-  readonly script: string;
-  readonly style: string;
+/**
+ * Serves the page to browsers at `/`. All other requests go to `others`, so programs get etcd's 404 there.
+ *
+ * @param load Called when the first browser comes, since most members never see one.
+ */
+export function withLivePage(load: () => PageCode | undefined, others: HttpHandler): HttpHandler {
+  let page: HttpHandler | undefined;
+  return (request, response) => {
+    if (!wantsPage(request)) return others(request, response);
+    try {
+      const code = page === undefined ? load() : undefined;
+      page ??= code && pageOf(code);
+    } catch {
+      // A file that can't be read must not end the member.
+      return answer(response, 503, "text/plain", utf8("The code of the page can't be loaded.\n"));
+    }
+    return (page ?? others)(request, response);
+  };
 }
 
-/** infra/scripts/bundle-programs.mjs sets these. */
-declare const PAGE_SCRIPT: string | undefined;
-declare const PAGE_STYLE: string;
-
-/** Returns `undefined` if this code runs without a bundle, as in specs. */
-export function bundledPage(): PageCode | undefined {
-  return typeof PAGE_SCRIPT === "undefined" ? undefined : { script: PAGE_SCRIPT, style: PAGE_STYLE };
-}
-
-/** Serves the page to browsers at `/`. All other requests go to `others`, so programs get etcd's 404 there. */
-export function withLivePage({ script, style }: PageCode, others: HttpHandler): HttpHandler {
+function pageOf({ script, style }: PageCode): HttpHandler {
   const html = utf8(`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -47,10 +52,7 @@ export function withLivePage({ script, style }: PageCode, others: HttpHandler): 
     "Cache-Control": "no-cache",
     Vary: "Accept",
   };
-  return (request, response) => {
-    if (wantsPage(request)) answer(response, 200, "text/html; charset=utf-8", html, headers);
-    else others(request, response);
-  };
+  return (_request, response) => answer(response, 200, "text/html; charset=utf-8", html, headers);
 }
 
 function wantsPage(request: HttpRequest): boolean {
