@@ -2,11 +2,11 @@ import type { KeyRange, RequestOp } from "@quorate/mvcc";
 import type { KeyRequest } from "../call/routed-call";
 
 const SLASH = 0x2f;
-/** Slashes behind this many bytes don't count. */
-const PREFIX_BYTES_MAX = 128;
+/** Slashes behind this many bytes don't count, so that names of prefixes stay short. */
+export const PREFIX_BYTES_MAX = 128;
 
 /** Returns the length of the first `parts` parts of a key: with 2, that of `/registry/pods/` for `/registry/pods/default/web`. */
-function prefixLength(key: Uint8Array, parts: number): number {
+export function prefixLength(key: Uint8Array, parts: number): number {
   const end = Math.min(key.length, PREFIX_BYTES_MAX);
   let length = 0;
   for (let at = 1, found = 0; at < end && found < parts; at += 1) {

@@ -2,7 +2,7 @@ import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
 import { keyOfText, usageTree, type Usage, type UsageRow } from "@quorate/inspection";
 import type { InspectionApi } from "./inspection-api";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
-import { PREFIX_BYTES_MAX } from "../../middleware/metrics/prefix-names";
+import { PREFIX_BYTES_MAX } from "../../routing/key-prefixes";
 
 const EVERY_MS = 60_000;
 /** The wait after a failure, and while the store is empty. */

@@ -1,9 +1,7 @@
 import { copyOf, EMPTY_BYTES } from "@quorate/base";
 import { keyText } from "@quorate/inspection";
+import { prefixLength } from "../../routing/key-prefixes";
 
-const SLASH = 0x2f;
-/** Slashes behind this many bytes don't count, so that names stay short. */
-export const PREFIX_BYTES_MAX = 128;
 /** Stands for a missing prefix or user. */
 export const NO_NAME = "(none)";
 
@@ -16,13 +14,7 @@ export class PrefixNames {
   constructor(private readonly depth: number) {}
 
   of(key: Uint8Array): string {
-    const end = Math.min(key.length, PREFIX_BYTES_MAX);
-    let length = 0;
-    for (let at = 1, parts = 0; at < end && parts < this.depth; at += 1) {
-      if (key[at] !== SLASH) continue;
-      parts += 1;
-      length = at + 1;
-    }
+    const length = prefixLength(key, this.depth);
     let isSame = length === this.#bytes.length;
     for (let at = 0; isSame && at < length; at += 1) isSame = key[at] === this.#bytes[at];
     if (!isSame) {
