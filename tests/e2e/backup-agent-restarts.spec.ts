@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { EtcdClient } from "../harness/etcd-client";
@@ -15,7 +15,7 @@ const WITHIN_MS = 60_000;
 const REFUSALS_PER_SECOND_MAX = 3;
 
 // Goal: an agent beside a member continues to make backups after a rolling restart of the members and their brokers.
-// Each restarted broker has a new credential for it.
+// Each restarted broker has a new credential for it. The agent starts before the members, and before its target is usable.
 describe("a backup agent beside a member", () => {
   let members: MemberCluster;
   let folder: TemporaryFolder;
@@ -25,8 +25,6 @@ describe("a backup agent beside a member", () => {
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3 });
     folder = await temporaryFolder("agent-restarts");
-    members.startFounders();
-    await members.leader();
   }, WITHIN_MS);
 
   afterAll(async () => {
@@ -58,7 +56,7 @@ describe("a backup agent beside a member", () => {
     );
   }
 
-  it("makes backups again after a rolling restart, with few refused connections", async () => {
+  it("waits for its member and its target, and makes backups again after a rolling restart, with few refused connections", async () => {
     const { natsUrl, dataDir } = members.planOf("m1");
     const [port] = await freePorts(1);
     pages = new HttpCaller(`127.0.0.1:${port}`);
@@ -72,7 +70,17 @@ describe("a backup agent beside a member", () => {
       logPath: logPath(),
     });
     const startedAt = performance.now();
+    const reported = (text: string): Promise<boolean> =>
+      eventually(`the agent to report "${text}"`, { withinMs: WITHIN_MS }, async () => {
+        return (await pages.get("/readyz")).text.includes(text) && (await pages.get("/livez")).status === 200;
+      });
+    writeFileSync(target(), "no directory");
     agent.start();
+    await reported("backup.nkey");
+    members.startFounders();
+    await members.leader();
+    await reported("target failed: Cannot use");
+    rmSync(target());
     await backedUp("before");
     for (const name of members.founders) {
       await members.stop(name);

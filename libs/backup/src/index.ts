@@ -19,6 +19,7 @@ export {
 } from "./manifest";
 export { planRetention, type RetentionPolicy } from "./retention";
 export type { BlobInfo, BlobStore } from "./blobs/blob-store";
+export { DeferredBlobStore } from "./blobs/deferred-blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
-export { openBlobStore } from "./blobs/open-blob-store";
+export { locateBlobStore, openBlobStore } from "./blobs/open-blob-store";

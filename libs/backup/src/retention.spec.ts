@@ -39,6 +39,15 @@ describe("planRetention", () => {
     expect(keptHours(plan(backups, { ...NONE, ...policy }))).toEqual(hours);
   });
 
+  it("keeps all backups of another cluster until the running one has reached their revision", () => {
+    const keptBeside = (revision: number): number[] => {
+      const running = manifestOf({ createdAt: NOON, revision, clusterId: 0xeen });
+      return keptHours(plan([aged(2), aged(1), running], { ...NONE, last: 1 }));
+    };
+    expect(keptBeside(5)).toEqual([2, 1, 0]);
+    expect(keptBeside(aged(1).revision)).toEqual([0]);
+  });
+
   it("keeps the parents of kept backups", () => {
     const full = aged(3);
     const first = manifestOf({ on: full, createdAt: NOON - 2 * HOUR, revision: 20_000, random: "00000011" });

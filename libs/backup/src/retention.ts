@@ -15,7 +15,7 @@ export interface RetentionPolicy {
   readonly monthly: number;
 }
 
-export type RetentionReason = keyof RetentionPolicy | "newest" | "needed" | "future";
+export type RetentionReason = keyof RetentionPolicy | "newest" | "needed" | "future" | "other-cluster";
 
 export interface RetentionPlan<B extends BackupRecord> {
   readonly keep: readonly { readonly backup: B; readonly because: readonly RetentionReason[] }[];
@@ -38,6 +38,9 @@ const PERIODS: Record<Exclude<keyof RetentionPolicy, "last">, (time: number) => 
  * Decides which backups to remove. The newest backup and the newest full one always stay, and so do the parents of all backups that
  * stay. A backup with a gap in its chain doesn't count for the policy. If all backups have gaps, none is removed, so that an
  * operator can look at them.
+ *
+ * Another cluster of the same name keeps all its backups while it is at a later revision than the newest backup. The running cluster
+ * may have begun by accident, on an empty disk.
  *
  * A backup with a time after `now` stays but doesn't count either: its clock was ahead, or this one is behind.
  *
@@ -65,6 +68,7 @@ export function planRetention<B extends BackupRecord>(
     candidates.find(({ kind }) => kind === "full"),
     "newest",
   );
+  for (const backup of ofClustersAhead(backups)) keep(backup, "other-cluster");
   for (const backup of candidates.filter(({ createdAt }) => createdAt > now)) keep(backup, "future");
   const dated = candidates.filter(({ createdAt }) => createdAt <= now);
   for (const backup of dated.slice(0, policy.last)) keep(backup, "last");
@@ -92,4 +96,13 @@ export function planRetention<B extends BackupRecord>(
     }),
     drop: backups.filter(({ id }) => !reasons.has(id)),
   };
+}
+
+function ofClustersAhead<B extends BackupRecord>(backups: readonly B[]): B[] {
+  const newest = backups.at(-1);
+  if (newest === undefined) return [];
+  const ahead = new Set(
+    backups.filter(({ revision }) => revision > newest.revision).map(({ clusterId }) => clusterId),
+  );
+  return backups.filter(({ clusterId }) => clusterId !== newest.clusterId && ahead.has(clusterId));
 }

@@ -7,6 +7,7 @@ const DURATION_SECONDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600];
 export interface AgentGauges {
   readonly isActive: boolean;
   readonly isLate: boolean;
+  readonly targetFault: string | undefined;
   /** Milliseconds since 1970; `undefined` if no backup is known. */
   readonly lastSuccessAt: number | undefined;
   readonly lastRevision: number | undefined;
@@ -58,6 +59,11 @@ export class AgentMetrics {
       "quorate_backup_late",
       "1 if there was no new backup for --late-after seconds, else 0.",
       ({ isLate }) => Number(isLate),
+    );
+    gauge(
+      "quorate_backup_target_failing",
+      "1 from a failure of the target until the next run that succeeds, else 0.",
+      ({ targetFault }) => Number(targetFault !== undefined),
     );
     gauge(
       "quorate_backup_last_success_timestamp_seconds",

@@ -1,6 +1,12 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
-import { BackupRepository, BlobStoreError, type Manifest } from "@quorate/backup";
+import {
+  BackupRepository,
+  BlobStoreError,
+  DeferredBlobStore,
+  type BlobStore,
+  type Manifest,
+} from "@quorate/backup";
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
@@ -53,7 +59,7 @@ class TestBed {
     });
   }
 
-  start(name: string, options: Partial<AgentOptions> = {}): BackupAgent {
+  start(name: string, options: Partial<AgentOptions> = {}, store: BlobStore = this.store): BackupAgent {
     const agent = new BackupAgent(
       {
         ...{
@@ -78,7 +84,7 @@ class TestBed {
           clock: this.time,
           wall: this.wall,
           logger: SILENT_LOGGER,
-          store: this.store,
+          store,
         },
         transport: this.network.connect(name),
         registry: this.registry,
@@ -205,6 +211,23 @@ describe("BackupAgent", () => {
     ]);
   });
 
+  it.each([
+    ["an empty cluster", 1, false, ["c1 5", "c2 1"]],
+    ["a restored cluster", 3, false, ["c1 5", "c2 3"]],
+    ["a cluster that replaced its own and lacks writes", 3, true, ["c1 5"]],
+    ["a cluster that replaced its own and has all writes", 5, true, ["c2 5"]],
+  ])("loses no data of its backups to %s of the same name", async (_, revision, isUnrelated, backups) => {
+    const bed = new TestBed();
+    const first = bed.start("a");
+    await bed.pass(30 * SECOND);
+    await first.stop();
+    Object.assign(bed.cluster, { clusterId: 0xc2n, revision });
+    bed.start("b", { isUnrelated, retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } });
+    await bed.pass(6 * MINUTE);
+    const kept = (await bed.manifests()).map((one) => `${one.clusterId.toString(16)} ${one.revision}`);
+    expect(kept).toEqual(backups);
+  });
+
   it("makes one backup after a restart for all that were missed", async () => {
     const bed = new TestBed();
     const agent = bed.start("a");
@@ -304,6 +327,27 @@ describe("BackupAgent", () => {
       });
       expect(backups).toEqual(["full at 10 in 1", "full at 11 in 1"]);
     });
+  });
+
+  it("reports a store that is away at the start or full later, and goes on when it works", async () => {
+    const bed = new TestBed();
+    const open = jest.fn<Promise<BlobStore>, []>().mockRejectedValue(new BlobStoreError("share", "away"));
+    const agent = bed.start("a", {}, new DeferredBlobStore({ place: "share", open }));
+    await bed.pass(5 * SECOND);
+    const notices = bed.requestBackup(true);
+    await bed.pass(15 * SECOND);
+    const reason = "Cannot use share: away";
+    expect(notices.at(-1)).toEqual({ kind: "failed", reason });
+    expect((await bed.status())?.lastFailure?.reason).toBe(reason);
+    expect([agent.targetFault, agent.standstill]).toEqual([reason, undefined]);
+    expect(bed.registry.text()).toContain("quorate_backup_target_failing 1");
+
+    open.mockResolvedValue(bed.store);
+    jest.spyOn(bed.store, "write").mockRejectedValueOnce(new BlobStoreError("share", "full"));
+    await bed.pass(15 * SECOND);
+    expect(agent.targetFault).toBe("Cannot use share: full");
+    await bed.pass(MINUTE);
+    expect([agent.targetFault, await bed.backups()]).toEqual([undefined, ["full 5"]]);
   });
 
   it("stops in seconds although the store hangs", async () => {

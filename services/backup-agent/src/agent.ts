@@ -28,6 +28,8 @@ export interface AgentOptions {
   readonly cluster: string;
   readonly name: string;
   readonly key: BackupKey | undefined;
+  /** This process has backed up another cluster before, from which this one was not made. */
+  readonly isUnrelated?: boolean;
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
   readonly retention: RetentionPolicy;
   readonly lateAfterMs: number;
@@ -90,7 +92,7 @@ export class BackupAgent {
     const catalog = new BackupCatalog({ repository });
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
     const run = new BackupRun(
-      { cluster, keyId: key?.id },
+      { cluster, keyId: key?.id, isUnrelated: options.isUnrelated },
       {
         ...{ repository, catalog, clock, wall, logger, source: this.#source },
         drawName: () => drawHex(4),
@@ -100,6 +102,7 @@ export class BackupAgent {
     const metrics = new AgentMetrics(registry, () => ({
       isActive: this.#election.role === "active",
       isLate: this.fault !== undefined,
+      targetFault: this.targetFault,
       lastSuccessAt: this.#scheduler.successAt,
       lastRevision: this.#scheduler.last?.revision,
       lastBytes: this.#scheduler.last?.data.bytes,
@@ -132,6 +135,11 @@ export class BackupAgent {
   /** Says that backups are late, and why; `undefined` if they are not. A standby agent reports nothing: the active one does. */
   get fault(): string | undefined {
     return this.#election.role === "standby" ? undefined : this.#scheduler.lateness;
+  }
+
+  /** Says why the store can't be used; `undefined` if the last run could use it, and on a standby agent. */
+  get targetFault(): string | undefined {
+    return this.#scheduler.targetFault;
   }
 
   /** Says why this process should be restarted; `undefined` if it works. */

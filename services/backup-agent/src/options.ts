@@ -28,6 +28,12 @@ export const parseAgentOptions = defineOptions({
   options: {
     name: processName("backup-agent"),
     ...SERVICE_OPTIONS,
+    brokerWaitMs: {
+      schema: SERVICE_OPTIONS.brokerWaitMs.schema.optional(),
+      description:
+        "How long to wait at the start for a broker and for the file of --broker-credentials; no limit unless given",
+      unit: "ms",
+    },
     ...PROBE_OPTIONS,
     target: {
       schema: text(),

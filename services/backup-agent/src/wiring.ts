@@ -1,14 +1,16 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { tmpdir } from "node:os";
-import { systemClock } from "@quorate/base";
-import { BackupKey, openBlobStore } from "@quorate/backup";
+import { messageOf, systemClock } from "@quorate/base";
+import { BackupKey, DeferredBlobStore, locateBlobStore } from "@quorate/backup";
 import {
   brokerCheck,
   connectService,
+  type HistoryBinding,
   instantCheck,
   MetricRegistry,
   PageServer,
   pageServerOptions,
+  serveOneHistory,
   StopNotice,
   type ProcessEnvironment,
   type RunningService,
@@ -17,6 +19,7 @@ import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { BackupAgent } from "./agent";
 import { cronSchedule } from "./cron-schedule";
+import { firstConnection } from "./first-connection";
 import type { AgentProcessOptions } from "./options";
 import { RenewedTransport } from "./renewed-transport";
 import { systemWallClock } from "./wall-clock";
@@ -31,26 +34,48 @@ const RENEWAL = { reconnectMs: 5000, pauseMs: { first: 500, max: 10_000 } };
  *
  * @throws {ListenError} An address is in use.
  * @throws {KeyFileError} The key file holds no key.
- * @throws {BlobStoreError} The store can't be opened.
- * @throws As {@link connectService} does.
+ * @throws {BlobStoreError} The address of the store is invalid.
+ * @throws As {@link firstConnection} does.
  */
 export async function startAgent(
   options: AgentProcessOptions,
   environment: ProcessEnvironment,
 ): Promise<RunningService> {
+  const stopping = new AbortController();
+  // `--force-new-cluster` begins an unrelated history, and nobody restarts the agents for it. `BackupRun` checks the data.
+  const running = await serveOneHistory({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
+    startBound(options, environment, binding, isUnrelated, stopping.signal),
+  );
+  return {
+    stop: () => {
+      stopping.abort(); // a start for another history may be waiting for a broker
+      return running.stop();
+    },
+  };
+}
+
+async function startBound(
+  options: AgentProcessOptions,
+  environment: ProcessEnvironment,
+  binding: HistoryBinding,
+  isUnrelated: boolean,
+  signal: AbortSignal,
+): Promise<RunningService> {
   const { logger } = environment;
   await using stack = new AsyncDisposableStack();
   const stopNotice = new StopNotice();
   const registry = new MetricRegistry();
-  const later: { agent?: BackupAgent; transport?: Transport } = {};
+  const later: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
   // The pages come first, so that probes can tell a process that starts from one that hangs.
   stack.use(
     await PageServer.listen(pageServerOptions(options), {
       logger,
       registry,
       ready: [
+        instantCheck("start", () => later.waitsFor),
         brokerCheck(() => later.transport?.status ?? "disconnected"),
         instantCheck("backups", () => later.agent?.fault),
+        instantCheck("target", () => later.agent?.targetFault),
         stopNotice.check,
       ],
       live: [instantCheck("standstill", () => later.agent?.standstill)],
@@ -58,26 +83,37 @@ export async function startAgent(
   );
   const { encryptionKeyFile, timeZone } = options;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  const store = stack.use(await openBlobStore(options.target, { create: true }));
+  // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of its Service.
+  const store = stack.use(new DeferredBlobStore(await locateBlobStore(options.target, { create: true })));
+  // A standby agent doesn't use the store, so only this attempt shows its trouble early.
+  store
+    .open()
+    .catch((error: unknown) => logger.warn("the target cannot be used yet", { reason: messageOf(error) }));
   const cluster = parseClusterName(options.cluster);
-  const connect = (brokerWaitMs: number): Promise<Transport> =>
+  const connect = (): Promise<Transport> =>
     connectService(
-      { ...options, brokerWaitMs },
-      { service: "backup-agent", role: "backup", reconnectWaitMs: RECONNECT_MS },
+      { ...options, brokerWaitMs: 0 },
+      { service: "backup-agent", role: "backup", reconnectWaitMs: RECONNECT_MS, scope: binding },
       environment,
     );
+  const waiting = (reason: string): void => {
+    later.waitsFor = `waiting for a broker: ${reason}`;
+    logger.warn("waiting for a broker", { reason });
+  };
+  const first = await firstConnection(options, { clock: systemClock, connect, waiting, signal });
+  if (first === undefined) return { stop: () => Promise.resolve() };
+  later.waitsFor = undefined;
   const transport = (later.transport = stack.use(
-    new RenewedTransport(
-      RENEWAL,
-      { clock: systemClock, logger, connect: () => connect(0) },
-      await connect(options.brokerWaitMs),
-    ),
+    new RenewedTransport(RENEWAL, { clock: systemClock, logger, connect }, first),
   ));
+  const subjects = new Subjects(cluster);
+  stack.use(await binding.watch(transport, subjects));
   const agent = (later.agent = new BackupAgent(
     {
       cluster,
       name: options.name,
       key,
+      isUnrelated,
       schedules: {
         full: cronSchedule(options.fullSchedule, timeZone),
         incremental: cronSchedule(options.incrementalSchedule, timeZone),
@@ -95,8 +131,7 @@ export async function startAgent(
       scratchDirectory: options.scratchDirectory ?? tmpdir(),
     },
     {
-      ...{ transport, logger, registry, store },
-      subjects: new Subjects(cluster),
+      ...{ transport, logger, registry, store, subjects },
       clock: systemClock,
       wall: systemWallClock,
       drawHex: (bytes) => randomBytes(bytes).toString("hex"),

@@ -50,6 +50,14 @@ export interface BlobStore extends AsyncDisposable {
   sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number>;
 }
 
+/** A store whose address is valid. It may not exist, or be out of reach. */
+export interface BlobStoreLocation {
+  /** As {@link BlobStore.place}. */
+  readonly place: string;
+  /** @throws {BlobStoreError} The store can't be used now. */
+  open(): Promise<BlobStore>;
+}
+
 const CHARACTERS_MAX = 512;
 const SEGMENTS_MAX = 8;
 const SEGMENT = "[A-Za-z0-9_-][A-Za-z0-9._-]*";

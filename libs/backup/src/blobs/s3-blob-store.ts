@@ -24,7 +24,13 @@ import {
 } from "@aws-sdk/client-s3";
 import { startTimer } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
-import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
+import {
+  checkBlobName,
+  checkBlobPrefix,
+  type BlobInfo,
+  type BlobStore,
+  type BlobStoreLocation,
+} from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 import { s3Place, type S3Place } from "./s3-place";
 
@@ -80,8 +86,7 @@ export class S3BlobStore implements BlobStore {
     place: S3Place,
     private readonly limits: S3Limits,
   ) {
-    const host = place.endpoint === undefined ? "s3.amazonaws.com" : new URL(place.endpoint).hostname;
-    this.place = `s3://${place.bucket}/${place.prefix} at ${host}`;
+    this.place = textOf(place);
     this.#bucket = place.bucket;
     this.#prefix = place.prefix;
     this.#client = clientOf(place, limits.idleMs);
@@ -89,8 +94,14 @@ export class S3BlobStore implements BlobStore {
   }
 
   /** @throws {BlobStoreError} The address is wrong, there is no such bucket, or the credentials don't allow its use. */
-  static async open(address: URL, limits: Partial<S3Limits> = {}): Promise<S3BlobStore> {
-    return await S3BlobStore.#openAt(await s3Place(address), { ...LIMITS, ...limits });
+  static async open(address: URL, limits: Partial<S3Limits> = {}): Promise<BlobStore> {
+    return await (await S3BlobStore.locate(address, limits)).open();
+  }
+
+  /** @throws {BlobStoreError} The address is wrong. */
+  static async locate(address: URL, limits: Partial<S3Limits> = {}): Promise<BlobStoreLocation> {
+    const place = await s3Place(address);
+    return { place: textOf(place), open: () => S3BlobStore.#openAt(place, { ...LIMITS, ...limits }) };
   }
 
   /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
@@ -286,6 +297,10 @@ export class S3BlobStore implements BlobStore {
     }
     throw new BlobStoreError(this.place, reasonOf(failure, idleMs), failure);
   }
+}
+
+function textOf({ bucket, prefix, endpoint }: S3Place): string {
+  return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
 function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {

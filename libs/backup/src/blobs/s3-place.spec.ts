@@ -163,6 +163,7 @@ describe("an address of S3", () => {
   it.each([
     ["s3://user:secret@b", /belong into/],
     ["s3://b?endpoint=nonsense", /endpoint/],
+    ["s3:///prefix", /no bucket/],
     ["s3://b?ssl=no", /no parameter "ssl"/],
   ])("is refused: %s", async (address, why) => {
     const refusal = await placeOf({}, address).catch(String);

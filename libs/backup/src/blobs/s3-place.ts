@@ -28,6 +28,7 @@ export async function s3Place(url: URL): Promise<S3Place> {
   // Many tools show addresses, so these must not hold credentials.
   if (url.username !== "" || url.password !== "")
     throw new BlobStoreError(shown, "credentials belong into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  if (url.host === "") throw new BlobStoreError(shown, "it names no bucket");
   const unknown = [...url.searchParams.keys()].find((name) => name !== "endpoint" && name !== "region");
   if (unknown !== undefined) throw new BlobStoreError(shown, `it has no parameter "${unknown}"`);
   const profile = await readProfile(shown);

@@ -11,7 +11,7 @@ import {
   type RevisionMark,
   type RepositoryProgress,
 } from "@quorate/backup";
-import type { Clock } from "@quorate/base";
+import { hexId, type Clock } from "@quorate/base";
 import { stateDigest } from "@quorate/state-source";
 import { type Logger, QUORATE_VERSION } from "@quorate/service";
 import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
@@ -23,6 +23,11 @@ export interface BackupRunOptions {
   readonly cluster: string;
   /** Id of the encryption key; `undefined` for unencrypted backups. */
   readonly keyId: string | undefined;
+  /**
+   * The agent has served another cluster, from which this one was not made. A member that starts on an empty disk begins such a cluster,
+   * and a restore would choose its backup. So it gets none while it is older than all backups of the other one.
+   */
+  readonly isUnrelated?: boolean | undefined;
 }
 
 export interface BackupRunDependencies {
@@ -50,6 +55,12 @@ const CHAIN_MAX = 600;
 /** Longest wait for the member's hash after its state was read, in milliseconds. The hash of a large state takes minutes. */
 const HASH_WAIT_MS = 300_000;
 
+/** The cluster that answers lacks data of the backups, and may have begun by accident. */
+class OtherClusterError extends Error {
+  override readonly name = "OtherClusterError";
+  readonly code = "backup-other-cluster";
+}
+
 /** The agent or the command was stopped during the backup. */
 export class BackupAbortedError extends Error {
   override readonly name = "BackupAbortedError";
@@ -72,6 +83,7 @@ export class BackupRun {
 
   /**
    * @throws {SourceError} No member's state could be read.
+   * @throws {OtherClusterError} See `isUnrelated`.
    * @throws {BackupAbortedError} `signal` was aborted.
    * @throws As {@link BackupRepository} does.
    */
@@ -87,6 +99,7 @@ export class BackupRun {
       if (signal.aborted) throw new BackupAbortedError();
       try {
         const view = await source.survey();
+        this.#refuseReplacement(view);
         catalog.follow(view.clusterId);
         const last = isFullWanted ? undefined : await this.#parentFor(view);
         const needed = last === undefined ? "full" : await this.#kindAfter(last, view);
@@ -108,6 +121,20 @@ export class BackupRun {
         logger.warn("backup starts again", { attempt, reason: error.message });
       }
     }
+  }
+
+  /** @throws {OtherClusterError} */
+  #refuseReplacement({ clusterId, revision }: ClusterView): void {
+    const { backups } = this.dependencies.catalog;
+    const last = backups.at(-1);
+    // A cluster that was restored or forced is no older than the oldest backup.
+    const isOlder = backups.every((backup) => backup.clusterId !== clusterId && backup.revision > revision);
+    if (this.options.isUnrelated === true && last !== undefined && isOlder)
+      throw new OtherClusterError(
+        `Cluster ${hexId(clusterId)} is at revision ${revision}, but the last backup has revision ${last.revision} of cluster ` +
+          `${hexId(last.clusterId)}. A member may have started without its data. If the new cluster is meant to stay, make its first ` +
+          "backup with `quorate backup now --target`, and restart this agent.",
+      );
   }
 
   /** Returns the newest backup if an incremental one can continue it. */

@@ -1,5 +1,6 @@
 import { messageOf } from "@quorate/base";
 import {
+  BlobStoreError,
   chainOf,
   planRetention,
   type BackupCatalog,
@@ -84,6 +85,7 @@ export class BackupScheduler {
    */
   #foundAt = Infinity;
   #failure: { readonly at: number; readonly reason: string } | undefined;
+  #targetFault: string | undefined;
   #isLateReported = false;
   #waitingNoticeAt = 0;
 
@@ -128,6 +130,10 @@ export class BackupScheduler {
     return this.#failure;
   }
 
+  get targetFault(): string | undefined {
+    return this.#targetFault;
+  }
+
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
     this.#reportLateness();
@@ -148,6 +154,7 @@ export class BackupScheduler {
   /** Called instead of `tick` while another agent is active. The current run still finishes. */
   tickStandby(): void {
     this.#isOpen = false;
+    this.#targetFault = undefined;
     this.#isLateReported = false;
     this.#lastGoodAt = this.dependencies.clock.now();
     this.dependencies.marks.clear();
@@ -217,10 +224,12 @@ export class BackupScheduler {
         now,
       );
       this.#isOpen = true;
+      this.#targetFault = undefined;
       logger.info("makes the backups now", { backups: this.count, newest: last?.id });
     } catch (error) {
       this.#openAt = clock.now() + this.options.retryMs;
-      this.#fail("the backups cannot be listed", error);
+      const reason = this.#fail("the backups cannot be listed", error);
+      for (const { notify } of this.#requests.splice(0)) notify({ kind: "failed", reason });
     }
   }
 
@@ -247,6 +256,7 @@ export class BackupScheduler {
       this.#successAt = wallStartedAt;
       this.#lastGoodAt = startedAt;
       this.#foundAt = Infinity;
+      this.#targetFault = undefined;
       this.#isLateReported = false;
       metrics().runs[outcome.kind].value += 1;
       due.done(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
@@ -340,6 +350,7 @@ export class BackupScheduler {
     const { wall, logger, publish } = this.dependencies;
     const reason = messageOf(error);
     this.#failure = { at: wall.wallNow(), reason };
+    if (error instanceof BlobStoreError) this.#targetFault = reason;
     if (this.#abort.signal.aborted) logger.info(what, { reason });
     else logger.error(what, { reason });
     publish("failed", { what, reason });
