@@ -31,6 +31,7 @@ members:
     # A member's claim when replicas is lowered: Retain or Delete.
     whenScaled: Retain
   # A member stays within its memory limit, and its caches fill it, so it requests as much. 320Mi is the least.
+  # If you change only the request or only the limit, the other one follows where the pod would be invalid.
   resources:
     requests:
       cpu: 250m

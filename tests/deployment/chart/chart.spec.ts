@@ -44,6 +44,7 @@ const SECURE: Mapping = {
   backups: { ...BACKUPS, target: "s3://bucket/prefix?region=here" },
 };
 const PLAIN: Mapping = { tls: { insecure: true } };
+const SMALL: Mapping = { ...PLAIN, members: { resources: { limits: { memory: "768Mi" } } } };
 const EXTERNAL: Mapping = {
   topology: "external",
   tls: { client: { secretName: "client-certificate" }, insecure: true },
@@ -62,6 +63,7 @@ const OTHER_BROKERS: Mapping = {
 const CASES = [
   ["stacked, with certificates", SECURE],
   ["stacked, in the clear", PLAIN],
+  ["stacked, with little memory", SMALL],
   ["external", EXTERNAL],
   ["external, with TLS and users for its brokers", OWN_BROKERS],
   ["external, on brokers that exist", OTHER_BROKERS],
@@ -109,6 +111,17 @@ describe("the values of the chart", () => {
   ])("let members heal unless they forbid it: %j", async (settings, autoHeal) => {
     const [first] = await optionsOfPods({ ...PLAIN, members: { settings } });
     expect(first!.options).toMatchObject({ autoHeal, memberFiles: "/etc/quorate" });
+  });
+
+  it.each([
+    [{ requests: { memory: "2Gi" } }, "2Gi", "2Gi"],
+    [{ requests: { memory: "1.5G" } }, "1.5G", "1.5G"],
+    [{ requests: { memory: "128Mi" } }, "128Mi", "1Gi"],
+    [{ limits: { memory: "768Mi" } }, "768Mi", "768Mi"],
+    [{ limits: { memory: "4Gi" } }, "1Gi", "4Gi"],
+  ])("give no memory request above the limit if they set only one: %j", (resources, request, limit) => {
+    const member = containerNamed(podsOf(renderChart({ ...PLAIN, members: { resources } })), "member");
+    expect(member.resources).toMatchObject({ requests: { memory: request }, limits: { memory: limit } });
   });
 
   it.each(CASES)("fit the schema: %s", (_, values) => {
@@ -228,6 +241,11 @@ describe("the processes beside members, in the external topology,", () => {
       containerNamed(pods, name).args!.map((arg) => arg.replace("$(POD_NAME)", "pod-0"));
     expect(parseGatewayOptions(argsOf("gateway"), {}).certFile).toBe("/tls/client/tls.crt");
     expect(parseFanoutOptions(argsOf("fanout"), {}).natsUrl).toHaveLength(3);
+  });
+
+  it("have a folder in which a gateway can make a snapshot", () => {
+    const gateway = containerNamed(podsOf(renderChart(EXTERNAL)), "gateway");
+    expect(gateway.volumeMounts).toContainEqual({ name: "tmp", mountPath: "/tmp" });
   });
 
   it("may reach the ports of brokers that exist, and the chart runs none", () => {

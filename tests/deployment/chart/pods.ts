@@ -2,6 +2,8 @@ import type { Manifest, Mapping } from "./render-chart";
 
 export interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string; readonly scheme?: string };
+  readonly periodSeconds: number;
+  readonly failureThreshold?: number;
 }
 
 export interface Container {

@@ -69,8 +69,10 @@ spec:
             {{- include "quorate.containerSecurity" . | nindent 12 }}
           resources:
             {{- toYaml .Values.gateways.resources | nindent 12 }}
-      {{- if or $tls.secretName $brokerMounts }}
           volumeMounts:
+            # `etcdctl snapshot save` needs room here for twice the stored data.
+            - name: tmp
+              mountPath: /tmp
             {{- if $tls.secretName }}
             - name: client-tls
               mountPath: /tls/client
@@ -80,6 +82,8 @@ spec:
             {{- trim . | nindent 12 }}
             {{- end }}
       volumes:
+        - name: tmp
+          emptyDir: {}
         {{- with $tls.secretName }}
         - name: client-tls
           secret:
@@ -89,7 +93,6 @@ spec:
         {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "gateway")) }}
         {{- trim . | nindent 8 }}
         {{- end }}
-      {{- end }}
 ---
 # Fan-outs serve watchers. They listen on no port, so there is nothing to probe: a fan-out that can't go on ends by itself.
 apiVersion: apps/v1

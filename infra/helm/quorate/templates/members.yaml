@@ -111,7 +111,7 @@ spec:
           securityContext:
             {{- include "quorate.containerSecurity" . | nindent 12 }}
           resources:
-            {{- toYaml $members.resources | nindent 12 }}
+            {{- include "quorate.memberResources" . | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /data

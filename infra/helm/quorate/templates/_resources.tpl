@@ -1,0 +1,32 @@
+{{- /* The bytes of a quantity such as 768Mi. */ -}}
+{{- define "quorate.bytes" -}}
+{{- $text := toString . -}}
+{{- $bytes := float64 $text -}}
+{{- range $unit, $size := dict "k" 1000 "M" 1000000 "G" 1000000000 "T" 1000000000000 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- if hasSuffix $unit $text -}}
+{{- $bytes = mulf (float64 (trimSuffix $unit $text)) $size -}}
+{{- end -}}
+{{- end -}}
+{{- int $bytes -}}
+{{- end -}}
+
+{{- /*
+A member's resources. Kubernetes refuses a memory request above the limit, which comes about if the values change only one of the
+two. The one that still has the chart's default then follows the other.
+*/ -}}
+{{- define "quorate.memberResources" -}}
+{{- $default := "1Gi" -}}
+{{- $resources := deepCopy (default (dict) .Values.members.resources) -}}
+{{- $request := index (default (dict) $resources.requests) "memory" -}}
+{{- $limit := index (default (dict) $resources.limits) "memory" -}}
+{{- if and $request $limit -}}
+{{- if gt (float64 (include "quorate.bytes" $request)) (float64 (include "quorate.bytes" $limit)) -}}
+{{- if eq (toString $limit) $default -}}
+{{- $_ := set $resources.limits "memory" $request -}}
+{{- else if eq (toString $request) $default -}}
+{{- $_ := set $resources.requests "memory" $limit -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $resources -}}
+{{- end -}}
