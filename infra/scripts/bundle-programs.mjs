@@ -114,10 +114,11 @@ async function bundlePage() {
     bundle: true,
     minify: true,
     target: "es2023",
-    // The rest of libs/base needs Node.
+    // The other files of libs/base and libs/lifecycle need Node.
     alias: {
       "@quorate/base": "./libs/base/src/bytes.ts",
       "@quorate/inspection": "./libs/inspection/src/index.ts",
+      "@quorate/lifecycle": "./libs/lifecycle/src/remedy.ts",
     },
     logLevel: "warning",
   });
@@ -153,6 +154,7 @@ export async function bundle(entryPoints, outdir, { plugins = [], lazy, ...optio
     ),
     // V8 keeps the source in memory. The licences have a file of their own.
     minifyWhitespace: true,
+    minifySyntax: true,
     lineLimit: 200,
     legalComments: "none",
     logLevel: "warning",

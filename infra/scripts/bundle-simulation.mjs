@@ -4,5 +4,6 @@ import { bundle } from "./bundle-programs.mjs";
 const entryPoints = {
   "simulate.bundle": "tests/simulation/simulate.ts",
   "seed-worker.bundle": "tests/simulation/seed-worker.ts",
+  "simulate-lives.bundle": "tests/simulation/life/simulate-lives.ts",
 };
 await bundle(entryPoints, process.argv[2] ?? "tests/dist/simulation", { target: "node20", sourcemap: true });

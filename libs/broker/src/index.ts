@@ -30,7 +30,7 @@ export {
   reasonForRelay,
   peerUrlsWithoutCertificates,
 } from "./peers/peer-options";
-export { PEER_CLIENT_FLAGS, PEER_FLAGS, peerDialerOf } from "./peers/peer-tls";
+export { PEER_CLIENT_FLAGS, PEER_FLAGS, peerDialerOf, peerWeaknesses } from "./peers/peer-tls";
 export { relayedRoutes } from "./peers/relayed-routes";
 export { brokerEnvironment, brokerLogLine, BrokerProcess } from "./process/broker-process";
 export { BrokerWatchdog } from "./process/broker-watchdog";

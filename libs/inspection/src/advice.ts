@@ -1,6 +1,14 @@
 // Rules that the page and `quorate doctor` share. Each returns `undefined` if all is well.
+import {
+  keptRevisionsText,
+  otherClusterText,
+  remedyText,
+  type KeptWrites,
+  type OtherCluster,
+  type Remedy,
+} from "@quorate/lifecycle";
 import { durationText, sizeText } from "./amounts";
-import type { BackupFacts, MachineFacts, MemberOverview, SpaceFacts } from "./overview";
+import type { BackupFacts, MemberOverview, SpaceFacts } from "./overview";
 
 /** Something that an operator should know, and the next step. */
 export interface Problem {
@@ -8,6 +16,16 @@ export interface Problem {
   readonly state: "warning" | "error";
   readonly text: string;
   readonly remedy: string;
+  /** The step of `remedy` for a program, if it is one of a member's life. */
+  readonly action?: Remedy | undefined;
+}
+
+/** Returns the advice of a problem. @param more Sentences that follow it. */
+export function advised(
+  action: Remedy,
+  ...more: readonly (string | false)[]
+): Pick<Problem, "remedy" | "action"> {
+  return { action, remedy: [remedyText(action), ...more].filter(Boolean).join(" ") };
 }
 
 /** Entries that a member may still have to apply under load. */
@@ -50,7 +68,7 @@ export interface Situation {
   readonly heals: boolean | undefined;
 }
 
-const WITHOUT_PERSON = " With --auto-heal, a member that has lost its data replaces itself.";
+const WITHOUT_PERSON = "With --auto-heal, a member that has lost its data replaces itself.";
 
 /** @param memberId In hexadecimal. */
 export function alarmProblem(
@@ -61,7 +79,7 @@ export function alarmProblem(
   const mending =
     heals === true
       ? "It heals itself when it starts again, once the others are a healthy majority."
-      : `Run \`quorate member recover\` on its machine.${heals === false ? WITHOUT_PERSON : ""}`;
+      : `Run \`quorate member recover\` on its machine.${heals === false ? ` ${WITHOUT_PERSON}` : ""}`;
   return type === "NOSPACE"
     ? {
         subject: "space",
@@ -84,21 +102,81 @@ export function silenceProblem(
   { name, id, isUnstarted, role }: Pick<MemberOverview, "name" | "id" | "isUnstarted" | "role">,
   { hasLeader, heals }: Situation,
 ): Problem {
-  const text =
-    isUnstarted === true ? "it was added, and has never started" : "it doesn't answer the other members";
-  const problem = (remedy: string): Problem => ({ subject: name, state: "warning", text, remedy });
+  const silence = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
+  const problem = (...more: readonly (string | false)[]): Problem => ({
+    subject: name,
+    state: "warning",
+    text: isUnstarted === true ? "it was added, and has never started" : silence,
+    ...advised({ kind: "start", members: [name] }, ...more),
+  });
   if (!hasLeader)
     return problem(
-      `Start it with its data, or repair the network to it.${heals === true ? " Healing waits for a majority." : ""}`,
+      "Start it with its data: only a majority can replace a member.",
+      heals === true && "Healing waits for a majority.",
     );
-  const removal = `remove it: quorate member remove ${id}.`;
-  if (role === "learner")
-    return problem(`It has no vote, so the majority doesn't need it. Start it, or ${removal}`);
+  const removal = `If it won't come, remove it: quorate member remove ${id}.`;
+  if (role === "learner") return problem("It has no vote, so the majority doesn't need it.", removal);
   if (heals !== true || isUnstarted === true)
-    return problem(`Start it, or ${removal}${heals === false && isUnstarted !== true ? WITHOUT_PERSON : ""}`);
+    return problem(removal, heals === false && isUnstarted !== true && WITHOUT_PERSON);
   return problem(
-    `The cluster heals itself, and waits for this member to start, even with an empty disk, or for a --spare to replace it. If neither will come, ${removal}`,
+    "The cluster heals itself if this member starts with an empty disk, or if a --spare or a new machine with --join takes its place.",
+    `If none will come, remove it: quorate member remove ${id}.`,
   );
+}
+
+/** For a member that answers, while the leader gets no acknowledgements from it. */
+export function absenceProblem({ name, id, peerUrls = [], absence }: MemberOverview): Problem | undefined {
+  if (absence === undefined) return undefined;
+  const problem = { subject: name, state: "warning" } as const;
+  if (absence === "snapshot")
+    return {
+      ...problem,
+      text: "it acknowledges no writes until it has fetched a snapshot",
+      remedy: "If this lasts, see the log of this member.",
+    };
+  const [why, suspect] =
+    absence === "stalled" ? ["its log doesn't grow", "disk"] : ["the leader doesn't hear it", "network"];
+  const { action, remedy } = advised({ kind: "replace-member", name, id, peerUrls });
+  return {
+    ...problem,
+    text: `it runs, but acknowledges no writes: ${why}`,
+    remedy: `Look at its ${suspect} and its log. If that doesn't help, stop it, and move its data directory away. ${remedy}`,
+    action,
+  };
+}
+
+/** Whoever asks may be the one that is cut off, so this never says that the cluster has no leader. */
+export function noLeaderProblem(): Problem {
+  return {
+    subject: "leader",
+    state: "error",
+    text: "this member has no leader, because a majority of its voters doesn't run, or because it is cut off from them",
+    ...advised({ kind: "restore-majority" }),
+  };
+}
+
+/** @param witnesses Members that have a leader, each with the address at which it says so. */
+export function cutOffProblem(witnesses: readonly Pick<MemberOverview, "name" | "clientUrls">[]): Problem {
+  const names = witnesses.map(({ name }) => name).join(", ");
+  const urls = witnesses.flatMap(({ clientUrls }) => clientUrls).join();
+  return {
+    subject: "leader",
+    state: "error",
+    text: `this member sees no leader, but ${names} ${witnesses.length === 1 ? "has" : "have"} one`,
+    remedy: `Repair the network between this member and the others, or see its log.${urls && ` Until then, use --endpoints ${urls}.`}`,
+  };
+}
+
+export function keptWritesProblem(name: string, kept: KeptWrites): Problem {
+  return {
+    subject: "kept writes",
+    state: "warning",
+    text: `${name} has kept ${keptRevisionsText(kept)} in ${kept.path}, which the cluster may lack`,
+    ...advised(
+      { kind: "read-kept-writes", path: kept.path },
+      `Remove ${kept.path} when you need it no more.`,
+    ),
+  };
 }
 
 /** @param text What the leader's healing does or waits for. */
@@ -107,22 +185,15 @@ export function healingProblem(text: string): Problem {
   return { subject: "healing", state: "warning", text: text.replace(/\.$/, ""), remedy };
 }
 
-export function twoClustersProblem({ url, isSuccessor }: NonNullable<MachineFacts["otherCluster"]>): Problem {
+export function twoClustersProblem(other: OtherCluster): Problem {
+  const state = other.mayBeIdle === true ? "warning" : "error";
   return {
     subject: "two clusters",
-    state: "error",
-    text: isSuccessor
-      ? `quorate recover has replaced this cluster by the one at ${url}, but this one has had a leader since`
-      : `a member of the cluster that quorate recover replaced still runs at ${url}`,
-    remedy:
-      "Each may have writes that the other lacks. Stop all members of one of them, and move their data directories away. " +
-      "Then let them join the other.",
+    state,
+    text: otherClusterText(other),
+    ...advised({ kind: "choose-cluster" }),
   };
 }
-
-/** The last way out for a cluster without a leader. */
-export const RECOVERY_REMEDY =
-  "If a majority is lost for good, run `quorate recover` on a member that is left.";
 
 /** What one member or gateway knows about a voter. */
 export interface VoterFacts {
@@ -147,7 +218,7 @@ export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | 
   return {
     subject: "majority",
     state: "error",
-    text: `there is no majority: member ${ids.join(", ")} was added as a voter, and has never started`,
+    text: `this member sees no majority: member ${ids.join(", ")} was added as a voter, and has never started`,
     remedy:
       "Start it with --initial-cluster-state existing. " +
       (canRemove
@@ -155,6 +226,7 @@ export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | 
         : "It can't be removed without a majority. If it will never come, ") +
       `${survivor} once with --force-new-cluster (a raft-node also needs a new --cluster ` +
       "and --cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which costs no majority.",
+    action: { kind: "start", members: ids.map((id) => `member ${id}`) },
   };
 }
 

@@ -48,6 +48,8 @@ export const EVENT_TEXT_MAX = 300;
 const WARNINGS: ReadonlySet<EventKind> = new Set([
   "leader-lost",
   "member-down",
+  "recovered",
+  "writes-kept",
   "alarm-raised",
   "backup-failed",
   "quota-refusals",

@@ -1,3 +1,4 @@
+import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
 import type { Activity } from "./activity";
 import type { ProcessFacts, ServiceOverview } from "./processes";
 import type { QuotaGauge } from "./quotas";
@@ -41,16 +42,28 @@ export interface MemberOverview {
   readonly id: string;
   readonly name: string;
   readonly clientUrls: readonly string[];
+  /** Empty for a raft-node that runs alone. Missing from earlier builds. */
+  readonly peerUrls?: readonly string[] | undefined;
   readonly role: "leader" | "follower" | "learner";
   /** Set for a learner that waits to take the place of a silent voter. */
   readonly isSpare?: boolean | undefined;
   /** Set if the member was added, and has not published its name yet. */
   readonly isUnstarted?: boolean | undefined;
+  /** Set if the leader says that this member would acknowledge no write now. Earlier builds don't tell. */
+  readonly absence?: Absence | undefined;
   /** Missing if the member doesn't answer. */
   readonly state?: MemberState | undefined;
   /** Only without `state`: the first overview of this gateway that it didn't answer. It may be down for longer. */
   readonly silentSince?: number | undefined;
 }
+
+/**
+ * Why a member acknowledges no writes.
+ * - "unheard": the leader's Raft gets no answers from it.
+ * - "stalled": it answers heartbeats, but its log doesn't grow.
+ * - "snapshot": it needs a snapshot first.
+ */
+export type Absence = "unheard" | "stalled" | "snapshot";
 
 /** What a member has answered. */
 export interface MemberState {
@@ -94,8 +107,14 @@ export interface MachineFacts {
   readonly space?: SpaceFacts | undefined;
   /** The settings that should be equal on all members. */
   readonly settings: Readonly<Record<string, string>>;
-  /** Set while a peer is on the other side of a `quorate recover`. */
-  readonly otherCluster?: { readonly url: string; readonly isSuccessor: boolean } | undefined;
+  /** Set while this member meets another cluster of the same name. */
+  readonly otherCluster?: OtherCluster | undefined;
+  /** The last entry of its log, by which `quorate recover` ranks its copy. Missing from earlier builds. */
+  readonly lastEntry?: LogEnd | undefined;
+  /** Its history and those that it replaces, with the cluster ids in hexadecimal. Missing from earlier builds. */
+  readonly histories?: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[] | undefined;
+  /** Data that this member has set aside, with writes that the cluster lacks. Missing from earlier builds. */
+  readonly keptWrites?: readonly KeptWrites[] | undefined;
 }
 
 /** How the store of a member fills. */
@@ -173,6 +192,8 @@ export interface NoteContents {
     Pick<OverviewDetails, "growingPrefix"> & {
       /** The ids of the spares, in hexadecimal. Missing from earlier builds. */
       readonly spares?: readonly string[];
+      /** By the members' ids, in hexadecimal. Only a leader knows them. Missing from earlier builds. */
+      readonly absences?: Readonly<Record<string, Absence>>;
     };
   readonly gateway: GatewayFacts &
     Described & { readonly activity: Activity; readonly clientUrls?: readonly string[] };

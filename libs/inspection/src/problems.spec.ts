@@ -10,7 +10,7 @@ import { historyText } from "./usage";
 
 const GIB = 2 ** 30;
 
-/** @param roles A letter for each member: Leader, follower, down, unstarted, or s for a learner. */
+/** @param roles A letter for each member: Leader, follower, down, absent from Raft, unstarted, or s for a learner. */
 function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
   const members = roles.split("").map((letter, at): MemberOverview => {
     const machine = { memoryBytes: 1, settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) };
@@ -30,6 +30,7 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
       clientUrls: [],
       role,
       isUnstarted: letter === "u",
+      absence: letter === "a" ? "unheard" : undefined,
       state: "du".includes(letter) ? undefined : state,
     };
   });
@@ -43,7 +44,9 @@ describe("verdictOf", () => {
     ["Lfff", "ok", "survives 1 more failure."],
     ["Lfds", "warning", "2 of 3 voting members are up. One more failure stops"],
     ["Ldddd", "error", "start 2 more"],
-    ["fff", "error", "no leader"],
+    ["fff", "error", "This gateway sees no leader"],
+    ["Lfa", "warning", "2 of 3 voting members are up. One more failure stops"],
+    ["fdd", "error", "As this gateway sees it"],
     ["", "error", "No member answers"],
   ])("judges %j", (roles, state, text) => {
     expect(verdictOf(cluster(roles))).toEqual({ state, text: expect.stringContaining(text) });
@@ -64,8 +67,8 @@ describe("problemsOf", () => {
       /start the voters that are down, and then remove it: quorate member remove 2\. .*--force-new-cluster/,
     ],
     ["ffuu", /can't be removed without a majority.* greatest raft index once with --force-new-cluster/],
-    ["Lfu", /^Start it, or remove it: quorate member remove 2\.$/],
-    ["fd", /^Start the missing members\. .*quorate recover/],
+    ["Lfu", /^Start m3, .* remove it: quorate member remove 2\.$/],
+    ["fd", /^Ask the other members first.*quorate recover/],
   ])("first tells the way out of %s", (roles, remedy) => {
     expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
   });
@@ -75,7 +78,7 @@ describe("problemsOf", () => {
   });
 
   it.each([
-    ["Lfd", "on", /^The cluster heals itself, and waits for this member/],
+    ["Lfd", "on", /The cluster heals itself if this member starts/],
     ["Lfd", "off", /member remove 2\. With --auto-heal/],
     ["fdd", "on", /Healing waits for a majority/],
   ])("tells for %s what happens with healing %s", (roles, healing, remedy) => {
@@ -102,7 +105,7 @@ describe("problemsOf", () => {
       {
         subject: "m4",
         remedy:
-          "It has no vote, so the majority doesn't need it. Start it, or remove it: quorate member remove 3.",
+          "Start m4, or repair the network to it. It has no vote, so the majority doesn't need it. If it won't come, remove it: quorate member remove 3.",
       },
     ]);
   });
@@ -133,6 +136,31 @@ describe("problemsOf", () => {
     const problem = problemsOf({ ...overview, members }).find(({ subject }) => subject === "space");
     expect(problem?.remedy).toContain(remedy);
     expect(historyText(overview).slice(-16)).toContain(history);
+  });
+
+  it.each([
+    ["Lfa", [{ kind: "replace-member", name: "m3", id: "2", peerUrls: [] }]],
+    ["Lfd", [{ kind: "start", members: ["m3"] }]],
+    ["fd", [{ kind: "restore-majority" }, { kind: "start", members: ["m2"] }]],
+  ])("gives a program the steps for %s", (roles, actions) => {
+    expect(problemsOf(cluster(roles)).map(({ action }) => action)).toEqual(actions);
+  });
+
+  it.each(["Lff", "fdd"])("warns of kept writes in %s", (roles) => {
+    const keptWrites = [{ path: "/data/former-1", fromRevision: 5, toRevision: 9 }];
+    expect(problemsOf(cluster(roles, { keptWrites }))).toContainEqual({
+      subject: "kept writes",
+      state: "warning",
+      text: expect.stringContaining("m1 has kept revisions 5 to 9 in /data/former-1") as string,
+      remedy: expect.stringContaining("cp -a /data/former-1") as string,
+      action: { kind: "read-kept-writes", path: "/data/former-1" },
+    });
+  });
+
+  it("only warns of another cluster that may have no leader", () => {
+    const overview = cluster("Lff", { otherCluster: { url: "m9", isSuccessor: false, mayBeIdle: true } });
+    expect(problemsOf(overview)).toMatchObject([{ state: "warning", action: { kind: "choose-cluster" } }]);
+    expect(verdictOf(overview).state).toBe("ok");
   });
 
   it("names an alarm before a missing member, each with its next step", () => {

@@ -1,7 +1,10 @@
 import {
+  absenceProblem,
   alarmProblem,
   backupProblem,
+  keptWritesProblem,
   lagProblem,
+  noLeaderProblem,
   quotaProblem,
   silenceProblem,
   spaceProblem,
@@ -11,7 +14,6 @@ import {
   type Problem,
   type Situation,
   OLD_LEADER_REMEDY,
-  RECOVERY_REMEDY,
 } from "./advice";
 import { durationText, numberText, sizeText } from "./amounts";
 import {
@@ -19,6 +21,7 @@ import {
   HEALING_SETTING,
   type GatewayFacts,
   type MemberOverview,
+  type MemberState,
   type Overview,
   type MemoryFacts,
 } from "./overview";
@@ -38,24 +41,48 @@ export interface Verdict {
   readonly text: string;
 }
 
+/** The facts about a member that decide whether it counts for a majority. */
+export type Participant = Pick<MemberOverview, "role" | "absence"> & {
+  readonly state?: Pick<MemberState, "fault"> | undefined;
+};
+
+export interface Reserve {
+  readonly voters: number;
+  /** The voters that would acknowledge a write now. */
+  readonly up: number;
+  /** How many more of them may fail. Below 0, that many are missing. */
+  readonly spare: number;
+}
+
+/** Counts the voters that answer, can serve, and take part in the leader's Raft. Every "survives the loss of" comes from here. */
+export function reserveOf(members: readonly Participant[]): Reserve {
+  const voters = members.filter(({ role }) => role !== "learner");
+  const up = voters.filter(
+    ({ state, absence }) => state !== undefined && (state.fault ?? absence) === undefined,
+  ).length;
+  return { voters: voters.length, up, spare: up - (Math.floor(voters.length / 2) + 1) };
+}
+
 /** Says whether the cluster works, and how many more members may fail. */
 export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
-  const voters = members.filter(({ role }) => role !== "learner");
-  const up = voters.filter(({ state }) => state !== undefined && state.fault === undefined).length;
-  const spare = up - (Math.floor(voters.length / 2) + 1);
-  const count = `${up} of ${voters.length} voting members ${up === 1 ? "is" : "are"} up.`;
-  if (voters.length === 0) return { state: "error", text: "No member answers." };
-  if (spare < 0) return { state: "error", text: `${count} Writes need a majority: start ${-spare} more.` };
-  if (twoClustersProblems(members).length > 0)
-    return { state: "error", text: `${count} Since a recovery, another cluster runs beside this one.` };
-  if (voters.every(({ role }) => role !== "leader"))
-    return { state: "error", text: `${count} There is no leader, so writes wait.` };
+  const { voters, up, spare } = reserveOf(members);
+  const count = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
+  if (voters === 0) return { state: "error", text: "No member answers." };
+  if (spare < 0)
+    return {
+      state: "error",
+      text: `As this gateway sees it, ${count} Writes need a majority: start ${-spare} more.`,
+    };
+  if (twoClustersProblems(members)[0]?.state === "error")
+    return { state: "error", text: `${count} Another cluster runs beside this one.` };
+  if (members.every(({ role }) => role !== "leader"))
+    return { state: "error", text: `${count} This gateway sees no leader, so its writes wait.` };
   if (alarms.some(({ type }) => type === "NOSPACE"))
     return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
   if (watchFault !== undefined) return { state: "error", text: `${count} Watches get no events.` };
   if (spare === 0) return { state: "warning", text: `${count} One more failure stops the cluster.` };
   return {
-    state: up === voters.length ? "ok" : "warning",
+    state: up === voters ? "ok" : "warning",
     text: `${count} The cluster survives ${spare} more ${spare === 1 ? "failure" : "failures"}.`,
   };
 }
@@ -65,8 +92,10 @@ export function problemsOf(overview: Overview): Problem[] {
   const { members, alarms, details } = overview;
   const blocked = majorityProblem(overview);
   const situation = situationOf(overview);
+  // If no member answers, the gateway knows nothing about their leader.
+  const isLeaderless = !situation.hasLeader && members.some(({ state }) => state !== undefined);
   return [
-    blocked ?? lostMajorityProblem(overview),
+    blocked ?? (isLeaderless ? noLeaderProblem() : undefined),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
@@ -77,34 +106,25 @@ export function problemsOf(overview: Overview): Problem[] {
     details?.backups && backupProblem(details.backups),
   ]
     .filter((problem) => problem !== undefined)
-    .sort((a, b) => Number(b.state === "error") - Number(a.state === "error"));
+    .sort(errorsFirst);
+}
+
+function errorsFirst(a: Problem, b: Problem): number {
+  return Number(b.state === "error") - Number(a.state === "error");
 }
 
 /** A leader that has lost its majority takes a moment to notice, and can change nothing meanwhile. */
 export function situationOf({ members }: Overview): Situation {
   const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
-    hasLeader: members.some(({ role }) => role === "leader") && missingVoters(members) === 0,
+    hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
     heals: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
   };
 }
 
-/** Returns how many more voters must answer for a majority. */
-function missingVoters(members: readonly MemberOverview[]): number {
-  const voters = members.filter(({ role }) => role !== "learner");
-  const answering = voters.filter(({ state }) => state !== undefined).length;
-  return Math.max(0, Math.floor(voters.length / 2) + 1 - answering);
-}
-
-function lostMajorityProblem({ members }: Overview): Problem | undefined {
-  const missing = missingVoters(members);
-  if (missing === 0 || members.every(({ state }) => state === undefined)) return undefined;
-  return {
-    subject: "majority",
-    state: "error",
-    text: `there is no majority, and so no leader: ${missing} more ${missing === 1 ? "voter" : "voters"} must answer`,
-    remedy: `Start the missing members. ${RECOVERY_REMEDY}`,
-  };
+/** A member that answers keeps the leader in office, also while it acknowledges no writes. */
+function hasMajority(members: readonly MemberOverview[]): boolean {
+  return reserveOf(members.map(({ role, state }) => ({ role, state: state && {} }))).spare >= 0;
 }
 
 /** Returns the way out if a voter that has never started costs the majority. */
@@ -120,6 +140,9 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
 export function machineProblems({ members, details, time, watchFault }: Overview): Problem[] {
   return [
     ...twoClustersProblems(members),
+    ...members.flatMap(({ name, state }) =>
+      (state?.machine?.keptWrites ?? []).map((kept) => keptWritesProblem(name, kept)),
+    ),
     ...watchProblems({ watchFault }),
     ...spaceProblems(members, details?.growingPrefix),
     ...members.flatMap(diskProblems),
@@ -136,7 +159,7 @@ export function memberProblems(member: MemberOverview, situation: Situation): Pr
     return [{ subject: name, state: "error", text: state.fault, remedy: "See the log of this member." }];
   const isForecast = state.machine?.space !== undefined;
   return [
-    lagProblem(name, state.lagEntries),
+    absenceProblem(member) ?? lagProblem(name, state.lagEntries),
     isForecast ? undefined : quotaProblem(name, state.usedBytes, state.quotaBytes),
   ].filter((problem) => problem !== undefined);
 }
@@ -144,8 +167,9 @@ export function memberProblems(member: MemberOverview, situation: Situation): Pr
 function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
   return members
     .flatMap(({ state }) => state?.machine?.otherCluster ?? [])
-    .slice(0, 1)
-    .map(twoClustersProblem);
+    .map(twoClustersProblem)
+    .sort(errorsFirst)
+    .slice(0, 1);
 }
 
 /** All members have the same keys, so one warning is enough. */

@@ -16,6 +16,8 @@ export type EventKind =
   | "member-down"
   | "member-back"
   | "healing"
+  | "recovered"
+  | "writes-kept"
   | "alarm-raised"
   | "alarm-cleared"
   | "compaction"

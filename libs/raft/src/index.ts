@@ -17,3 +17,4 @@ export { Raft } from "./raft";
 export type { RaftStart } from "./start";
 export type { PeerStatus, RaftStatus } from "./status";
 export type { Progress } from "./tracker/peer";
+export { DivergedError } from "./log/divergence";

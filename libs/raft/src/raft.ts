@@ -3,6 +3,7 @@ import { Applier } from "./applier";
 import type { ChainHash } from "./chain-hash";
 import type { RaftEffect } from "./effect";
 import type { RaftInput } from "./input";
+import { lacks } from "./log/divergence";
 import type { CommittedHint, Message } from "./message";
 import { checkOptions, type RaftOptions } from "./options";
 import { CandidateRole } from "./roles/candidate";
@@ -15,7 +16,7 @@ import { IncomingSnapshot } from "./snapshot/incoming-snapshot";
 import { LogCompaction } from "./snapshot/log-compaction";
 import type { RaftStart } from "./start";
 import type { RaftStatus } from "./status";
-import type { Configuration, LogIndex, MemberId, Term } from "./types";
+import type { Configuration, EntryId, LogIndex, MemberId, Term } from "./types";
 
 type LeadershipEffect = Extract<RaftEffect, { kind: "leadership" }>;
 
@@ -161,6 +162,11 @@ export class Raft {
   /** As in `status`, which costs more. */
   get commit(): LogIndex {
     return this.#member.log.commit;
+  }
+
+  /** Whether the log certainly lacks this entry. */
+  lacks(entry: EntryId): boolean {
+    return lacks(this.#member.log, entry);
   }
 
   status(): RaftStatus {

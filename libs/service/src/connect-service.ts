@@ -8,6 +8,7 @@ import {
   type PatientOptions,
 } from "@quorate/transport-nats";
 import { brokerUserOptions, parseClusterName, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
+import { withinHistory, type HistoryScope } from "./history/history-link";
 import type { Logger } from "./telemetry/logger";
 
 /** The options of a service that say how it reaches its brokers; see `SERVICE_OPTIONS`. */
@@ -33,6 +34,8 @@ export interface ServiceConnection extends Pick<
   readonly member?: string | undefined;
   /** Distinguishes the connections of one process in the broker's monitoring. */
   readonly purpose?: string | undefined;
+  /** The connection carries no messages of another history. Default: it carries those of all. */
+  readonly scope?: HistoryScope | undefined;
 }
 
 export interface ServiceConnectionDependencies {
@@ -53,7 +56,7 @@ export interface ServiceConnectionDependencies {
  */
 export async function connectService(
   options: ServiceBrokerOptions,
-  { service, role, member, purpose, ...connection }: ServiceConnection,
+  { service, role, member, purpose, scope, ...connection }: ServiceConnection,
   { logger, failed, shortWay }: ServiceConnectionDependencies,
 ): Promise<Transport> {
   const { login, ...access } = brokerAccess(options);
@@ -69,6 +72,6 @@ export async function connectService(
       name,
     },
     { waitMs: options.brokerWaitMs, logger, ...(failed && { denied: failed }) },
-    { clock: systemClock, shortWay },
+    { clock: systemClock, shortWay: scope ? withinHistory(scope, role === "node", shortWay) : shortWay },
   );
 }

@@ -1,6 +1,8 @@
 export { connectService, type ServiceConnection } from "./connect-service";
 export { DIRECT_SETTINGS } from "./direct/direct-settings";
 export { memberDirectWay, type DirectHosts } from "./direct/direct-way";
+export { HistoryBinding } from "./history/history-binding";
+export { serveOneHistory } from "./history/serve-one-history";
 export { brokerCountAdvice, voterCountAdvice, type Advice } from "./options/cluster-advice";
 export {
   ConfigurationError,

@@ -1,9 +1,10 @@
 export * from "./anchor";
 export { ANCHOR_FORMAT } from "./anchor-slot";
 export * from "./errors";
+export * from "./fence/aside";
 export * from "./fence/durable-files";
 export { explainFence, fenceOf, putFence, type DamagedPart, type FenceMark } from "./fence/fence-mark";
-export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./fence/recover-member";
+export { BOOT_FILE, DAMAGED_STATE_PREFIX, recoverMember, RecoveryRefusedError } from "./fence/recover-member";
 export * from "./key-value-log-storage";
 export * from "./key-value-store";
 export { LOG_COLUMNS, LOG_FORMAT, type LogColumn } from "./log-rows";

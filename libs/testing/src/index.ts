@@ -1,5 +1,6 @@
 export { freePort } from "@quorate/programs";
 export { around } from "./around";
+export { freeze } from "./freeze";
 export {
   parseCommand,
   replayTranscript,

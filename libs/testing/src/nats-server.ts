@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findNatsServer, freePort, SupervisedProcess } from "@quorate/programs";
+import { freeze } from "./freeze";
 
 export interface NatsServerOptions {
   /** Default: a free port. */
@@ -74,8 +75,10 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
       pid = broker.pid!;
       await ready.promise;
     },
-    pause: () => broker.pause(),
-    resume: () => broker.resume(),
+    pause: () => {
+      if (broker.pid !== undefined) freeze(broker.pid);
+    },
+    resume: () => broker.signal("SIGCONT"),
     signal: (signal) => broker.signal(signal),
   };
   await server.restart().catch(async (error: unknown) => {

@@ -59,12 +59,17 @@ export function hasPlainChain(
   }
 }
 
+/** A certificate that names no usages has all of them. */
+export function hasUsage(certificate: X509Certificate, role: TlsRole): boolean {
+  // Node's `keyUsage` is the extended key usage.
+  const usages = certificate.keyUsage as readonly string[] | undefined;
+  return usages === undefined || usages.includes(USAGES[role]) || usages.includes(USAGES.any);
+}
+
 function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {
   const now = Date.now();
   if (!(Date.parse(certificate.validFrom) <= now && now <= Date.parse(certificate.validTo))) return false;
-  // Node's `keyUsage` is the extended key usage.
-  const usages = certificate.keyUsage as readonly string[] | undefined;
-  if (usages !== undefined && !usages.includes(USAGES[role]) && !usages.includes(USAGES.any)) return false;
+  if (!hasUsage(certificate, role)) return false;
   if ((certificate.publicKey.asymmetricKeyDetails?.modulusLength ?? Infinity) < RSA_BITS_MIN) return false;
   const { extensions } = fieldsOf(certificate);
   if (extensions.has(NAME_CONSTRAINTS) || extensions.has(POLICY_CONSTRAINTS)) return false;

@@ -9,7 +9,7 @@ import {
 import { messageOf } from "@quorate/base";
 import { certificatesIn } from "./certificate-files";
 import { secureContextOf } from "./secure-context";
-import { hasPlainChain, type TlsRole } from "./certificate-chain";
+import { hasPlainChain, hasUsage, type TlsRole } from "./certificate-chain";
 import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
 import type { CertificatePair } from "./issue-certificate";
 import type { Revocations } from "./revocations";
@@ -21,6 +21,8 @@ export interface TlsGuardOptions {
   readonly pair?: CertificatePair | undefined;
   /** The names that the certificate of the other side may have. Default: any. */
   readonly allowedNames?: AllowedNames | undefined;
+  /** Refuses a certificate that is valid only for clients, also if the other side connects as one. */
+  readonly admitsOnlyServers?: boolean | undefined;
   readonly minVersion?: SecureVersion | undefined;
   readonly maxVersion?: SecureVersion | undefined;
   /** OpenSSL's names, separated by colons. Default: Node's choice. */
@@ -136,6 +138,8 @@ export class TlsGuard {
           : (CHAIN_ERRORS[chainError] ?? "its certificate is invalid");
       return `${text} (${chainError})`;
     }
+    if (this.options.admitsOnlyServers === true && !hasUsage(own, "server"))
+      return "its certificate is valid only for clients";
     if (!hasAllowedName(own, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
     return wrongHost?.(own) ?? this.#revocationOf(shown);
   }

@@ -14,7 +14,7 @@ export class BrokerUnreachableError extends Error {
     super(
       options.cause instanceof BrokerTlsError
         ? `Cannot connect to the NATS broker at ${servers.join(", ")}, because ${options.cause.message}`
-        : `Cannot reach a NATS broker at ${servers.join(", ")} within ${withinMs} ms (${messageOf(options.cause)}): ` +
+        : `Cannot reach a NATS broker at ${servers.join(", ")}${withinMs > 0 ? ` within ${withinMs} ms` : ""} (${messageOf(options.cause)}): ` +
             "start nats-server there, or correct the servers option",
       options,
     );

@@ -1,4 +1,5 @@
 import type { LeaseId } from "@quorate/lease";
+import type { Ancestor, Lineage } from "@quorate/lifecycle";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
@@ -27,6 +28,8 @@ export interface NodeStatus {
   readonly lastIndex: LogIndex;
   /** The term of that entry. Missing from earlier builds. */
   readonly lastTerm?: Term;
+  /** Set during a joint configuration, which needs a majority of each of the two. */
+  readonly joint?: Readonly<Record<"incoming" | "outgoing", readonly bigint[]>> | undefined;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly revision: Revision;
@@ -123,6 +126,8 @@ export interface LeaderNotice {
   /** The sender's own attributes, so that every member can list all members. */
   readonly member: NodeMember | undefined;
   readonly room?: Room | undefined;
+  /** The sender's history. Missing from earlier builds. */
+  readonly lineage?: Lineage | undefined;
 }
 
 export interface NodeStatusRequest {
@@ -169,6 +174,8 @@ export function encodeNodeStatus(status: NodeStatus): Uint8Array {
     memberId: wireId(status.memberId),
     leader: wireId(status.leader ?? 0n),
     members: status.members.map(wireMember),
+    incomingVoters: status.joint?.incoming.map(wireId) ?? [],
+    outgoingVoters: status.joint?.outgoing.map(wireId) ?? [],
     alarms: status.alarms.map(wireAlarm),
     unsafeOptions: [...status.unsafeOptions],
     notes: [...(status.notes ?? [])],
@@ -193,6 +200,12 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     leader: knownMember(message.leader),
     lastIndex: counterOf(message.lastIndex, "last_index") as LogIndex,
     ...(saturatingNumber(message.lastTerm) > 0 && { lastTerm: termOf(message.lastTerm) }),
+    ...(message.outgoingVoters.length > 0 && {
+      joint: {
+        incoming: message.incomingVoters.map(unsignedId),
+        outgoing: message.outgoingVoters.map(unsignedId),
+      },
+    }),
     commitIndex: counterOf(message.commitIndex, "commit_index") as LogIndex,
     appliedIndex: counterOf(message.appliedIndex, "applied_index") as LogIndex,
     revision: revisionOf(message.revision),
@@ -240,26 +253,44 @@ function expiredLeasesOf({
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room } = notice;
+  const { sender, term, leader, member, room, lineage } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
     leader: wireId(leader ?? 0n),
     member: member === undefined ? null : wireMember(member),
     room: room ?? null,
+    lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireHistory),
   }).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
+  const [history, ...ancestors] = message.lineage.map(historyOf);
   return {
     sender: unsignedId(message.sender) as MemberId,
     term: termOf(message.term),
     leader: knownMember(message.leader),
     member: message.member ? memberOf(message.member) : undefined,
     ...(message.room && { room: roomOf(message.room) }),
+    ...(history && { lineage: { ...history, ancestors } }),
   };
+}
+
+function wireHistory({ clusterId, mark = 0, fork }: Ancestor): quorate.internal.v1.History.$Properties {
+  const end = fork && { forkTerm: fork.term, forkIndex: fork.index, forkRevision: fork.revision };
+  return { clusterId: wireId(clusterId), mark, ...end };
+}
+
+function historyOf(history: quorate.internal.v1.History.$Properties): Ancestor {
+  const { clusterId, mark, forkTerm, forkIndex, forkRevision } = history;
+  const fork = {
+    term: termOf(forkTerm),
+    index: counterOf(forkIndex, "index"),
+    revision: revisionOf(forkRevision ?? 0),
+  };
+  return { clusterId: unsignedId(clusterId ?? 0), ...(mark ? { mark } : {}), ...(fork.term > 0 && { fork }) };
 }
 
 function roomOf(room: quorate.internal.v1.Room.$Properties): Room {

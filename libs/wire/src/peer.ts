@@ -27,6 +27,8 @@ export const PEER_FORMAT_MAX = 2;
 /** All messages from one turn of the sender to one peer, in order. */
 export interface PeerEnvelope {
   readonly clusterId: bigint;
+  /** See `History`. */
+  readonly mark?: number | undefined;
   readonly from: MemberId;
   readonly to: MemberId;
   /** The number of the sender's starts. */
@@ -45,6 +47,8 @@ export interface PeerEnvelope {
   /** True if the envelope's format is unknown here. Its messages can't be read. */
   readonly unreadable?: boolean | undefined;
   readonly integrity?: IntegrityNote | undefined;
+  /** The sender has dropped an envelope of the receiver, because it knows this other start of the receiver. */
+  readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
 /** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
@@ -76,6 +80,8 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
       receiverRemoved: envelope.receiverRemoved ?? false,
       clusterVersion: envelope.clusterVersion ?? 0,
       clusterVersionMax: envelope.clusterVersionMax ?? 0,
+      mark: envelope.mark ?? null,
+      knownStart: envelope.knownStart ?? null,
     },
     writer,
   );
@@ -106,6 +112,10 @@ export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
     clusterVersionMax: wire.clusterVersionMax || undefined,
     unreadable: !isReadable || undefined,
     integrity: decodeIntegrityNote(wire),
+    mark: wire.mark || undefined,
+    knownStart: wire.knownStart
+      ? { incarnation: wire.knownStart.incarnation ?? 0, bootNonce: wire.knownStart.bootNonce ?? 0 }
+      : undefined,
   };
 }
 

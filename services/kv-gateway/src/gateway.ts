@@ -28,6 +28,7 @@ import type { MemberDirectory } from "./routing/member-directory";
 import type { NodeQueries } from "./routing/node-queries";
 import type { Proposer } from "./routing/proposer";
 import type { Reader } from "./routing/reader";
+import type { MemberId } from "./routing/leader-view";
 import { Routing, type RoutingOptions } from "./routing/routing";
 import { AlarmApi } from "./api/maintenance/alarm-api";
 import { AuthApi } from "./api/auth-api";
@@ -128,6 +129,7 @@ export class Gateway {
   readonly lease: LeaseApi;
   readonly keepAliveStreams: KeepAliveStreams;
   readonly cluster: ClusterApi;
+  readonly homeMember: MemberId | undefined;
   readonly maintenance: MaintenanceApi;
   readonly membership: MembershipApi;
   readonly snapshots: SnapshotApi;
@@ -159,6 +161,7 @@ export class Gateway {
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
     const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
     const { homeMember, electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
+    this.homeMember = homeMember;
     const routing = (this.#routing = new Routing(options, dependencies));
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;

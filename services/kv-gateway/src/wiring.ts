@@ -6,6 +6,8 @@ import {
   connectService,
   ensureFree,
   type HealthCheck,
+  HistoryBinding,
+  instantCheck,
   type Logger,
   MetricRegistry,
   StopNotice,
@@ -16,6 +18,7 @@ import {
 } from "@quorate/service";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
+import { otherClusterText, type History, type OtherCluster } from "@quorate/lifecycle";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { parseClusterName, Subjects } from "@quorate/wire";
@@ -49,6 +52,12 @@ export interface GatewayEnvironment {
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
+  /** The history of the member that runs in this process. */
+  readonly history?: History | undefined;
+  /** In place of `history`, for a gateway that runs apart. */
+  readonly binding?: HistoryBinding | undefined;
+  /** Another cluster that the member in this process has met. */
+  readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
   /** Further checks for `/readyz`, of the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
   readonly memberLife?: MemberLife;
@@ -133,10 +142,13 @@ async function startAudited(
     ...(options.listenPageUrls ?? []),
     ...(options.listenMetricsUrl ?? []),
   ]);
-  const transport = await connectService(options, CONNECTION, environment);
+  const { history, binding = new HistoryBinding({ history }, { clock: systemClock, logger }) } = environment;
+  const connection = { ...CONNECTION, scope: binding };
+  const transport = await connectService(options, connection, environment);
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
-  const watchTransport = await connectService(options, { ...CONNECTION, purpose: "watch" }, environment);
+  const watchTransport = await connectService(options, { ...connection, purpose: "watch" }, environment);
   const subjects = new Subjects(parseClusterName(options.cluster));
+  const historyWatch = await binding.watch(transport, subjects);
   const limits = new LimitCounters();
   const budget = memoryBudget(options.memoryLimit);
   const gateway = new Gateway(
@@ -176,6 +188,8 @@ async function startAudited(
   try {
     return await startServers(options, {
       ...environment,
+      binding,
+      historyWatch,
       gateway,
       transport,
       watchTransport,
@@ -184,6 +198,7 @@ async function startAudited(
       audit,
     });
   } catch (error) {
+    historyWatch[Symbol.dispose]();
     gateway.close();
     await watchTransport[Symbol.asyncDispose]();
     await transport[Symbol.asyncDispose]();
@@ -204,6 +219,8 @@ function drawId(): bigint {
 }
 
 interface Parts extends GatewayEnvironment {
+  readonly binding: HistoryBinding;
+  readonly historyWatch: Disposable;
   readonly gateway: Gateway;
   readonly transport: Transport;
   readonly watchTransport: Transport;
@@ -245,6 +262,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       failed,
       methods,
       stopNotice,
+      clusterCheck: instantCheck("one_cluster", () => otherClusterFault(parts)),
       watchCheck: { name: "watch", run: (verdict) => gateway.watch.probe.check(verdict) },
       incomplete,
       largeRequests: new LargeRequests(LARGE_JSON_BYTES_MAX, systemClock, memory),
@@ -298,6 +316,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
     inspection.dispose();
+    parts.historyWatch[Symbol.dispose]();
     gateway.keepAliveStreams.stop();
     gateway.recipeCalls.stop();
     gateway.snapshots.close();
@@ -318,6 +337,11 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     routing: gateway,
     stop: () => (stopped ??= stop()),
   };
+}
+
+function otherClusterFault({ binding, otherCluster }: Parts): string | undefined {
+  const other = otherCluster?.();
+  return other === undefined || other.mayBeIdle === true ? binding.fault : otherClusterText(other);
 }
 
 /** The cluster's name, and the limits that callers should know. */

@@ -5,6 +5,7 @@ export { checkClocks } from "./check/clocks";
 export { ok, warning, type Finding, failure } from "./check/finding";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
+export { fenceOffEtcd } from "./folder/etcd-fence";
 export { readMember, writeMember } from "./folder/member-file";
 export { foundedClusterId, founderId, foundersOf, parseInitialCluster } from "./folder/member-ids";
 export { defaultFolders, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
@@ -28,4 +29,5 @@ export {
   writeOrder,
   type RecoveryOrder,
 } from "./recovery/recovery-order";
-export { freeAsideName } from "./takeover/settle-folder";
+export { readMemberRecord } from "./recovery/member-record";
+export { freeFormerName } from "./takeover/settle-folder";

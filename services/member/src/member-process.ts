@@ -1,40 +1,36 @@
 import { readdir } from "node:fs/promises";
-import { promptScheduler, systemClock } from "@quorate/base";
+import { asError, promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
-import {
-  EXIT,
-  NodeProcess,
-  restartProcess,
-  type StoppableService,
-  type RunningNode,
-} from "@quorate/raft-node";
+import type { Identity, Run } from "@quorate/lifecycle";
+import { NodeProcess, runLifecycle, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
-import { instantCheck, memberDirectWay, startTracing, type Logger, type Tracer } from "@quorate/service";
-import { openPeerUrls, peerUrlsWithoutCertificates } from "@quorate/broker";
-import { type MemberBroker, startMemberBroker } from "./broker/member-broker";
+import {
+  explained,
+  instantCheck,
+  memberDirectWay,
+  startTracing,
+  type Logger,
+  type Tracer,
+} from "@quorate/service";
+import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { PeerKeeper } from "./broker/peer-keeper";
 import {
   directHosts,
   fanoutOptionsOf,
   gatewayOptionsOf,
-  memberSettingsOf,
   nodeOptionsOf,
   type MemberSettings,
 } from "./settings/service-options";
-import { writeMember, type MemberIdentity } from "./folder/member-file";
-import { MemberIdentification } from "./identity/member-identification";
-import type { StartOptions } from "./identity/plan-cluster";
-import { etcdClusterTag } from "./joining/broker-names";
-import { ScaleIn } from "./joining/scale-in";
-import { OtherNameError } from "./joining/shared-name";
+import { fenceOffEtcd } from "./folder/etcd-fence";
 import { givenDirectory } from "./folder/member-directory";
+import { writeMember } from "./folder/member-file";
+import { ScaleIn } from "./joining/scale-in";
+import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host";
+import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
-import { awaitRecovery, type OtherCluster } from "./recovery/member-recovery";
-import { readSuccession, successionTag } from "./recovery/succession";
-import type { NatsPorts } from "./broker/nats-port";
 import type { ServiceNotices } from "./status/service-notices";
 import { publishedCheck, voteCheck } from "./status/ready-checks";
 
@@ -45,96 +41,59 @@ interface SharedDependencies {
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
-export interface MemberProcessDependencies {
-  readonly logger: Logger;
+export interface MemberProcessDependencies extends Pick<MemberHostDependencies, "logger" | "parse"> {
   readonly notices: ServiceNotices;
-  readonly natsPorts: NatsPorts;
 }
 
 /** Runs one member of a cluster in this process: raft-node, watch-fanout and gateway, and usually a broker as its child. */
 export class MemberProcess {
   readonly #logger: Logger;
-  /** `undefined` with `--nats-url`. */
-  #broker: MemberBroker | undefined;
+  readonly #host: MemberHost;
   #direct: DirectConnections | undefined;
-  #node: RunningNode | undefined;
-  #isStopping = false;
-  #otherCluster: OtherCluster | undefined;
-  readonly #settings: MemberSettings;
-  readonly #identification: MemberIdentification;
 
   constructor(
-    private readonly options: StartOptions,
+    options: MemberOptions,
     private readonly dependencies: MemberProcessDependencies,
   ) {
     this.#logger = dependencies.logger;
-    this.#settings = memberSettingsOf(options);
-    this.#identification = new MemberIdentification(options, this.#settings, this.#logger);
+    // A direct connection has no certificate. Its secret came through the brokers.
+    this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#direct?.renew() });
+  }
+
+  /** As the lifecycle has completed them. */
+  private get options(): MemberOptions {
+    return this.#host.given;
+  }
+
+  get #settings(): MemberSettings {
+    return this.#host.settings;
   }
 
   /**
-   * Starts the broker, and finds out which member this is. Waits for the other founders of a new cluster.
+   * Finds out which member this is, and starts its broker. Waits for the other founders of a new cluster.
    *
    * @returns The raft-node with the services for clients. It ends the process when the member ends.
-   * @throws {OtherNameError} Everything is stopped again.
    */
   async start(): Promise<NodeProcess> {
-    const stored = this.#identification.stored();
-    if (this.options.natsUrl === undefined) this.#broker = await this.#startBroker(stored);
-    const identity = await this.#identification.identify(stored).catch(async (error: unknown) => {
-      if (!(error instanceof OtherNameError)) throw error;
-      this.#isStopping = true;
-      await this.#identification[Symbol.asyncDispose]();
-      await this.#broker?.stop();
-      throw error;
-    });
-    return this.#createNode(identity);
+    const run = await runLifecycle(this.#host, { clock: systemClock, logger: this.#logger });
+    this.#fenceOffEtcd();
+    return this.#createNode(run);
   }
 
-  async #startBroker(stored: MemberIdentity | undefined): Promise<MemberBroker> {
-    const settings = this.#settings;
-    const urls = openPeerUrls(this.options);
-    if (urls.length > 0)
-      this.#logger.warn("INSECURE: whoever reaches these addresses can act as a member of the cluster", {
-        urls,
-        remedy: "demand certificates from members (--peer-trusted-ca-file)",
+  /** Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
+  #fenceOffEtcd(): void {
+    try {
+      fenceOffEtcd(givenDirectory(this.options));
+    } catch (error) {
+      this.#logger.warn("cannot keep etcd from starting in the data folder. The next start tries again", {
+        error: explained(asError(error)),
       });
-    for (const { text, url, remedy } of natsWeaknesses(this.options))
-      this.#logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
-    const isForced = this.options.forcedClusterId !== undefined;
-    const isOfEtcd = settings.dataDir !== givenDirectory(this.options);
-    const etcdTag = stored !== undefined && isOfEtcd && !isForced ? etcdClusterTag(stored.clusterId) : "";
-    const broker = await startMemberBroker(this.options, {
-      settings,
-      peers: isForced ? [] : (stored?.peers ?? []),
-      tag: successionTag(readSuccession(givenDirectory(this.options))) + etcdTag,
-      // A direct connection has no certificate. Its secret came through the brokers.
-      revoked: () => this.#direct?.renew(),
-      logger: this.#logger,
-    });
-    await broker.listening();
-    this.dependencies.natsPorts.inUse();
-    for (const url of applicationUrls(this.options))
-      this.#logger.info("the broker serves applications", { url, admits: this.options.natsAdmits });
-    void this.#restartForRecovery(broker);
-    return broker;
+    }
   }
 
-  async #restartForRecovery(broker: MemberBroker): Promise<void> {
-    const member = {
-      brokerCluster: this.options.brokerCluster,
-      hasLeader: () => this.#node?.status().leader !== undefined,
-      isStopping: () => this.#isStopping,
-      sees: (other: OtherCluster | undefined) => void (this.#otherCluster = other),
-    };
-    if (!(await awaitRecovery(this.options, member, this.#logger))) return;
-    this.#logger.warn("this member starts again, because of quorate recover");
-    await broker.stop();
-    restartProcess();
-    process.exit(EXIT.storageFailed); // a supervisor starts it again
-  }
-
-  #createNode(identity: MemberIdentity): NodeProcess {
+  #createNode(run: Run): NodeProcess {
+    const { identity } = run;
+    const host = this.#host;
     const { name } = this.options;
     const tracing = startTracing({ service: "quorate", instance: name }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
@@ -147,37 +106,34 @@ export class MemberProcess {
     this.#direct = direct;
     const shortWay: ShortWay = { join: (link) => exchange.join(direct?.join(link) ?? link) };
     const failed = (error: BrokerDeniedError): void => member.denied(error);
-    const options = { ...this.options, forceNewCluster: this.options.forcedClusterId !== undefined };
-    const isRecovered = readSuccession(givenDirectory(options)).formerIds.length > 0;
-    const nodeOptions = { ...nodeOptionsOf(options, this.#settings, identity), isRecovered };
-    const member: NodeProcess = new NodeProcess(nodeOptions, {
+    const member: NodeProcess = new NodeProcess(nodeOptionsOf(this.options, this.#settings, run), {
       logger,
       tracing,
       shortWay,
-      otherCluster: () => this.#otherCluster,
-      above: (node) =>
-        this.#startClientServices(identity, node, { tracer: tracing.tracer, shortWay, failed }),
-      ...(this.#broker !== undefined && { below: this.#broker }),
+      host,
+      setAside: host.setAsideDirectories,
+      above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, shortWay, failed }),
+      ...(host.broker !== undefined && { below: host.broker }),
     });
     return member;
   }
 
   async #startClientServices(
-    identity: MemberIdentity,
+    { identity, lineage: history }: Run,
     node: RunningNode,
     shared: SharedDependencies,
   ): Promise<StoppableService> {
     await using stack = new AsyncDisposableStack();
     const { memberId } = identity;
-    const store = (changed: MemberIdentity): Promise<void> => writeMember(this.#settings.dataDir, changed);
-    this.#node = node;
+    const { dataDir } = this.#settings;
+    const store = (changed: Identity): Promise<void> => writeMember(dataDir, changed);
     const running = { ...identity, hasRun: true };
-    await store(running);
-    await this.#identification[Symbol.asyncDispose](); // from now on the raft-node answers
+    const { peerUrls } = this.#host.flags();
+    await this.#host.write({ ...this.#host.record(), identity: running, peerUrls, rejoin: undefined });
     stack.use(
       new PeerKeeper(running, {
         members: () => node.status().members,
-        connect: (peerUrls) => this.#broker?.connect(peerUrls),
+        connect: (urls) => this.#host.broker?.connect(urls),
         store,
         clock: systemClock,
         logger: this.#logger,
@@ -198,6 +154,7 @@ export class MemberProcess {
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),
       ...shared,
+      history,
     });
     stack.defer(() => fanout.stop());
     const { natsUrl, natsAdmits } = this.options;
@@ -205,6 +162,8 @@ export class MemberProcess {
     const gateway = await startGateway(gatewayOptionsOf(this.options, this.#settings, memberId), {
       logger: gatewayLogger,
       ...shared,
+      history,
+      otherCluster: () => node.otherCluster(),
       nearFanout: fanout.source,
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],
       otherCertificates: {
@@ -213,10 +172,11 @@ export class MemberProcess {
         "--peer-trusted-ca-file": this.options.peerTrustedCaFile,
       },
       openPeerAddresses: natsUrl === undefined ? peerUrlsWithoutCertificates(this.options) : [],
-      weaknesses: natsUrl === undefined ? natsWeaknesses(this.options) : [],
+      weaknesses:
+        natsUrl === undefined ? [...natsWeaknesses(this.options), ...peerWeaknesses(this.options)] : [],
       memberChecks: [...node.readiness.member, voteCheck(() => node.status()), node.diskCheck],
       memberLife: {
-        checks: [node.threadCheck, instantCheck("own_broker", () => this.#broker?.fault)],
+        checks: [node.threadCheck, instantCheck("own_broker", () => this.#host.broker?.fault)],
         canRead: [...node.readiness.member, instantCheck("idle", () => (node.isBusy() ? "busy" : undefined))],
       },
     });
@@ -233,7 +193,6 @@ export class MemberProcess {
     const owned = stack.move();
     return {
       stop: () => {
-        this.#isStopping = true;
         notices.stopping();
         return owned.disposeAsync();
       },

@@ -8,24 +8,15 @@ import {
   explained,
   keepMemoryLimit,
 } from "@quorate/service";
-import { EXIT, startExitCode, type NodeProcess } from "@quorate/raft-node";
-import { givenDirectory } from "./folder/member-directory";
-import { settleFolder } from "./takeover/settle-folder";
-import { parseMemberOptions, type MemberOptions } from "./options/member-options";
-import { MemberProcess, type MemberProcessDependencies } from "./member-process";
-import { named, planCluster } from "./identity/plan-cluster";
-import { JoinError } from "./joining/find-cluster";
-import { OtherNameError } from "./joining/shared-name";
-import { finishRecovery, withRejoin, yieldToSuccessor } from "./recovery/member-recovery";
-import { NatsPorts } from "./broker/nats-port";
-import { checkOwnAddresses } from "./check/addresses";
+import { startExitCode } from "@quorate/raft-node";
+import { parseMemberOptions, type ParsedMemberOptions } from "./options/member-options";
+import { MemberProcess } from "./member-process";
 import { ServiceNotices } from "./status/service-notices";
-import { memberSettingsOf } from "./settings/service-options";
-import { StoredMemberError } from "./folder/member-file";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
-  let given = optionsOfProcess(() => parseMemberOptions(argv, env));
+  const parse = (): ParsedMemberOptions => optionsOfProcess(() => parseMemberOptions(argv, env));
+  const given = parse();
   const {
     name,
     logLevel,
@@ -41,23 +32,8 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const refuse = (error: unknown): never => refuseStart(error, logger);
   const unwatch = onUnexpectedError(refuse);
   try {
-    // Which flags count, and the name of the cluster, depend on the data.
-    const folder = givenDirectory(given.options);
-    for (const changesFolder of [
-      () => finishRecovery(folder, logger),
-      () => settleFolder({ ...given.options, folder }, { logger }),
-      () => yieldToSuccessor(given.options, logger),
-    ])
-      if (await changesFolder()) given = optionsOfProcess(() => parseMemberOptions(argv, env));
-    for (const warning of given.warnings) logger.warn(warning);
     const notices = await ServiceNotices.take(process.env, { logger });
-    const natsPorts = new NatsPorts(memberSettingsOf(given.options).dataDir);
-    const options =
-      given.options.natsUrl === undefined
-        ? { ...given.options, ...(await natsPorts.choose(given.options, given.choosesNatsPort)) }
-        : given.options;
-    await checkOwnAddresses(options);
-    const node = await startMember(withRejoin(options), { logger, notices, natsPorts });
+    const node = await new MemberProcess(given.options, { logger, notices, parse }).start();
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
     unwatch();
@@ -67,31 +43,10 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   }
 }
 
-async function startMember(
-  options: MemberOptions,
-  dependencies: MemberProcessDependencies,
-): Promise<NodeProcess> {
-  const { logger } = dependencies;
-  let plan = await planCluster(options, logger);
-  for (;;) {
-    try {
-      return await new MemberProcess({ ...options, ...plan }, dependencies).start();
-    } catch (error) {
-      if (!(error instanceof OtherNameError)) throw error;
-      logger.info("the members have different tokens, so this one takes the name of another", {
-        cluster: error.cluster,
-      });
-      plan = { ...named(error.cluster), hasYielded: error.hasYielded };
-    }
-  }
-}
-
 function refuseStart(reason: unknown, logger: Logger): never {
   const error = asError(reason);
   logger.error(`cannot start: ${explained(error)}`, { code: (error as { code?: string }).code });
-  if (error instanceof JoinError)
-    process.exit(error.code === "join-refused" ? EXIT.brokerDenied : EXIT.brokerUnavailable);
-  process.exit(error instanceof StoredMemberError ? EXIT.dataDirectory : startExitCode(error));
+  process.exit(startExitCode(error));
 }
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;

@@ -24,4 +24,13 @@ describe("chooseStart", () => {
   ])("leaves `%s` to the commands", (line, kind) => {
     expect(startOf(line)).toEqual({ kind });
   });
+
+  it.each([
+    ["etcd", "", { kind: "member", flags: [] }],
+    ["etcd", "-name list", { kind: "member", flags: ["-name", "list"] }],
+    ["etcd", "--version", { kind: "etcd-version" }],
+    ["etcd", "--name a -version", { kind: "etcd-version" }],
+  ] as const)("goes by the name in `%s %s`", (name, line, start) => {
+    expect(chooseStart(line.split(" ").filter(Boolean), name)).toEqual(start);
+  });
 });

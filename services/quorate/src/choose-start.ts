@@ -1,3 +1,4 @@
+import { quorateWords, type CalledName } from "./called-name";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 
 /** The commands for a running cluster, in the order of the help text. */
@@ -10,7 +11,8 @@ export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 
 /** How much of the program a command line needs. `any` can run them all, but loads the most. */
 export type Start =
-  { readonly kind: "member"; readonly flags: readonly string[] } | { readonly kind: "etcdctl" | "any" };
+  | { readonly kind: "member"; readonly flags: readonly string[] }
+  | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
 /** The last four are commands of etcdctl, for which Quorate names its own. */
 const OF_SMALL_PART = [
@@ -21,8 +23,10 @@ const OF_SMALL_PART = [
 /** Words that the parser of commands answers or refuses itself. The last has bytes that aren't UTF-8. */
 const FOR_THE_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
-export function chooseStart(given: readonly string[]): Start {
-  const [name, ...rest] = etcdctlWords(given);
+export function chooseStart(given: readonly string[], called: CalledName = "quorate"): Start {
+  if (called === "etcd" && given.some((word) => /^--?version(?:=true)?$/.test(word)))
+    return { kind: "etcd-version" };
+  const [name, ...rest] = etcdctlWords(quorateWords(given, called));
   const [next = "run"] = rest;
   if (
     name === "member" &&

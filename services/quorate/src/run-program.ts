@@ -1,6 +1,7 @@
 import { printable, asError, isDiskFull } from "@quorate/base";
 import { QuorateError } from "@quorate/client";
 import type { Command } from "commander";
+import { calledName, quorateWords } from "./called-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
@@ -30,7 +31,7 @@ function endIfFailed(): void {
 }
 
 async function parseAndRun(makeProgram: ProgramMaker): Promise<void> {
-  const given = etcdctlWords(givenWords());
+  const given = etcdctlWords(quorateWords(givenWords(), calledName()));
   // Other users of the machine can see the arguments of every process.
   if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
   const words = given[0] === "version" ? ["--version"] : given;

@@ -35,6 +35,7 @@ describe("the formats of this build", () => {
       anchor: 1,
       snapshot: 1,
       peers: 2,
+      lifecycle: 1,
       founding: 1,
       admission: 1,
       prepared: 1,

@@ -1,9 +1,8 @@
 import { CLUSTER_VERSION_MAX, STATE_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
-import { FOUNDING_FORMAT } from "./startup/founding/founding-record";
+import { ADMISSION_FORMAT, FOUNDING_FORMAT, RECORD_FORMAT } from "./log/record-file";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
-import { ADMISSION_FORMAT } from "./startup/healing/admission-file";
 
 /**
  * The newest format of everything that this build stores or sends to other builds. Each number is defined beside its
@@ -36,11 +35,13 @@ export const FORMATS = {
   snapshot: SNAPSHOT_FORMAT,
   /** Messages between members. Each holds its format. */
   peers: PEER_FORMAT_MAX,
-  /** The file `founding.json`, which directories of the oldest builds lack. */
+  /** The file `lifecycle.json`, with the member's identity and its cluster's lineage. Directories of earlier builds lack it. */
+  lifecycle: RECORD_FORMAT,
+  /** The file `founding.json`, a part of that record for earlier builds. Directories of the oldest builds lack it. */
   founding: FOUNDING_FORMAT,
   /** The file `timeline.json`. A build that finds a newer format starts without it, and gets the timeline from the other members. */
   timeline: TIMELINE_FORMAT,
-  /** The file `admission.json` of a member that healing has admitted. */
+  /** The file `admission.json`, another such part, of a member that healing has admitted. */
   admission: ADMISSION_FORMAT,
   /**
    * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also for the rows "loading" of the

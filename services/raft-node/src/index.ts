@@ -1,16 +1,14 @@
 export { anchorOf, LOG_DIRECTORY } from "./log/log-end";
-export { hasBegun } from "./startup/data-directory";
+export {
+  changeRecord,
+  directoryIdOf,
+  hasBegun,
+  jsonWithIds,
+  readRecord,
+  writeRecord,
+} from "./log/record-file";
 export { FORMATS } from "./formats";
 export { EXIT } from "./exit-codes";
-export { awaitFounding } from "./startup/founding/await-founding";
-export type { FoundingDecision } from "./startup/founding/decide-founding";
-export { Founders } from "./startup/founding/founders";
-export {
-  prepareFounding,
-  readFoundingRecord,
-  writeFoundingRecord,
-  type Agreement,
-} from "./startup/founding/founding-record";
 export { NodeProcess, type StoppableService, type NodeProcessDependencies } from "./node-process";
 export {
   checkNodeSettings,
@@ -37,9 +35,10 @@ export { storedIdentityOf } from "./startup/stored-identity";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";
-export { askLeader, awaitVerdict, type PeerAccess } from "./healing/ask-leader";
-export type { Applicant, HealRequest, Verdict, Wish } from "./healing/heal-messages";
-export { OwnHealing } from "./startup/healing/own-healing";
-export { readAdmission } from "./startup/healing/admission-file";
+export type { PeerAccess } from "./healing/ask-leader";
+export { BaseHost, type HostOptions } from "./lifecycle/base-host";
+export type { WatchedHost } from "./lifecycle/life-watch";
+export { readNodeFolder } from "./lifecycle/node-folder";
+export { decidedOptions } from "./lifecycle/node-host";
+export { runLifecycle, type LifecycleHost } from "./lifecycle/run-lifecycle";
 export { isLogInUse, openMemberCopy } from "./startup/restore/member-copy";
-export { restartProcess } from "./startup/healing/restart-process";

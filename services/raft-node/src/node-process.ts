@@ -1,4 +1,7 @@
+import { randomBytes } from "node:crypto";
 import { hexId, isDiskFull, asError, pause } from "@quorate/base";
+import { retirementText, type Retirement } from "@quorate/lifecycle";
+import { DivergedError } from "@quorate/raft";
 import { explainFence, type FenceMark, fenceOf, putFence } from "@quorate/storage";
 import {
   tuneV8,
@@ -21,12 +24,14 @@ import { EXIT } from "./exit-codes";
 import { FORMATS } from "./formats";
 import { DamagedStateError, isDamage, OnlyCopyError, type FoundDamage } from "./disk/damage";
 import { pageMetrics } from "./monitoring/page-metrics";
-import type { NodeOptions } from "./options";
+import { shownPeerUrls, type NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
 import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
 import { startNode, type NodeEnvironment, type RunningNode } from "./wiring";
-import { healAtStart, trialOf } from "./startup/healing/heal-at-start";
-import { restartProcess } from "./startup/healing/restart-process";
+import { changeRecord } from "./log/record-file";
+import { applicantOf } from "./lifecycle/base-host";
+import { decidedOptions, NodeHost } from "./lifecycle/node-host";
+import { restartProcess } from "./lifecycle/restart-process";
 
 /** Another service in the same process. */
 export interface StoppableService {
@@ -34,7 +39,9 @@ export interface StoppableService {
   stop(): Promise<void>;
 }
 
-export interface NodeProcessDependencies extends Pick<NodeEnvironment, "otherCluster"> {
+export interface NodeProcessDependencies extends Pick<NodeEnvironment, "setAside"> {
+  /** The host of `quorate member`, whose lifecycle has decided the options. Default: this process decides them now. */
+  readonly host?: NodeEnvironment["host"] & AsyncDisposable;
   readonly logger: Logger;
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
@@ -70,7 +77,7 @@ export class NodeProcess {
 
   async run(): Promise<void> {
     let { options } = this;
-    const { logger, tracing, above, shortWay, otherCluster } = this.dependencies;
+    const { logger, tracing, above, shortWay, setAside } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
     const bug = "a bug, or unforeseen damage";
     onUnexpectedError((error) => this.#die(bug, error));
@@ -91,12 +98,14 @@ export class NodeProcess {
         ],
         registry: pageMetrics(() => this.#running),
       });
-      options = this.options = await healAtStart(options, { logger, denied: (error) => this.denied(error) });
+      const host = this.dependencies.host ?? (await this.#decide());
+      options = this.options;
       this.#running = await startNode(options, {
         logger,
         tracer: tracing.tracer,
         shortWay,
-        otherCluster,
+        host,
+        setAside,
         failed: (what, error) => {
           if (isDamage(error))
             this.#damaged({ part: what === "applier" ? "state" : "log", why: error.message });
@@ -108,13 +117,20 @@ export class NodeProcess {
         damaged: (damage) => this.#damaged(damage),
         removed: (why) => void this.#leaveRemoved(why),
         outdated: (why) => this.#leaveOutdated(why),
-        superseded: (why) => {
-          logger.error(`ending: ${why}`);
+        rolledBack: () => void this.#retire({ cause: "rolled-back" }),
+        restart: () => {
+          if (this.#isStopping) return;
+          logger.warn("this member starts again, because of quorate recover");
+          void this.#restart(EXIT.storageFailed);
+        },
+        refused: ({ text }) => {
+          logger.error(`ending: ${text}`);
           void this.#end(EXIT.dataDirectory);
         },
         denied: (error) => this.denied(error),
       });
       if (this.#isFencing) return; // the process ends once the other members have been told
+      await host[Symbol.asyncDispose](); // from now on the raft-node answers the other founders
       tuneV8();
       logger.info("member is up", {
         member: hexId(options.memberId),
@@ -130,6 +146,15 @@ export class NodeProcess {
       return this.#refuse(asError(error));
     }
     if (this.#isStopping) await this.#stopAll();
+  }
+
+  async #decide(): Promise<NodeHost> {
+    const host = new NodeHost(this.options, {
+      logger: this.dependencies.logger,
+      denied: (error) => this.denied(error),
+    });
+    this.options = decidedOptions(this.options, await host.start());
+    return host;
   }
 
   /** Runs in the background, because it sends requests to brokers. */
@@ -189,28 +214,53 @@ export class NodeProcess {
     const { memberId, dataDir, autoHeal } = this.options;
     // A leader of an older build never answers.
     const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
+    const { clusterId, wish = "return" } = this.options;
+    const application = { id: randomBytes(8).readBigUInt64BE() | 1n, formerId: memberId, clusterId, wish };
+    const applicant = applicantOf({ ...this.options, peerUrls: shownPeerUrls(this.options) }, application);
     const verdict = autoHeal
-      ? await this.#running?.ask(trialOf(this.options, memberId), withinMs)
+      ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, withinMs)
       : undefined;
     if (this.#isStopping) return;
-    if (verdict?.kind === "granted") {
-      this.#isStopping = true;
-      // The services above stay, or systemd would be told that this process ends.
-      await this.#running?.stop();
-      this.#fence(
-        { part: "log", why: "the cluster went on without this member, and has removed its id" },
-        false,
-      );
-      return this.#healOrExit(EXIT.memberRemoved);
-    }
+    if (verdict?.kind === "granted") return await this.#retire({ cause: "removed" });
     if (verdict !== undefined)
       this.dependencies.logger.error(`this member does not come back: ${verdict.why}`);
     this.dependencies.logger.error(
       "ending: the cluster has removed this member, and its id is never used again. The cluster does not need its data directory: " +
-        "delete it once you have checked that the other members serve all your data",
+        "delete it once you have checked that the other members serve all your data. If they are lost, --force-new-cluster uses these",
       { member: hexId(memberId), dataDir, why },
     );
     void this.#end(EXIT.memberRemoved);
+  }
+
+  /** Gives up data that are whole, but that this member must not vote with. The next start heals, or tells the operator what to do. */
+  async #retire(found: Omit<Retirement, "clusterId">): Promise<void> {
+    if (this.#isFencing) return;
+    this.#isFencing = this.#isStopping = true;
+    const { dataDir, clusterId } = this.options;
+    const { logger } = this.dependencies;
+    const retirement = { ...found, clusterId };
+    logger.warn(`this member stops voting: ${retirementText(retirement)}`);
+    const told = this.#running?.retire(found.cause === "diverged").catch(() => undefined);
+    try {
+      changeRecord(dataDir, { retirement });
+    } catch (error) {
+      logger.error("ending: the record of this member could not be written", { error: asError(error) });
+      process.exit(EXIT.storageFailed);
+    }
+    await Promise.race([told, pause(ANNOUNCE_MS)]);
+    await this.#restart(EXIT.fenced);
+  }
+
+  /** Starts again in the same process. If that is not possible, the process ends with `code`, and a supervisor may start it. */
+  async #restart(code: number): Promise<never> {
+    this.#isFencing = this.#isStopping = true;
+    try {
+      await this.dependencies.below?.stop();
+      restartProcess();
+    } catch (error) {
+      this.dependencies.logger.error("cannot start again", { error: asError(error) });
+    }
+    process.exit(code);
   }
 
   /** Ends the process because the cluster has a version that this build can't apply. */
@@ -249,8 +299,7 @@ export class NodeProcess {
     try {
       if (autoHeal && fenceOf(dataDir)?.isOnlyCopy === false) {
         this.dependencies.logger.warn("healing: this member starts again, to set its data aside");
-        await this.dependencies.below?.stop();
-        restartProcess();
+        return await this.#restart(code);
       }
     } catch (error) {
       this.dependencies.logger.error("cannot start again", { error: asError(error) });
@@ -293,6 +342,8 @@ export class NodeProcess {
   /** Ends a running process after an error. */
   #die(what: string, error: Error): void {
     if (this.#isFencing) return; // the process is ending, and must still tell the other members
+    if (error instanceof DivergedError)
+      return void this.#retire({ cause: "diverged", fromIndex: error.fromIndex });
     if (isDamage(error)) return this.#damaged({ part: "state", why: error.message });
     const { logger } = this.dependencies;
     if (isTooOld(error)) {

@@ -18,12 +18,12 @@ import {
   type OptionsOf,
   MEMORY_SETTINGS,
 } from "@quorate/service";
+import type { Lineage, Wish } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName, type ClusterName } from "@quorate/wire";
 import type { AlarmClearing } from "./space/quota-actor";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
-import type { Wish } from "./healing/heal-messages";
 
 export interface InitialMember {
   readonly name: string;
@@ -66,8 +66,8 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly quotaBytes: number;
   readonly alarmClear: AlarmClearing;
   readonly autoHeal: boolean;
-  /** `quorate recover` has made this cluster, so members may add themselves also without `autoHeal`. */
-  readonly isRecovered?: boolean | undefined;
+  /** What the member's record adds to the cluster id. Default: no mark, and no ancestors. */
+  readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
   /** A duration, such as "1m". */
   readonly autoHealAfter: string;
   readonly autoHealLimit: number;

@@ -1,5 +1,5 @@
 import type { ActorRef } from "@quorate/base";
-import type { LogIndex, MemberId, RaftStatus } from "@quorate/raft";
+import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus } from "@quorate/wire";
@@ -49,8 +49,6 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
-  /** See `NodeOptions`. */
-  readonly isRecovered?: boolean | undefined;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Shown in its status until the next start. */
@@ -199,8 +197,10 @@ export class RaftNode {
     this.#healer = new Healer(
       {
         ...options.healing,
-        admitsNoOthers: !options.autoHeal && options.isRecovered !== true,
+        // The former members of a recovered cluster come back by themselves.
+        admitsNoOthers: !options.autoHeal && !options.lineage?.ancestors.length,
         memberId,
+        history: { clusterId, mark: options.lineage?.mark },
         incarnation: start.incarnation,
         electionTimeoutMs,
         clusterVersionMax: options.clusterVersionMax,
@@ -210,6 +210,8 @@ export class RaftNode {
         raft,
         view,
         isServing: () => this.isServing,
+        lacks: (entry) => this.#consensus.lacks(entry as EntryId),
+        isHeld: () => this.#applyFailures.heldIndex > 0,
         agrees: (member) => this.#integrity.monitor.agrees(member),
         clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
       },
@@ -218,7 +220,15 @@ export class RaftNode {
       const receivedBytesOf = (member: MemberId): number => peers.traffic.of(member).receivedBytes;
       this.#removalCheck = new RemovalCheck(
         { memberId, clusterId },
-        { transport, subjects, clock, retire, receivedBytesOf, leader: () => view().raft.leader },
+        {
+          transport,
+          subjects,
+          clock,
+          history: { clusterId, mark: options.lineage?.mark },
+          retire,
+          receivedBytesOf,
+          leader: () => view().raft.leader,
+        },
       );
     }
     const configuration = initialConfiguration(dependencies);
@@ -349,6 +359,7 @@ export class RaftNode {
       leader: raft.leader,
       lastIndex: raft.last.index,
       lastTerm: raft.last.term,
+      ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       commitIndex: raft.commit,
       appliedIndex: position.index as LogIndex,
       revision: position.revision,
@@ -498,6 +509,7 @@ export class RaftNode {
           space: this.#space.facts,
           growingPrefix: this.#space.growingPrefix,
           spares: this.#healer.spares,
+          absences: this.#healer.absences,
         }),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,

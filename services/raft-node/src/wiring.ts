@@ -1,9 +1,8 @@
 import { join } from "node:path";
-import { promptScheduler, systemClock, systemScheduler } from "@quorate/base";
-import type { MachineFacts } from "@quorate/inspection";
-import { RAFT_DEFAULTS, type RaftStatus } from "@quorate/raft";
+import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
+import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
+import { RAFT_DEFAULTS, type LogIndex, type RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
-import { explainFence, fenceOf } from "@quorate/storage";
 import {
   type HealthCheck,
   instantCheck,
@@ -16,13 +15,14 @@ import {
   processFacts,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
+import { listMembers } from "./answers/results";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
-import { LOG_DIRECTORY } from "./log/log-end";
+import { endOf, LOG_DIRECTORY } from "./log/log-end";
 import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
-import { type FoundDamage, FencedError } from "./disk/damage";
+import type { FoundDamage } from "./disk/damage";
 import { registerNodeMetrics } from "./monitoring/node-metrics";
 import type { MeasuredNode } from "./monitoring/page-metrics";
 import { RoundTrips } from "./monitoring/round-trips";
@@ -40,7 +40,10 @@ import {
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
-import { refuseHalfRestored } from "./startup/restore/target-directory";
+import { changeRecord } from "./log/record-file";
+import { KeptDirectories } from "./lifecycle/kept-writes";
+import { LifeWatch, type LifeWatchDependencies } from "./lifecycle/life-watch";
+import { setAsideIn } from "./lifecycle/set-aside";
 import { agesOf } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
@@ -48,7 +51,7 @@ import { TimelineStore } from "./timeline/timeline-store";
 import { SNAPSHOT_WINDOW_CHUNKS } from "./threads/start-threads";
 import { ThreadWatch } from "./threads/thread-watch";
 import { awaitVerdict } from "./healing/ask-leader";
-import type { HealRequest, Verdict } from "./healing/heal-messages";
+import type { HealRequest } from "./healing/heal-messages";
 
 export interface RunningNode extends MeasuredNode {
   readonly incarnation: number;
@@ -62,6 +65,10 @@ export interface RunningNode extends MeasuredNode {
   stop(): Promise<void>;
   /** Repeats a request to the leader until it is decided, or the time is over. */
   ask(request: HealRequest, withinMs: number): Promise<Verdict>;
+  /** Another cluster of the same name that this member meets. */
+  otherCluster(): OtherCluster | undefined;
+  /** Stops voting at once. If the cluster lacks this member's writes, it tells the timeline of the others. */
+  retire(hasOwnWrites: boolean): Promise<void>;
   /** See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
   /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be damaged. */
@@ -71,7 +78,9 @@ export interface RunningNode extends MeasuredNode {
 export interface NodeEnvironment
   extends
     Pick<OpenDataDependencies, "failed" | "logRead">,
-    Pick<JoinClusterDependencies, "shortWay" | "denied" | "superseded"> {
+    Pick<JoinClusterDependencies, "shortWay" | "denied">,
+    Pick<LifeWatchDependencies, "host" | "restart" | "refused">,
+    Pick<RaftNodeDependencies, "rolledBack"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** This member's data are damaged, and the process must end. May be called again before the end. */
@@ -80,7 +89,8 @@ export interface NodeEnvironment
   readonly removed: (why: string) => void;
   /** The cluster is newer than this build: the process must end. */
   readonly outdated: (why: string) => void;
-  readonly otherCluster?: (() => MachineFacts["otherCluster"]) | undefined;
+  /** Further directories with data that were set aside, outside the raft-node's own. */
+  readonly setAside?: readonly string[] | undefined;
 }
 
 const TICKS_PER_ELECTION = 10;
@@ -90,11 +100,10 @@ const ROUND_TRIPS = { everyMs: 30_000, answerMs: 2000 };
 const READY = { lagEntriesMax: 1000, answerMs: 1000 };
 
 /**
- * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, claim.
+ * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, claim. The
+ * lifecycle has decided before that it may run.
  *
- * @throws {FencedError} its data were found to be damaged, and no operator has acted on it.
- * @throws {StorageIdentityError} the directory belongs to another member, lacks its data, holds other files, or was
- *   restored only in part.
+ * @throws {StorageIdentityError} the directory belongs to another member.
  * @throws {DamagedStateError} the state cannot be opened; the other members have been told.
  * @throws {StorageCorruptionError} the data can't be trusted, or no other member has the entries that the log lost.
  * @throws {ThreadStartError} a database could not be opened.
@@ -102,13 +111,10 @@ const READY = { lagEntriesMax: 1000, answerMs: 1000 };
  * @throws {BrokerUnreachableError} no broker answered within `brokerWaitMs`.
  * @throws {BrokerDeniedError} a broker forbids what the node needs.
  * @throws {MemberClaimedError} another process is this member.
- * @throws {StorageIdentityError} the cluster serves and this member has lost its data, or the others have begun another
- *   cluster.
+ * @throws {StartRefusedError} the other voters have begun another cluster.
  */
 export async function startNode(options: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
   const { logger } = environment;
-  refuseFenced(options);
-  refuseHalfRestored(options.dataDir);
   makeRoomAtStart(options, { logger });
   await using stack = new AsyncDisposableStack();
   // The threads and connections exist before the node. They have nothing to report until it is created.
@@ -126,7 +132,22 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   await disk.start();
   const handOver = async (): Promise<void> => later.node?.handOver(handOverMs(options));
   const status = (): NodeStatus | undefined => later.node?.status();
-  const connections = await joinCluster(options, data, stack, { ...environment, status, handOver });
+  const connections = await joinCluster(options, stack, { ...environment, status, handOver });
+  const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
+  const isNew = options.initialClusterState !== "existing";
+  if (isNew) changeRecord(options.dataDir, { hasBegun: true });
+  const life = stack.use(
+    new LifeWatch(
+      { ...options, lineage },
+      {
+        ...environment,
+        ...connections,
+        clock: systemClock,
+        status: () => status() ?? foundStatus(options, data),
+      },
+    ),
+  );
+  if (!isNew) await life.checkVoters();
   await data.begin();
 
   const roundTrips = stack.use(
@@ -138,27 +159,81 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
   registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits, disk });
-  const node = createNode(options, environment, data, {
+  const kept = new KeptDirectories(
+    [...setAsideIn(options.dataDir), ...(environment.setAside ?? [])],
+    systemClock,
+  );
+  const histories = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
+    (one) => ({
+      ...one,
+      clusterId: hexId(one.clusterId),
+    }),
+  );
+  const { timeline, historyAges } = openTimeline(options, data, stack, {
+    ...connections,
+    raft: (): RaftStatus => node.raftStatus,
+  });
+  const node: RaftNode = createNode(options, environment, data, {
     ...connections,
     waits,
     metrics: () => metrics.text(),
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
-      otherCluster: environment.otherCluster?.(),
+      otherCluster: life.otherCluster,
+      lastEntry: node.raftStatus.last,
+      histories,
+      ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
     }),
-    ...openTimeline(options, data, stack, { ...connections, raft: (): RaftStatus => node.raftStatus }),
+    timeline,
+    historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
   });
   later.node = node;
   node.start();
+  void life.run();
+  if (lineage.ancestors[0] !== undefined && !isNew) timeline.recovered(lineage.ancestors[0]);
+  for (const writes of kept.writes) {
+    timeline.kept(writes);
+    logger.warn(`this member keeps ${keptRevisionsText(writes)}, which the cluster lacks`, {
+      remedy: remedyText({ kind: "read-kept-writes", path: writes.path }),
+    });
+  }
   stack.defer(() => {
     node.stop();
     return markStop(options.dataDir);
   });
   stack.use(new Ballast(options, { clock: systemClock, logger })).start();
   const threads = stack.use(new ThreadWatch(data.pulses, systemClock));
-  return runningNode(node, options, { ...connections, threads, metrics, logger, owned: stack.move() });
+  return runningNode(node, options, {
+    ...connections,
+    threads,
+    metrics,
+    logger,
+    life,
+    timeline,
+    owned: stack.move(),
+  });
+}
+
+/** Returns the status of a member that doesn't run yet. */
+function foundStatus(
+  options: NodeOptions,
+  { start, position, membership }: OpenData,
+): ReturnType<LifeWatchDependencies["status"]> {
+  const founders = options.initialCluster.map((founder) => ({
+    peerUrls: [],
+    ...founder,
+    clientUrls: [],
+    learner: false,
+  }));
+  return {
+    revision: position.revision,
+    lastIndex: endOf(start).at.index,
+    appliedIndex: position.index as LogIndex,
+    leader: undefined,
+    members: membership.founded ? listMembers(membership) : founders,
+  };
 }
 
 function openTimeline(
@@ -166,7 +241,7 @@ function openTimeline(
   data: OpenData,
   stack: AsyncDisposableStack,
   dependencies: Connections & { readonly raft: () => RaftStatus },
-): Pick<RaftNodeDependencies, "historyAges" | "timeline"> {
+): Required<Pick<RaftNodeDependencies, "historyAges" | "timeline">> {
   const { identity, incarnation } = data.start;
   const file = stack.use(new TimelineFile({ ...options, ...identity }, systemClock));
   const store: TimelineStore = new TimelineStore(incarnation, (isNew) => file.changed(() => store, isNew));
@@ -187,12 +262,15 @@ function runningNode(
     readonly metrics: MetricRegistry;
     readonly logger: Logger;
     readonly threads: ThreadWatch;
+    readonly life: LifeWatch;
+    readonly timeline: Timeline;
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
-  const { transport, subjects, metrics, logger, owned, threads } = dependencies;
+  const { transport, subjects, metrics, logger, owned, threads, life, timeline } = dependencies;
   const disk = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
-  const { memberId } = options;
+  const { memberId, clusterId, lineage, dataDir } = options;
+  const history = { clusterId, mark: lineage?.mark };
   const stop = async (): Promise<void> => {
     const isLeader = (): boolean => node.status().leader === memberId;
     const isOnlyVoter = node.status().members.filter(({ learner }) => !learner).length <= 1;
@@ -219,7 +297,19 @@ function runningNode(
     leaders: () => node.counts.leaders,
     stop,
     ask: (request, withinMs) =>
-      awaitVerdict(request, { transport, subjects, clock: systemClock, logger }, withinMs),
+      awaitVerdict(request, { transport, subjects, clock: systemClock, logger, history }, withinMs),
+    otherCluster: () => life.otherCluster,
+    retire: async (hasOwnWrites) => {
+      life[Symbol.dispose]();
+      node.stop();
+      // Healing moves the data, and then names their new place.
+      if (hasOwnWrites && !options.autoHeal)
+        timeline.kept({
+          path: `${dataDir} (until a healing sets it aside)`,
+          toRevision: node.status().revision,
+        });
+      await transport.flush();
+    },
     isOnlyCopy: () => node.isOnlyCopy,
     leaveDamaged: async (why) => {
       await node.leaveDamaged(why, handOverMs(options));
@@ -230,7 +320,7 @@ function runningNode(
 
 function createNode(
   options: NodeOptions,
-  { logger, tracer, removed, outdated, damaged }: NodeEnvironment,
+  { logger, tracer, removed, outdated, damaged, rolledBack }: NodeEnvironment,
   data: OpenData,
   connections: Connections &
     Pick<RaftNodeDependencies, "metrics" | "machine" | "waits" | "liveBytes" | "historyAges" | "timeline">,
@@ -247,6 +337,7 @@ function createNode(
     tracer,
     removed,
     outdated,
+    rolledBack,
     damaged: (why) => damaged({ part: "state", why }),
   });
 }
@@ -275,7 +366,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       initialCorruptCheck: options.initialCorruptCheck === "on",
     },
     autoHeal: options.autoHeal,
-    isRecovered: options.isRecovered,
+    lineage: options.lineage,
     healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,
@@ -299,12 +390,6 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     clusterVersionMax: CLUSTER_VERSION_MAX,
     bootNonce,
   };
-}
-
-/** Called before anything is opened, because opening a database writes to it. */
-function refuseFenced({ dataDir }: NodeOptions): void {
-  const mark = fenceOf(dataDir);
-  if (mark !== undefined) throw new FencedError(`Cannot start: ${explainFence(dataDir, mark)}`);
 }
 
 function selfOf(options: NodeOptions): NodeMember {

@@ -1,5 +1,7 @@
-import { runStateless } from "@quorate/service";
+import { runStateless, serveOneHistory } from "@quorate/service";
 import { parseFanoutOptions } from "./options";
 import { startFanout } from "./wiring";
 
-runStateless("quorate-watch-fanout", parseFanoutOptions, startFanout);
+runStateless("quorate-watch-fanout", parseFanoutOptions, (options, environment) =>
+  serveOneHistory({}, environment, (binding) => startFanout(options, { ...environment, binding })),
+);

@@ -1,9 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
+import type { History } from "@quorate/lifecycle";
 import {
   brokerCheck,
   connectService,
+  type HistoryBinding,
   instantCheck,
   type Logger,
   PageServer,
@@ -26,6 +28,10 @@ export interface FanoutEnvironment {
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
+  /** The history of the member that runs in this process. */
+  readonly history?: History | undefined;
+  /** In place of `history`, for a fan-out that runs apart. */
+  readonly binding?: HistoryBinding | undefined;
   /** Called when the broker forbids something that the fan-out needs. The process must end. May be called several times. */
   readonly failed: (error: BrokerDeniedError) => void;
 }
@@ -54,7 +60,7 @@ export async function startFanout(
   options: FanoutProcessOptions,
   environment: FanoutEnvironment,
 ): Promise<RunningFanout> {
-  const { logger, tracer } = environment;
+  const { logger, tracer, history, binding } = environment;
   await using stack = new AsyncDisposableStack();
   const stopNotice = new StopNotice();
   const later: { fanout?: Fanout; transport?: Transport } = {};
@@ -69,12 +75,14 @@ export async function startFanout(
       ],
     }),
   );
-  const transport = (later.transport = stack.use(await connectService(options, CONNECTION, environment)));
+  const connection = { ...CONNECTION, scope: binding ?? { history } };
+  const transport = (later.transport = stack.use(await connectService(options, connection, environment)));
   const feedTransport = stack.use(
-    await connectService(options, { ...CONNECTION, purpose: "feed" }, environment),
+    await connectService(options, { ...connection, purpose: "feed" }, environment),
   );
   const source = randomBytes(8).readBigUInt64BE() as SourceId;
   const subjects = new Subjects(parseClusterName(options.cluster));
+  stack.use(await binding?.watch(transport, subjects));
   const tokens = newTokenProvider(options, {
     now: () => Date.now(),
     cluster: { id: () => fanout.clusterId, transport, subjects, clock: systemClock },

@@ -5,7 +5,7 @@ import type { BrokerTls } from "../config/broker-config";
 import { whyBrokerCannotRead } from "./broker-readable";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
-import { PEER_FLAGS } from "./peer-tls";
+import { PEER_FLAGS, refusesClientCertificates } from "./peer-tls";
 
 const CHECK_MS = 1000;
 /** A broker always accepts them. It demands a list that isn't empty. */
@@ -72,7 +72,12 @@ export function reasonInFiles(options: PeerOptions): string | undefined {
     throw new TlsFilesError(`${reason}. Correct the file, or use https:// peer URLs`, {
       flag: PEER_FLAGS.cert,
     });
-  return reason;
+  return (
+    reason ??
+    (refusesClientCertificates(options)
+      ? "clients and members have the same CA, so certificates that are only for clients must be refused"
+      : undefined)
+  );
 }
 
 /** @throws {TypeError} A file is missing: `reasonForRelay` and the checks of the options prevent that. */

@@ -9,6 +9,8 @@ export interface PeerOptions {
   readonly peerKeyFile?: string | undefined;
   /** Without it, a member asks others for no certificate, and trusts the CAs of the system. */
   readonly peerTrustedCaFile?: string | undefined;
+  /** The CAs of clients. */
+  readonly trustedCaFile?: string | undefined;
   readonly peerClientCertAuth?: boolean | undefined;
   /** Shown to members that this one connects to. Default: `peerCertFile`. */
   readonly peerClientCertFile?: string | undefined;

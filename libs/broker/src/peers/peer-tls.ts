@@ -1,6 +1,14 @@
-import { TlsDialer, type TlsGuardDependencies, type TlsOptions } from "@quorate/tls";
-import { tlsOptionsOf, type TlsFlags } from "@quorate/service";
-import { usesGeneratedCertificates, type PeerOptions } from "./peer-options";
+import type { X509Certificate } from "node:crypto";
+import {
+  certificatesIn,
+  readTlsFiles,
+  TlsDialer,
+  TlsFilesError,
+  type TlsGuardDependencies,
+  type TlsOptions,
+} from "@quorate/tls";
+import { isEncryptedUrl, tlsOptionsOf, type TlsFlags } from "@quorate/service";
+import { peerUrlsWithoutCertificates, usesGeneratedCertificates, type PeerOptions } from "./peer-options";
 
 export const PEER_FLAGS: TlsFlags = {
   cert: "--peer-cert-file",
@@ -35,8 +43,55 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
       ...accepted,
       files: { ...accepted.files, flags: PEER_FLAGS },
       allowedNames: { commonNames, hostnames },
+      admitsOnlyServers: refusesClientCertificates(options),
     }
   );
+}
+
+/** Returns whether members are told from clients by the usage of their certificates. nats-server can't do that, so it takes a relay. */
+export function refusesClientCertificates(options: PeerOptions): boolean {
+  // With a certificate of its own for dialing, a member looks like a client. And a relay encrypts no http:// URL.
+  return (
+    options.peerClientCertFile === undefined &&
+    options.listenPeerUrls.some(isEncryptedUrl) &&
+    trustsClients(options)
+  );
+}
+
+/** Returns the peer URL at which clients can become members, for the log and `quorate doctor`. */
+export function peerWeaknesses(
+  options: PeerOptions,
+): Readonly<Record<"flag" | "url" | "text" | "remedy", string>>[] {
+  const url = options.listenPeerUrls.find((each) => !peerUrlsWithoutCertificates(options).includes(each));
+  if (url === undefined || !trustsClients(options) || refusesClientCertificates(options)) return [];
+  return [
+    {
+      flag: "--peer-trusted-ca-file",
+      url,
+      text: "clients and members have the same CA, so a client can become a member and read all keys",
+      remedy:
+        "Name the members with --peer-cert-allowed-cn at https:// peer URLs, or give them a CA of their own.",
+    },
+  ];
+}
+
+/** Returns whether the peers' CAs also vouch for clients, and no list of names keeps those out. */
+function trustsClients(options: PeerOptions): boolean {
+  if ((options.peerCertAllowedCn ?? options.peerCertAllowedHostname) !== undefined) return false;
+  const ofPeers = authoritiesIn(options.peerTrustedCaFile);
+  return authoritiesIn(options.trustedCaFile).some((ofClients) =>
+    ofPeers.some((ca) => ca.publicKey.equals(ofClients.publicKey) || ofClients.verify(ca.publicKey)),
+  );
+}
+
+/** Whoever needs the file reports what is wrong with it. */
+function authoritiesIn(trustedCa: string | undefined): readonly X509Certificate[] {
+  try {
+    return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => certificatesIn(Buffer.from(pem)));
+  } catch (error) {
+    if (error instanceof TlsFilesError) return [];
+    throw error;
+  }
 }
 
 /**

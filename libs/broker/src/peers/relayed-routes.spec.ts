@@ -6,7 +6,9 @@ import { SILENT_LOGGER } from "@quorate/service";
 import { testCertificate, testKey } from "@quorate/testing";
 import { freePort } from "@quorate/programs";
 import type { BrokerRoutes } from "./broker-routes";
+import { reasonInFiles } from "./direct-routes";
 import type { PeerOptions } from "./peer-options";
+import { peerWeaknesses } from "./peer-tls";
 import { relayedRoutes } from "./relayed-routes";
 
 const HELLO = 'INFO {"server_id":"B"}\r\n';
@@ -89,6 +91,30 @@ describe("relayedRoutes", () => {
     expect(await heard(other, identity("server"))).toBe(HELLO);
     expect(await heard({ ...identity("server"), ...strict }, other)).toBe("");
     expect(await heard(other, { ...identity("server"), ...strict })).toBe("");
+  });
+
+  it("refuses a certificate that is only for clients if they have the members' CA, or else warns", async () => {
+    const shared = { ...identity("server"), trustedCaFile: testCertificate("authority") };
+    const dialing = { peerClientCertFile: testCertificate("client"), peerClientKeyFile: testKey("client") };
+    const client = { ...identity("server"), ...dialing };
+    expect(await heard(identity("replacement"), shared)).toBe(HELLO);
+    expect(await heard(client, shared)).toBe("");
+    const named = { ...shared, peerCertAllowedCn: ["root"] };
+    for (const admitting of [identity("server"), named, { ...shared, ...dialing }])
+      expect(await heard(client, admitting)).toBe(HELLO);
+
+    const [https, http] = [{ listenPeerUrls: ["https://m1:2380"] }, { listenPeerUrls: ["http://m1:2380"] }];
+    expect(reasonInFiles({ ...shared, ...https })).toContain("same CA");
+    expect(
+      reasonInFiles({ ...shared, ...https, trustedCaFile: testCertificate("intruder") }),
+    ).toBeUndefined();
+    const cases = [
+      { ...shared, ...https },
+      { ...named, ...dialing, ...https },
+      { ...shared, ...dialing, ...https },
+      { ...shared, ...http },
+    ];
+    expect(cases.map((options) => peerWeaknesses(options).length)).toEqual([0, 0, 1, 1]);
   });
 
   it("lets no other program of the machine speak with the brokers", async () => {

@@ -1,3 +1,4 @@
+import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isEncryptedUrl, socketPathOf } from "@quorate/service";
@@ -12,6 +13,8 @@ import { peerDialerOf, peerTlsOf } from "./peer-tls";
 const NOWHERE = "http://unix.invalid:1";
 /** More members than any cluster has, also over the years. */
 const PEERS_MAX = 100;
+/** Linux gives lower ports to outgoing connections. Such a connection could take the port before the broker listens there. */
+const BROKER_PORTS = { lowest: 61_000, highest: 65_536 };
 
 /**
  * This process listens at the peer URLs and connects to the other members, since nats-server doesn't know what the options demand. The
@@ -26,7 +29,7 @@ export async function relayedRoutes(
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopback = new LoopbackTls();
-  const brokerPort = await freePort();
+  const brokerPort = await freePort("127.0.0.1", randomInt(BROKER_PORTS.lowest, BROKER_PORTS.highest));
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {

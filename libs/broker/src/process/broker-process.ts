@@ -95,6 +95,11 @@ export class BrokerProcess {
     return this.#watchdog?.fault;
   }
 
+  /** See {@link RouteProblems.keptOut}. */
+  keptOut(): string[] {
+    return this.#routeProblems.keptOut(performance.now());
+  }
+
   start(): void {
     this.#process.start();
   }

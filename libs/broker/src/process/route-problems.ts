@@ -8,6 +8,8 @@ const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake erro
 const ATTEMPT = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
 const REPEAT_MS = 5 * 60_000;
 const PROBLEMS_MAX = 100;
+/** A broker that is kept out calls again every second. */
+const CALLING_MS = 4000;
 
 export interface RouteProblem {
   readonly level: "debug" | "info" | "warn";
@@ -17,9 +19,17 @@ export interface RouteProblem {
 /** A broker complains about each attempt to connect to another one, many times a second. This lets each problem through only once in a while. */
 export class RouteProblems {
   readonly #loggedAt = new Map<string, number>();
+  readonly #calledAt = new Map<string, number>();
+
+  /** Returns the names of the clusters whose brokers were refused lately, and that of the broker that refused them. */
+  keptOut(now: number): string[] {
+    return [...this.#calledAt].filter(([, at]) => now - at < CALLING_MS).map(([name]) => name);
+  }
 
   /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
   judge(line: string, now: number): RouteProblem | undefined {
+    if (this.#calledAt.size >= PROBLEMS_MAX) this.#calledAt.clear();
+    for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#calledAt.set(name, now);
     if (CONFLICT.test(line)) return { level: "debug", text: line };
     const problem = problemIn(line);
     if (problem === undefined) return undefined;

@@ -110,10 +110,11 @@ function memberCells(
   );
   if (state === undefined) return [<b>{name}</b>, ...silenceCells(member, address, overview, events)];
   const { machine } = state;
+  const trouble = state.fault !== undefined ? "faulty" : member.absence && "out of step";
   return [
     <b>{name}</b>,
-    <span class={state.fault === undefined ? `badge ${role}` : "badge error"}>
-      {state.fault !== undefined ? "faulty" : member.isSpare ? "spare" : role}
+    <span class={trouble === undefined ? `badge ${role}` : "badge error"}>
+      {trouble ?? (member.isSpare ? "spare" : role)}
     </span>,
     address,
     uptimeText(machine?.process?.startedAt, overview.time),

@@ -12,7 +12,8 @@ const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
   everything: () => true,
   warnings: ({ level }) => level === "warning",
   elections: ({ kind }) => kind.startsWith("leader"),
-  "members and healings": ({ kind }) => kind.startsWith("member") || kind === "healing",
+  "members and healings": ({ kind }) =>
+    kind.startsWith("member") || ["healing", "recovered", "writes-kept"].includes(kind),
   alarms: ({ kind }) => kind.startsWith("alarm"),
   compactions: ({ kind }) => kind === "compaction",
   backups: ({ kind }) => kind.startsWith("backup"),

@@ -106,8 +106,14 @@ describe("appending at a follower", () => {
   it("stops instead of replacing a committed entry", () => {
     const raft = followerWith(logOf([1, 1]), 1, 2);
     expect(() => receive(raft, append(logOf([1, 2]), 1, 2, { term: 2, commit: 0 }))).toThrow(
-      /never truncated/,
+      expect.objectContaining({ code: "invariant", fromIndex: 2 }) as Error,
     );
+  });
+
+  it("stops if the leader's previous entry differs from a committed one, and doesn't guess where the logs part", () => {
+    const raft = followerWith(logOf([1, 1, 1]), 1, 3);
+    const message = append(logOf([1, 2, 2, 2]), 3, 4, { term: 2, commit: 0 });
+    expect(() => receive(raft, message)).toThrow(expect.objectContaining({ fromIndex: undefined }) as Error);
   });
 
   it("enters repair mode if a heartbeat commits entries that it doesn't hold", () => {

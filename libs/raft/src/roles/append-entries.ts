@@ -1,4 +1,5 @@
 import { invariant } from "@quorate/base";
+import { DivergedError, expectNoConflict } from "../log/divergence";
 import type { AppendMessage, AppendResponse } from "../message";
 import type { Entry, LogIndex } from "../types";
 import type { RaftMember } from "../member/member";
@@ -13,13 +14,14 @@ export type AppendResult = AppendResponse["outcome"] | { readonly kind: "damaged
 export function appendEntries(member: RaftMember, message: AppendMessage): AppendResult {
   const { log } = member;
   const { previous, entries } = message;
+  expectNoConflict(log, previous);
   // Compacted entries are committed, and committed entries are equal on all members.
-  if (previous.index < log.compacted.index) return { kind: "accepted", match: log.commit };
+  if (previous.index < log.compacted.index) {
+    const [first] = entries;
+    if (first !== undefined && isSound(member, message, 0)) expectNoConflict(log, first);
+    return { kind: "accepted", match: log.commit };
+  }
   if (!log.contains(previous)) {
-    invariant(previous.index > log.commit, "log matching: every leader holds all committed entries", {
-      previous,
-      commit: log.commit,
-    });
     // Entries with a term above that of `previous` can't be in the leader's log before `previous`.
     const hint = log.lastWithTermAtMost(previous.index, previous.term);
     const bounded = hint.index >= log.commit ? hint : { term: log.termAt(log.commit), index: log.commit };
@@ -31,6 +33,7 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
   if (!isSound(member, message, fresh)) return { kind: "damaged" };
   const first = entries[fresh];
   if (first !== undefined && first.index <= log.lastIndex) {
+    expectNoConflict(log, first, true);
     member.truncateFrom(first.index, entries[fresh - 1]?.chain ?? message.previousChain);
   }
   for (let at = fresh; at < entries.length; at += 1) log.append(entries[at]!);
@@ -77,6 +80,9 @@ function isSound(member: RaftMember, message: AppendMessage, start: number): boo
  */
 function expectChain(member: RaftMember, index: LogIndex, chain: number): void {
   const own = member.log.chainAt(index);
+  // A member whose disk went back may have voted twice in one term.
+  if (own !== undefined && own !== chain && index <= member.log.commit)
+    throw new DivergedError(undefined, { index, own, received: chain });
   invariant(
     own === undefined || own === chain,
     "log matching: entries of one index and term have one history",

@@ -1,6 +1,7 @@
 import { invariant } from "@quorate/base";
 import type { Applier } from "../applier";
 import type { InstallSnapshotMessage } from "../message";
+import { expectNoConflict } from "../log/divergence";
 import type { RaftMember } from "../member/member";
 import type { Configuration, LogIndex, MemberId, SnapshotHead, Term } from "../types";
 
@@ -78,6 +79,7 @@ export class IncomingSnapshot {
   offered(from: MemberId, message: InstallSnapshotMessage): LogIndex | undefined {
     const { log } = this.#member;
     const { snapshot, transfer, term } = message;
+    expectNoConflict(log, snapshot);
     if (this.#keepsState) {
       if (snapshot.index > log.commit && log.contains(snapshot)) log.commitTo(snapshot.index);
       if (snapshot.index <= log.commit) return log.commit;

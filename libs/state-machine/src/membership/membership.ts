@@ -13,7 +13,7 @@ export interface ClusterMember {
   readonly clusterVersionMax?: number;
   /** Only for a learner that healing has admitted. A learner that a person added has none, and is left alone. */
   readonly standing?: Standing;
-  /** The voter whose place a joining learner takes. That one stays a voter until then. */
+  /** The voter whose place a joining learner takes. That one stays a voter until then. A spare with it waits for that place alone. */
   readonly replaces?: MemberId;
 }
 

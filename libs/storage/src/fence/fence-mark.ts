@@ -53,7 +53,7 @@ export function explainFence(dataDir: string, mark: FenceMark): string {
       return (
         "Its log is what it has acknowledged, so it must not come back under its id. If the cluster serves without it, remove it " +
         `(quorate member remove ${memberId}) and add a new member with another directory ` +
-        `(quorate member add ${memberName} --learner); --auto-heal does that by itself. If not, keep this directory: it may hold the only copy of the newest writes.`
+        `(quorate member add ${memberName} --learner --peer-urls URL); --auto-heal does that by itself. If not, keep this directory: it may hold the only copy of the newest writes.`
       );
     }
     return (

@@ -1,6 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
-import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { freeAsideName } from "./aside";
 import { syncDirectory } from "./durable-files";
 import { explainFence, FENCE_FILE, fenceOf } from "./fence-mark";
 
@@ -10,7 +11,7 @@ export class RecoveryRefusedError extends Error {
 }
 
 const STATE = "state";
-const ASIDE_PREFIX = "state.damaged-";
+export const DAMAGED_STATE_PREFIX = "state.damaged-";
 /** A raft-node's record of the writes that its state may have lost. Without this file it may have lost any. */
 export const BOOT_FILE = "state-boot.json";
 
@@ -33,7 +34,7 @@ export function recoverMember(dataDir: string): string | undefined {
   if (mark.part !== "state" || mark.isOnlyCopy) {
     throw new RecoveryRefusedError(`Cannot recover it. ${explainFence(dataDir, mark)}`);
   }
-  const aside = join(dataDir, `${ASIDE_PREFIX}${1 + highestDamagedNumber(dataDir)}`);
+  const aside = join(dataDir, freeAsideName(dataDir, DAMAGED_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE));
   if (hasState) renameSync(join(dataDir, STATE), aside);
   syncDirectory(dataDir); // first, so that a crash can't leave a damaged state without its fence
@@ -41,12 +42,4 @@ export function recoverMember(dataDir: string): string | undefined {
   rmSync(join(dataDir, FENCE_FILE));
   syncDirectory(dataDir);
   return hasState ? aside : undefined;
-}
-
-/** The highest N of the directories `state.damaged-N`; 0 if there are none. */
-function highestDamagedNumber(dataDir: string): number {
-  const numbers = readdirSync(dataDir)
-    .filter((name) => name.startsWith(ASIDE_PREFIX))
-    .map((name) => Number(name.slice(ASIDE_PREFIX.length)));
-  return numbers.filter(Number.isInteger).reduce((most, number) => Math.max(most, number), 0);
 }

@@ -46,6 +46,11 @@ class Place {
     return results[0]!;
   }
 
+  /** Asks again and again. @returns The different results. */
+  askFor(ms: number): string[] {
+    return [...new Set(Array.from({ length: ms / 200 }, () => this.ask("asked")))];
+  }
+
   /** Only messages that don't go through the broker arrive. */
   loseBrokerMessages(): void {
     this.network.faults.setEverywhere({ lossChance: 1 });
@@ -62,6 +67,16 @@ describe("DirectLink", () => {
     expect(place.ask("2")).toBe("2");
     const large = "x".repeat(5000);
     expect(place.ask(large)).toBe(large);
+  });
+
+  it("answers through the broker if the direct connection only carries requests in the other direction", () => {
+    const place = new Place();
+    place.gateway.subscribe("shared", ({ payload, reply }) => void place.gateway.publish(reply!, payload));
+    place.ask("opens the connection");
+    const results: RequestResult["kind"][] = [];
+    place.node.request("shared", utf8("1"), { timeoutMs: 50 }, ({ kind }) => results.push(kind));
+    place.time.advance(200);
+    expect(results).toEqual(["answer"]);
   });
 
   it.each(["at the same time", "one after the other"])(
@@ -252,6 +267,45 @@ describe("DirectLink", () => {
     place.ask("4");
     place.loseBrokerMessages();
     expect(place.ask("5")).toBe("5");
+  });
+
+  it.each([
+    ["gateway", "node"],
+    ["node", "gateway"],
+  ])("ends its connection within 5 s once the brokers carry nothing from the %s to the %s", (from, to) => {
+    const place = new Place();
+    place.askFor(10_000);
+    expect(place.gateway.isDirect("own.x")).toBe(true);
+
+    place.network.faults.hideOneWay(from, to);
+    place.askFor(5000);
+    expect(place.gateway.isDirect("own.x")).toBe(false);
+    expect(place.askFor(10_000)).not.toContain("asked");
+
+    place.network.heal();
+    place.askFor(20_000);
+    expect(place.gateway.isDirect("own.x")).toBe(true);
+  });
+
+  it("keeps its connection while the brokers lose messages for 2 s at a time", () => {
+    const place = new Place();
+    place.ask("1");
+    for (let round = 0; round < 5; round += 1) {
+      place.loseBrokerMessages();
+      expect(place.askFor(2000)).toEqual(["asked"]);
+      place.network.heal();
+      place.askFor(1000);
+    }
+  });
+
+  it("keeps its connection to a process that stands still for some seconds", () => {
+    const place = new Place();
+    place.askFor(2000);
+    place.network.faults.clogOneWay("gateway", "node", place.time.now() + 4900);
+    for (let asked = 0; asked < 40; asked += 1) {
+      place.ask("asked");
+      expect(place.gateway.isDirect("own.x")).toBe(true);
+    }
   });
 
   it("doesn't answer greetings that name a subject which is no inbox", () => {

@@ -46,7 +46,8 @@ const OWNER = "s.DIRECT";
  * there is no such connection, or it is slow, the broker gets these messages as well. See `greeting.ts` for how two
  * clients find each other.
  *
- * A client that has lost its broker has no direct connections either. So it is connected to all others or to none.
+ * A direct connection ends when the brokers no longer connect its two clients: at once for a client that has lost its broker, and
+ * after some seconds for brokers that have lost each other. Otherwise Raft would go on with a member that gateways can't reach.
  */
 export class DirectLink extends LinkLayer implements BrokerLink {
   /** By subject. */
@@ -113,7 +114,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   ): boolean {
     if (!this.link.connected) return false;
     const way = this.#ways.get(subject);
-    const session = this.#sessionFor(subject, way);
+    const session = this.#probed(this.#sessionFor(subject, way));
     if (session?.send(subject, payload, reply, headers) === true) return true;
     // Requests that it still carries are older than this, and time out. Later ones went through the broker.
     if (session?.isDead === true) this.#end(session);
@@ -166,7 +167,31 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   }
 
   #sessionFor(subject: string, way: Way | undefined): DirectSession | undefined {
-    return way === undefined ? this.#ownerOf(inboxOf(subject)) : way.session;
+    if (way !== undefined) return way.session;
+    const owner = this.#ownerOf(inboxOf(subject));
+    return owner?.isHeardOn(subject) === true ? owner : undefined;
+  }
+
+  /** Returns the session, unless the brokers have stopped carrying messages to its other side. Then it ends the session. */
+  #probed(session: DirectSession | undefined): DirectSession | undefined {
+    if (session?.brokerProbes.isDue(this.dependencies.clock.now()) !== true) return session;
+    if (!session.brokerProbes.areLost) {
+      this.#askOwner(session);
+      return session;
+    }
+    this.#end(session);
+    return undefined;
+  }
+
+  /** Only the owner of the inbox gets this secret, and can send it back. */
+  #askOwner(session: DirectSession): void {
+    session.ownerSecret ??= this.dependencies.drawSecret();
+    this.link.send(
+      `${session.peer}.${OWNER}`,
+      utf8(`${session.ownerSecret} ${this.inbox}`),
+      undefined,
+      undefined,
+    );
   }
 
   #ownerOf(inbox: string): DirectSession | undefined {
@@ -247,9 +272,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       const opened = this.#open(inbox, channel);
       this.#use(opened, way);
       for (const other of others) take(opened, other);
-      // The offer named this inbox. Only its owner gets this secret, and can send it back.
-      opened.ownerSecret = this.dependencies.drawSecret();
-      this.link.send(`${inbox}.${OWNER}`, utf8(`${opened.ownerSecret} ${this.inbox}`), undefined, undefined);
+      this.#askOwner(opened); // the offer has only named this inbox
     });
   }
 
@@ -269,6 +292,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         taken: (id, proof) => {
           const way = [...this.#ways.values()].find(({ wanted }) => wanted?.id === id);
           if (way?.wanted !== undefined && isProof(proof, way.wanted.key, "taken")) this.#use(session, way);
+        },
+        shown: (secret) => {
+          // Two clients may have two connections, and the other side answers on its newest.
+          for (const asker of this.#all) if (asker.ownerSecret === secret) asker.brokerProbes.answered();
         },
         ended: () => {
           this.#forget(session);

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, textOf, utf8, type Clock } from "@quorate/base";
 import type { LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers } from "../transport";
+import { BrokerProbes } from "./broker-probes";
 import type { PeerChannel } from "./peer-channels";
 
 export interface DirectSessionOptions {
@@ -19,6 +20,8 @@ export interface DirectSessionDependencies {
   readonly takes: (id: string, proof: string) => void;
   /** The other side has accepted `takes`. */
   readonly taken: (id: string, proof: string) => void;
+  /** The other side has sent back a secret that it got through the broker. */
+  readonly shown: (secret: string) => void;
   /** Called once, unless this side has ended the session. */
   readonly ended: () => void;
 }
@@ -49,8 +52,9 @@ export class DirectSession {
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
-  /** Was sent to that inbox as a proof. */
+  /** Goes to that inbox through the broker. The other side sends it back here, to prove that it receives there. */
   ownerSecret: string | undefined;
+  readonly brokerProbes: BrokerProbes;
   /** By the subjects on which the other side may publish. */
   readonly #granted = new Map<string, LinkReceiver>();
   readonly #answers: string;
@@ -66,6 +70,7 @@ export class DirectSession {
   ) {
     this.peer = peer;
     this.#heardAt = dependencies.clock.now();
+    this.brokerProbes = new BrokerProbes(this.#heardAt);
     this.#answers = `${inbox}.r.`;
     this.#parts = `${inbox}.s.`;
     this.#inboxes = `${inbox}.i.`;
@@ -79,6 +84,11 @@ export class DirectSession {
   /** Lets the other side publish on `subject`. */
   grant(subject: string, receive: LinkReceiver): void {
     this.#granted.set(subject, receive);
+  }
+
+  /** The other side drops answers on a connection over which it sends no requests. */
+  isHeardOn(privateSubject: string): boolean {
+    return this.#granted.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
 
   /** True if the other side may publish to this receiver. */
@@ -159,6 +169,7 @@ export class DirectSession {
     if (subject !== TAKE && subject !== OWNER) {
       this.#heardAt = this.dependencies.clock.now();
       this.#askedAt = undefined;
+      this.brokerProbes.peerRuns();
     }
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
@@ -169,6 +180,9 @@ export class DirectSession {
     const [first = "", proof = ""] = textOf(message.payload).split(" ");
     if (subject === TAKE) this.dependencies.takes(first, proof);
     else if (subject === TAKEN) this.dependencies.taken(first, proof);
-    else if (subject === OWNER && first !== "" && first === this.ownerSecret) this.ownsInbox = true;
+    else if (subject === OWNER) {
+      this.ownsInbox ||= first === this.ownerSecret;
+      this.dependencies.shown(first);
+    }
   };
 }

@@ -67,6 +67,7 @@ const STATUS = {
     GrpcCode.FAILED_PRECONDITION,
     "etcdserver: can only promote a learner member which is in sync with leader",
   ],
+  "at-learner": [GrpcCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner"],
   "too-many-learners": [GrpcCode.FAILED_PRECONDITION, "etcdserver: too many learner members in cluster"],
   "not-enough-started": [
     GrpcCode.FAILED_PRECONDITION,

@@ -30,6 +30,8 @@ export interface HealthChecksDependencies {
   readonly memberLife?: MemberLife | undefined;
   /** Probes the way of watches. Default: it isn't checked. */
   readonly watchCheck?: HealthCheck | undefined;
+  /** Fails while another cluster of the same name runs. Default: it isn't checked. */
+  readonly clusterCheck?: HealthCheck | undefined;
   readonly range: ApiMethod;
   readonly tracker: Pick<LeaderTracker, "leader">;
   readonly directory: Pick<MemberDirectory, "isLearner">;
@@ -58,7 +60,7 @@ export class HealthChecks {
     private readonly homeMember: MemberId | undefined,
     private readonly dependencies: HealthChecksDependencies,
   ) {
-    const { alarms, transport, stopNotice, memberLife, watchCheck } = dependencies;
+    const { alarms, transport, stopNotice, memberLife, watchCheck, clusterCheck } = dependencies;
     this.livez = [
       { name: "serializable_read", run: (verdict) => this.#readOwnData(verdict) },
       ...(memberLife?.checks ?? []),
@@ -74,7 +76,7 @@ export class HealthChecks {
       instantCheck("non_learner", () => (this.#isLearner() ? "the member is a learner" : undefined)),
       brokerCheck(() => transport.status),
       stopNotice.check,
-      ...(watchCheck === undefined ? [] : [watchCheck]),
+      ...[watchCheck, clusterCheck].filter((check) => check !== undefined),
     ];
   }
 
@@ -85,7 +87,16 @@ export class HealthChecks {
    * @param serializable True: no leader is needed.
    */
   overall(exclude: readonly AlarmName[], serializable: boolean, verdict: HealthVerdict): void {
-    if (this.dependencies.stopNotice.isStopping) return verdict("STOPPING");
+    const { stopNotice, clusterCheck } = this.dependencies;
+    if (stopNotice.isStopping) return verdict("STOPPING");
+    // Probes of liveness ask with `serializable`, and a restart doesn't end the other cluster.
+    if (serializable || clusterCheck === undefined) return this.#ownCluster(exclude, serializable, verdict);
+    clusterCheck.run((fault) =>
+      fault === undefined ? this.#ownCluster(exclude, false, verdict) : verdict(`TWO CLUSTERS: ${fault}`),
+    );
+  }
+
+  #ownCluster(exclude: readonly AlarmName[], serializable: boolean, verdict: HealthVerdict): void {
     this.dependencies.alarms((active) => {
       const alarm = active.find((name) => !exclude.includes(name));
       if (alarm !== undefined) return verdict(`ALARM ${alarm}`);

@@ -3,6 +3,7 @@ import { guardedMethod, guardedStream } from "../middleware/auth/guards";
 import type { Login } from "../middleware/auth/login";
 import type { CallMeters } from "../middleware/metrics/call-meters";
 import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
+import { refusingProbeAtLearner } from "../api/kv/learner-probe";
 import type { ApiMethod } from "../call/api-method";
 import type { StreamMethod } from "../call/stream-method";
 import type { Gateway } from "../gateway";
@@ -34,7 +35,11 @@ export function apiMethods(
     const meter = meters?.messagesOf(name);
     if (call !== undefined) {
       const rated = gateway.rates.method(name, call(gateway));
-      const method = checkedMethod(name, permission, rated, login, audit);
+      const checked = checkedMethod(name, permission, rated, login, audit);
+      const method =
+        name === "etcdserverpb.KV/Range"
+          ? refusingProbeAtLearner(checked, gateway.homeMember, gateway)
+          : checked;
       unary[name] = meter ? countedMethod(method, meter) : method;
     }
     if (stream !== undefined) {

@@ -10,10 +10,12 @@ import {
   openFilesMax,
   processMemory,
 } from "@quorate/service";
-import { findNatsServer, natsServerInstallation } from "@quorate/programs";
+import { findNatsServer, freePort, natsServerInstallation } from "@quorate/programs";
 import {
   type BrokerRoutes,
   directRoutes,
+  openPeerUrls,
+  peerWeaknesses,
   reasonInFiles,
   reasonForRelay,
   relayedRoutes,
@@ -24,11 +26,12 @@ import {
 import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
+import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
 import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */
-export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault"> &
+export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut"> &
   Pick<BrokerRoutes, "connect">;
 
 export interface MemberBrokerDependencies {
@@ -53,7 +56,15 @@ export async function startMemberBroker(
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
     );
-  const routes = await routesOf(options, dependencies);
+  const openUrls = openPeerUrls(options);
+  if (openUrls.length > 0)
+    logger.warn("INSECURE: whoever reaches these addresses can act as a member of the cluster", {
+      urls: openUrls,
+      remedy: "demand certificates from members (--peer-trusted-ca-file)",
+    });
+  for (const { text, url, remedy } of natsWeaknesses(options))
+    logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
+  const routes = await routesOf(await withChosenPeerPorts(options), dependencies);
   const entrance = natsEntranceOf(options, dependencies);
   const config = writeBrokerConfig(
     settings.dataDir,
@@ -95,10 +106,13 @@ export async function startMemberBroker(
     get fault() {
       return broker.fault;
     },
+    keptOut: () => broker.keptOut(),
     connect: (peerUrls) => routes.connect(peerUrls),
     listening: async () => {
       await broker.listening();
       await entrance?.listen();
+      for (const url of applicationUrls(options))
+        logger.info("the broker serves applications", { url, admits: options.natsAdmits });
     },
     stop: async () => {
       entrance?.close();
@@ -129,12 +143,31 @@ function natsEntranceOf(
   return new NatsEntrance({ ...entrance, tls }, { logger, revoked });
 }
 
+/**
+ * Test tools start a lone etcd with peer port 0, so that the system chooses one. A broker takes 0 for no port at all. The member list
+ * keeps the 0, so the member's id doesn't depend on the choice.
+ */
+async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOptions> {
+  const chosen = new Map<string, string>();
+  for (const url of options.listenPeerUrls) {
+    const host = /^https?:\/\/\[?(.+?)\]?:0$/.exec(url)?.[1];
+    if (host !== undefined) chosen.set(url, url.replace(/0$/, `${await freePort(host)}`));
+  }
+  if (chosen.size === 0) return options;
+  const listenPeerUrls = options.listenPeerUrls.map((url) => chosen.get(url) ?? url);
+  const advertised = advertisedPeerUrls(options);
+  const initialAdvertisePeerUrls = advertised.some((url) => url.endsWith(":0")) ? listenPeerUrls : advertised;
+  return { ...options, listenPeerUrls, initialAdvertisePeerUrls };
+}
+
 async function routesOf(
   options: MemberOptions,
   { settings, peers, logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
   const others = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
+  for (const { url, text, remedy } of peerWeaknesses(options))
+    logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
   const reason = reasonForRelay(options, others) ?? reasonInFiles(options);
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });

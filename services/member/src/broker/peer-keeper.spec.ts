@@ -1,16 +1,16 @@
 import { VirtualTime } from "@quorate/base";
 import type { NodeMember } from "@quorate/wire";
-import type { MemberIdentity } from "../folder/member-file";
+import type { Identity } from "@quorate/lifecycle";
 import { PeerKeeper } from "./peer-keeper";
 
-const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as MemberIdentity;
+const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as Identity;
 
 function scene() {
   const time = new VirtualTime();
   const writes: ({ readonly peers: readonly string[] } & PromiseWithResolvers<void>)[] = [];
   const [connect, warn] = [jest.fn(), jest.fn()];
   let members: NodeMember[] = [];
-  const store = ({ peers }: MemberIdentity): Promise<void> => {
+  const store = ({ peers }: Identity): Promise<void> => {
     writes.push({ peers, ...Promise.withResolvers<void>() });
     return writes.at(-1)!.promise;
   };

@@ -1,14 +1,14 @@
 import type { Clock, Timer } from "@quorate/base";
 import { socketPathOf, type Logger } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
-import type { MemberIdentity } from "../folder/member-file";
+import type { Identity } from "@quorate/lifecycle";
 
 export interface PeerKeeperDependencies {
   /** The members as this one has applied them. */
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
   readonly connect: (peerUrls: readonly string[]) => void;
-  readonly store: (identity: MemberIdentity) => Promise<void>;
+  readonly store: (identity: Identity) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
@@ -20,14 +20,14 @@ const CHECK_MS = 1000;
  * that have all moved then find each other by their applied state, even if the file is out of date.
  */
 export class PeerKeeper implements Disposable {
-  #stored: MemberIdentity;
+  #stored: Identity;
   #isStoring = false;
   #hasWarned = false;
   #timer: Timer | undefined;
 
   /** @param stored What `member.json` holds now. */
   constructor(
-    stored: MemberIdentity,
+    stored: Identity,
     private readonly dependencies: PeerKeeperDependencies,
   ) {
     this.#stored = stored;

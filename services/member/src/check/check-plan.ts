@@ -15,7 +15,7 @@ import { applicationUrls } from "../options/nats-access";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import type { PlannedPeers } from "./peers";
-import type { FolderOptions } from "../takeover/judge-folder";
+import type { FolderOptions } from "../takeover/folder-facts";
 import { givenDirectory } from "../folder/member-directory";
 import { parseInitialCluster } from "../folder/member-ids";
 import { memberSettingsOf } from "../settings/service-options";

@@ -5,7 +5,7 @@ import { messageOf, hasErrorCode } from "@quorate/base";
 import { explainFence, fenceOf } from "@quorate/storage";
 import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, systemReason } from "@quorate/service";
 import { readMember } from "../folder/member-file";
-import { judgeFolder, type FolderOptions } from "../takeover/judge-folder";
+import { verdictOn, type FolderOptions } from "../takeover/folder-facts";
 import { anchorOf } from "@quorate/raft-node";
 import type { PlannedData } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
@@ -58,7 +58,7 @@ export function checkWritable(dir: string): Finding[] {
 function changeOf(given: FolderOptions): Finding[] | undefined {
   const remedy = "See docs/operating/disasters.md.";
   try {
-    const verdict = judgeFolder(given);
+    const verdict = verdictOn(given);
     if ("text" in verdict) return [failure(SUBJECT, { text: verdict.text, remedy })];
     if (verdict.kind !== "outdated") return undefined;
     const text = `in ${given.folder}, ${verdict.why}, so the next start leaves the former data behind`;
@@ -78,8 +78,8 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
       }),
     ];
   if (!existsSync(dir)) return [ok(SUBJECT, `${dir} will be made`)];
-  if (member === undefined) return [ok(SUBJECT, `${dir} can be written`)];
   try {
+    if (member === undefined) return [ok(SUBJECT, `${dir} can be written${logEndIn(nodeDir)}`)];
     const stored = readMember(dir);
     if (stored === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
     const { name, cluster, hasRun } = stored;
@@ -90,16 +90,22 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
           remedy: "Correct the name, or use another --data-dir.",
         }),
       ];
-    const end = hasRun ? anchorOf(nodeDir)?.last : undefined;
-    // An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index.
-    const logEnd = end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
-    const own = ok(SUBJECT, `${dir} is that of ${name}${hasRun ? ", which has run" : ""}${logEnd}`);
+    const own = ok(
+      SUBJECT,
+      `${dir} is that of ${name}${hasRun ? `, which has run${logEndIn(nodeDir)}` : ""}`,
+    );
     if (cluster === member.cluster) return [own];
     const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
     return [warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }), own];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/operating/disasters.md." })];
   }
+}
+
+/** An operator with several old copies needs the end of each log: the best copy has the highest term, then the highest index. */
+function logEndIn(nodeDir: string): string {
+  const end = anchorOf(nodeDir)?.last;
+  return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
 }
 
 function permissionFindings(dir: string): Finding[] {

@@ -1,8 +1,9 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { Identity } from "@quorate/lifecycle";
 import { hasBegun } from "@quorate/raft-node";
-import { readMember, type MemberIdentity } from "./member-file";
+import { readMember } from "./member-file";
 import type { DirectoryOptions } from "./member-directory";
 
 /** Returns the data directory if it is not `NAME.quorate`: the one that was given, or `NAME.etcd` if only that exists. */
@@ -33,7 +34,7 @@ export function storedCluster(options: DirectoryOptions): string | undefined {
   }
 }
 
-function storedIn(options: DirectoryOptions): MemberIdentity | undefined {
+function storedIn(options: DirectoryOptions): Identity | undefined {
   const dataDir = dataDirOf(options) ?? ownDirectory(options.name);
   // A member that has taken over etcd's data has its own in a directory beside them.
   const found = [dataDir, join(dataDir, "quorate")].map(readMember);

@@ -1,9 +1,10 @@
+import type { Identity } from "@quorate/lifecycle";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readMember, writeMember, type MemberIdentity, StoredMemberError } from "./member-file";
+import { readMember, writeMember, StoredMemberError } from "./member-file";
 
-const MEMBER: MemberIdentity = {
+const MEMBER: Identity = {
   name: "a",
   memberId: 0xffff_ffff_ffff_fff0n,
   clusterId: 1n,

@@ -1,33 +1,24 @@
 import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, parseHexId, messageOf } from "@quorate/base";
+import { parseHexId, messageOf } from "@quorate/base";
+import type { Identity } from "@quorate/lifecycle";
+import { jsonWithIds } from "@quorate/raft-node";
 import { replaceFileAsync } from "@quorate/storage";
+import { foundedClusterId, founderId } from "./member-ids";
 
-/** The identity of a member. It is determined at the first start and stored in `member.json` of the data directory. */
-export interface MemberIdentity {
-  readonly name: string;
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  /** Name of the cluster: its founders' `--initial-cluster-token`. */
-  readonly cluster: string;
-  /** Decides how the first start creates the data. */
-  readonly origin: "founder" | "joined";
-  /** Whether the member has run. From then on, missing data are lost data. */
-  readonly hasRun: boolean;
-  /** Last known peer URLs of the other members. */
-  readonly peers: readonly string[];
-  /**
-   * The last start had `--force-new-cluster`, with this token. `clusterId`, in hex, is the member's own once the flag has done its work.
-   * `null`: it had no such flag. Earlier builds don't note it.
-   */
-  readonly forced?: { readonly clusterId: string; readonly token: string | undefined } | null;
+interface StoredIdentity extends Omit<Identity, "memberId" | "clusterId" | "forced"> {
+  readonly memberId: string;
+  readonly clusterId: string;
+  /** `null`: the last start had no `--force-new-cluster`. The oldest builds don't note it. */
+  readonly forced?: { readonly clusterId: string; readonly token?: string } | null;
 }
 
+/** The file with the identity of a member, beside its directory `member`. */
 export const MEMBER_FILE = "member.json";
 
 /** Returns `undefined` before the first start. @throws {StoredMemberError} The file can't be read or is damaged. */
-export function readMember(dataDir: string): MemberIdentity | undefined {
+export function readMember(dataDir: string): Identity | undefined {
   let content: string;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
@@ -37,10 +28,11 @@ export function readMember(dataDir: string): MemberIdentity | undefined {
     throw new StoredMemberError(`Cannot read the identity of this member: ${messageOf(error)}`);
   }
   try {
-    const stored = JSON.parse(content) as Record<"memberId" | "clusterId", string> & MemberIdentity;
+    const stored = JSON.parse(content) as StoredIdentity;
     if (typeof stored.name !== "string" || !Array.isArray(stored.peers))
       throw new Error("fields are missing");
-    return { ...stored, memberId: idOf(stored.memberId), clusterId: idOf(stored.clusterId) };
+    const identity = { ...stored, memberId: idOf(stored.memberId), clusterId: idOf(stored.clusterId) };
+    return { ...identity, forced: forcedIn(stored, identity) };
   } catch (error) {
     throw new StoredMemberError(
       `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is damaged (${messageOf(error)}). The data beside it may be whole. ` +
@@ -51,10 +43,22 @@ export function readMember(dataDir: string): MemberIdentity | undefined {
 }
 
 /** Writes the file and syncs it. After a crash there is the old file or the new one, never half of it. */
-export async function writeMember(dataDir: string, member: MemberIdentity): Promise<void> {
+export async function writeMember(dataDir: string, member: Identity): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
-  const stored = { ...member, memberId: hexId(member.memberId), clusterId: hexId(member.clusterId) };
-  await replaceFileAsync(join(dataDir, MEMBER_FILE), `${JSON.stringify(stored, null, 2)}\n`);
+  const stored = { ...member, forced: member.forced ?? null };
+  await replaceFileAsync(join(dataDir, MEMBER_FILE), `${jsonWithIds(stored, 2)}\n`);
+}
+
+function forcedIn(
+  { forced, cluster }: StoredIdentity,
+  { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">,
+): Identity["forced"] {
+  if (forced !== undefined)
+    return forced === null ? undefined : { clusterId: idOf(forced.clusterId), token: forced.token };
+  // The oldest builds made the id of a forced cluster like this.
+  return clusterId === foundedClusterId([memberId, founderId([cluster], cluster)])
+    ? { clusterId, token: cluster }
+    : undefined;
 }
 
 function idOf(text: unknown): bigint {

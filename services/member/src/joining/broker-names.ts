@@ -1,5 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
-import { hexId } from "@quorate/base";
+import { unescape } from "node:querystring";
+import { hexId, parseHexId } from "@quorate/base";
+import type { Ancestor, BrokerName } from "@quorate/lifecycle";
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
 
 /*
  * Brokers connect only if their clusters have the same name. After `--force-new-cluster` with the same token, the former members have the
@@ -8,6 +11,9 @@ import { hexId } from "@quorate/base";
  */
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
+const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
+/** What follows the member's name in that of its broker. */
+const TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`);
 
 /** @param keepsName The former cluster has the same name. */
 export function drawClusterId(keepsName: boolean): bigint {
@@ -15,14 +21,52 @@ export function drawClusterId(keepsName: boolean): bigint {
   return keepsName ? marked(id) : id;
 }
 
+/** Whether a cluster with this id was forced or recovered under the name of its former cluster. */
+export function isSeparated(clusterId: bigint): boolean {
+  return clusterId === marked(clusterId);
+}
+
 /** Returns the name by which the brokers of a cluster know each other. */
 export function brokerClusterOf(cluster: string, clusterId: bigint): string {
-  return clusterId === marked(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
+  return isSeparated(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
 /** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */
-export function clusterOfBrokers(brokerCluster: string): string | undefined {
-  return BROKER_CLUSTER.exec(brokerCluster)?.[1];
+export function brokerNameOf(brokerCluster: string): BrokerName | undefined {
+  const cluster = BROKER_CLUSTER.exec(brokerCluster)?.[1];
+  return cluster === undefined ? undefined : { cluster, brokerCluster };
+}
+
+/**
+ * Returns what a member of a recovered cluster adds to its broker's own name. That name is all that a broker tells a peer which it keeps
+ * out. The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has
+ * their marks and forks, with 0 for what is unknown.
+ */
+export function ancestorsTag(ancestors: readonly Ancestor[]): string {
+  if (ancestors.length === 0) return "";
+  const details = ancestors.map(({ mark = 0, fork }) =>
+    [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0].join("-"),
+  );
+  return `.after-${ancestors.map(({ clusterId }) => hexId(clusterId)).join("_")}.forks1-${details.join("_")}.`;
+}
+
+/** The reverse of `ancestorsTag`. */
+export function ancestorsIn(serverName: string): Ancestor[] {
+  const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
+  return (ids?.split("_") ?? []).map((id, at) => {
+    const [mark = 0, term = 0, index = 0, revision = 0] =
+      details.split("_")[at]?.split("-").map(Number) ?? [];
+    return {
+      clusterId: parseHexId(id),
+      mark: mark || undefined,
+      fork: term > 0 ? { term, index, revision } : undefined,
+    };
+  });
+}
+
+/** Returns the member's name in the name of its broker. */
+export function memberNameIn(serverName: string): string {
+  return unescape(serverName.replace(TAGS, ""));
 }
 
 /** Returns what a broker's own name has if its member comes from this cluster of etcd. */

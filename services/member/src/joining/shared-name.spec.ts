@@ -1,5 +1,13 @@
 import { VirtualTime } from "@quorate/base";
-import { brokerClusterOf, clusterOfBrokers, drawClusterId, etcdClusterTag } from "./broker-names";
+import {
+  ancestorsIn,
+  ancestorsTag,
+  brokerClusterOf,
+  brokerNameOf,
+  drawClusterId,
+  etcdClusterTag,
+  memberNameIn,
+} from "./broker-names";
 import { OtherNameError, SharedName } from "./shared-name";
 
 /** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
@@ -37,7 +45,7 @@ describe("the name by which brokers know each other", () => {
   it("has the cluster's id only after --force-new-cluster with the same token", () => {
     const forced = drawClusterId(true);
     expect(brokerClusterOf("prod", forced)).toBe(`prod~${forced.toString(16)}`);
-    expect(clusterOfBrokers(brokerClusterOf("prod", forced))).toBe("prod");
+    expect(brokerNameOf(brokerClusterOf("prod", forced))?.cluster).toBe("prod");
     expect(brokerClusterOf("prod", 0x1933b2ecef7efad7n)).toBe("prod");
   });
 
@@ -46,6 +54,31 @@ describe("the name by which brokers know each other", () => {
   });
 
   it("is refused if it would change subjects or the broker's configuration", () => {
-    expect(["", "a.>", 'a"\n', "a~x"].map(clusterOfBrokers)).toEqual(Array(4).fill(undefined));
+    expect(["", "a.>", 'a"\n', "a~x"].map(brokerNameOf)).toEqual(Array(4).fill(undefined));
+  });
+});
+
+describe("the name of a recovered member's broker", () => {
+  const ancestors = [
+    { clusterId: 0xa1n, mark: 7, fork: { term: 2, index: 9, revision: 4 } },
+    { clusterId: 0xb2n },
+  ];
+
+  it("carries the ancestors, and their ids where earlier builds look for them", () => {
+    const name = `m1${ancestorsTag(ancestors)}${etcdClusterTag(1n)}`;
+    expect(ancestorsIn(name)).toEqual(ancestors);
+    expect(name).toContain(".after-a1_b2.");
+  });
+
+  it.each(["", ancestorsTag(ancestors), etcdClusterTag(1n)])(
+    "begins with the member's name, before %p",
+    (tag) => {
+      expect(memberNameIn(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`)).toBe("ü.etcd-0.svc");
+    },
+  );
+
+  it("is understood if an earlier build has made it", () => {
+    expect(ancestorsIn("m1.after-a1.-private")).toEqual([{ clusterId: 0xa1n }]);
+    expect(ancestorsIn("m1")).toEqual([]);
   });
 });

@@ -10,7 +10,8 @@ import {
   flagName,
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
-import { checkNodeSettings, type Wish } from "@quorate/raft-node";
+import type { Wish } from "@quorate/lifecycle";
+import { checkNodeSettings } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { withoutClientVariables } from "./client-variables";
 import { clusterNameOf } from "../folder/member-ids";

@@ -1,4 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- small files, read at the start, in a command, or once a second */
+/* eslint-disable quorate/no-blocking-calls -- small files, read at the start or in a command */
 import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
 import { FORMATS } from "@quorate/raft-node";
@@ -30,7 +30,8 @@ export function readRecoveryFile<T extends { readonly formerIds: readonly string
 }
 
 export function writeRecoveryFile(path: string, content: object): void {
-  replaceFile(path, `${JSON.stringify({ format: FORMATS.recovery, ...content }, null, 2)}\n`);
+  const text = `${JSON.stringify({ format: FORMATS.recovery, ...content }, null, 2)}\n`;
+  if (!existsSync(path) || readFileSync(path, "utf8") !== text) replaceFile(path, text);
 }
 
 function damaged(path: string, reason: string): StoredMemberError {

@@ -1,14 +1,23 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { access } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, parseHexId } from "@quorate/base";
-import { isLogInUse, openMemberCopy, restoreMembers, type RestoreMembersRequest } from "@quorate/raft-node";
-import { syncDirectory } from "@quorate/storage";
+import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
+import { ancestorsOf, ANY_MARK, lineageOf, type Fork, type Lineage } from "@quorate/lifecycle";
+import {
+  isLogInUse,
+  openMemberCopy,
+  readRecord,
+  restoreMembers,
+  type RestoreMembersRequest,
+} from "@quorate/raft-node";
+import type { Logger } from "@quorate/service";
+import { moveInto, StorageLockedError, syncDirectory } from "@quorate/storage";
 import { tryLock } from "../folder/file-lock";
 import { ownDirectoryIn } from "../folder/member-directory";
-import { MEMBER_FILE, writeMember } from "../folder/member-file";
+import { MEMBER_FILE } from "../folder/member-file";
 import { readRecoveryFile, writeRecoveryFile } from "./recovery-file";
-import { readSuccession, writeSuccession } from "./succession";
+import { readMemberRecord, writeMemberRecord } from "./member-record";
 
 /**
  * What the operator has confirmed in `quorate recover`: this folder becomes the only member of a new cluster. It is a file in the folder,
@@ -23,6 +32,8 @@ export interface RecoveryOrder {
   readonly clusterId: string;
   /** The clusters whose members shall join the new one. */
   readonly formerIds: readonly string[];
+  /** The peer URLs of the other members. Missing from earlier builds. */
+  readonly formerPeers?: readonly string[];
   /** The new revision, which counts as compacted. */
   readonly revision: number;
   /** The directory for the former data. */
@@ -35,9 +46,18 @@ const ORDER_FILE = "recovery.json";
 const LOCK_FILE = "recovery.lock";
 const STAGED = "recovery.new";
 const SCRATCH = "recovery.copy";
+const POLL_MS = 200;
 
 export function hasOrder(folder: string): boolean {
   return existsSync(join(folder, ORDER_FILE));
+}
+
+/** Like `hasOrder`, but a hanging disk doesn't block the thread. */
+export function hasOrderSoon(folder: string): Promise<boolean> {
+  return access(join(folder, ORDER_FILE)).then(
+    () => true,
+    () => false,
+  );
 }
 
 export function readOrder(folder: string): RecoveryOrder | undefined {
@@ -59,8 +79,9 @@ export async function stage(
   folder: string,
   order: RecoveryOrder,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected">,
+  source: { readonly clusterId: bigint; readonly fork: Fork },
 ): Promise<void> {
-  const { name, peerUrls, cluster, formerIds } = order;
+  const { name, peerUrls, cluster, formerIds, formerPeers } = order;
   const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
   const directory = join(folder, STAGED);
   rmSync(directory, { recursive: true, force: true });
@@ -72,6 +93,7 @@ export async function stage(
         bumpRevision: Math.max(1, order.revision - state.revision),
       },
       places: [{ memberId, directory }],
+      record: { lineage: recoveredLineage(folder, order, source), formerPeers },
       ...state,
     });
   } catch (error) {
@@ -79,6 +101,40 @@ export async function stage(
     throw error;
   }
   writeOrder(folder, { ...order, isStaged: true });
+}
+
+function recoveredLineage(
+  folder: string,
+  order: RecoveryOrder,
+  source: Parameters<typeof stage>[3],
+): Lineage {
+  const record = readMemberRecord(folder);
+  // Only a member's folder knows a mark. A backup doesn't.
+  const known = (clusterId: bigint): Lineage =>
+    clusterId === record.identity?.clusterId
+      ? lineageOf(record, clusterId)
+      : { clusterId, mark: ANY_MARK, ancestors: [] };
+  const others = order.formerIds.map((id) => known(parseHexId(id)));
+  return {
+    clusterId: parseHexId(order.clusterId),
+    ancestors: ancestorsOf(known(source.clusterId), source.fork, others),
+  };
+}
+
+/** Finishes the folder's order at a member's start. An order that fails is withdrawn, and the member goes on as it was. */
+export async function finishOrder(folder: string, logger: Logger): Promise<void> {
+  logger.warn("quorate recover makes this member the only one of a new cluster");
+  try {
+    let outcome;
+    while ((outcome = await carryOutOrder(folder)) === "busy") await pause(POLL_MS);
+    if (outcome === "running")
+      throw new StorageLockedError(
+        `A member runs already in ${folder}. Stop it first, or give another --data-dir.`,
+      );
+  } catch (error) {
+    if (hasOrder(folder)) throw error; // the former data may be set aside already
+    logger.error(`cannot recover, so this member goes on with its data as they were: ${messageOf(error)}`);
+  }
 }
 
 /**
@@ -103,9 +159,21 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
   if (existsSync(join(folder, STAGED))) swap(folder, dataDir, order.aside);
   const { name, cluster } = order;
   const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
-  const identity = { name, memberId, clusterId, cluster, hasRun: true, peers: [], forced: null };
-  await writeMember(dataDir, { ...identity, origin: "founder" });
-  writeSuccession(folder, { formerIds: [...order.formerIds, ...readSuccession(folder).formerIds] });
+  const identity = {
+    name,
+    memberId,
+    clusterId,
+    cluster,
+    hasRun: true,
+    peers: [],
+    origin: "founder",
+  } as const;
+  // An earlier build may have staged the data, without a record.
+  const lineage = {
+    clusterId,
+    ancestors: order.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK })),
+  };
+  await writeMemberRecord(folder, { lineage, ...readRecord(nodeDir), identity });
   removeOrder(folder);
   return "done";
 }
@@ -114,7 +182,13 @@ async function stageOwnData(folder: string, nodeDir: string, order: RecoveryOrde
   try {
     await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH));
     const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
-    await stage(folder, order, { backups, revision: copy.position.revision });
+    const fork = { ...copy.last, revision: copy.committed.revision };
+    await stage(
+      folder,
+      order,
+      { backups, revision: copy.position.revision },
+      { clusterId: copy.clusterId, fork },
+    );
   } catch (error) {
     removeOrder(folder);
     throw error;
@@ -127,8 +201,7 @@ function swap(folder: string, dataDir: string, aside: string): void {
     mkdirSync(former, { recursive: true, mode: 0o700 });
     if (existsSync(join(dataDir, MEMBER_FILE)))
       copyFileSync(join(dataDir, MEMBER_FILE), join(former, MEMBER_FILE));
-    renameSync(nodeDir, join(former, "member"));
-    syncDirectory(former);
+    moveInto(former, dataDir, ["member"]);
   }
   renameSync(join(folder, STAGED), nodeDir);
   syncDirectory(dataDir);

@@ -15,7 +15,13 @@ function servicesOf(argv: string[]) {
   const settings = memberSettingsOf(options);
   const identity = { name: "a", cluster: "c", memberId: 1n, clusterId: 1n, hasRun: true, peers: [] };
   return {
-    node: nodeOptionsOf(options, settings, { ...identity, origin: "founder" }),
+    node: nodeOptionsOf(options, settings, {
+      kind: "run",
+      identity: { ...identity, origin: "founder" },
+      lineage: { clusterId: 1n, ancestors: [] },
+      data: "open",
+      warnings: [],
+    }),
     gateway: gatewayOptionsOf(options, settings, 1n),
     fanout: fanoutOptionsOf(options, settings),
   };

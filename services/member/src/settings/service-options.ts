@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import { GATEWAY_SETTINGS, KEEPALIVE_MS_MAX, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import type { MemberId } from "@quorate/raft";
-import { NODE_SETTINGS, storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
+import { decidedOptions, NODE_SETTINGS, storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
 import {
   NO_PROBES,
   SERVICE_OPTIONS,
@@ -20,7 +20,7 @@ import { encryptsPlainUrls } from "@quorate/broker";
 import { hasSelfSignedFiles } from "@quorate/tls";
 import { memberDirectory, givenDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
-import type { MemberIdentity } from "../folder/member-file";
+import type { Run } from "@quorate/lifecycle";
 import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";
 import { advertisedPeerUrls } from "../options/founder-check";
 import { durationMs, type MemberOptions } from "../options/member-options";
@@ -92,14 +92,10 @@ export function autoTlsDirectoryOf(options: MemberOptions): string {
   return !existsSync(join(own, "cert.pem")) && hasSelfSignedFiles(etcds) ? etcds : own;
 }
 
-export function nodeOptionsOf(
-  options: MemberOptions,
-  settings: MemberSettings,
-  { cluster, clusterId, memberId, origin, hasRun }: MemberIdentity,
-): NodeOptions {
+export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings, run: Run): NodeOptions {
   const founders = settings.founders.map((founder) => ({ ...founder, id: founder.id as MemberId }));
-  const isFounder = origin === "founder" && founders.some(({ id }) => id === memberId);
-  return {
+  const { cluster, clusterId, memberId } = run.identity;
+  const given: NodeOptions = {
     ...commonOptions(options, settings),
     ...NO_PROBES,
     ...valuesOf(NODE_SETTINGS, options),
@@ -108,8 +104,8 @@ export function nodeOptionsOf(
     clusterId,
     memberId: memberId as MemberId,
     dataDir: settings.nodeDir,
-    initialCluster: isFounder ? founders : [],
-    initialClusterState: hasRun ? "existing" : origin === "joined" ? "join" : "new",
+    initialCluster: founders,
+    initialClusterState: "existing",
     forceNewCluster: options.forceNewCluster,
     isInMember: true,
     wish: options.wish,
@@ -122,6 +118,7 @@ export function nodeOptionsOf(
     initialCorruptCheck: ["on", "true"].includes(options.initialCorruptCheck) ? "on" : "off",
     scrubIntervalMs: intervalMs(options.scrubInterval),
   };
+  return decidedOptions(given, run);
 }
 
 export function gatewayOptionsOf(

@@ -1,5 +1,6 @@
 import { maxOf } from "@quorate/base";
 import type { EtcdEntryId } from "@quorate/etcd-data";
+import { compareLogEnds } from "@quorate/lifecycle";
 
 /*
  * The members of a stopped etcd cluster choose the one whose data the new cluster continues. They do it with one instance of Paxos
@@ -150,7 +151,6 @@ export function compareBallots(one: Ballot, other: Ballot): number {
 }
 
 function isNewer(one: Report, other: Report): boolean {
-  if (one.last.term !== other.last.term) return one.last.term > other.last.term;
-  if (one.last.index !== other.last.index) return one.last.index > other.last.index;
-  return one.memberId < other.memberId;
+  const order = compareLogEnds(one.last, other.last);
+  return order === 0 ? one.memberId < other.memberId : order > 0;
 }

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { continueCluster, prepareFounding } from "@quorate/raft-node";
+import { continueCluster, directoryIdOf } from "@quorate/raft-node";
 import { readMember, writeMember } from "../folder/member-file";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { readEtcdFolder } from "./left-by-etcd";
@@ -78,7 +78,7 @@ describe("a data folder at the start of a member", () => {
   function beginTakeover(acceptor: Acceptor): void {
     markTakeover(folder, at("quorate"));
     writeTakeover(at("quorate"), { etcd: readEtcdFolder({ folder }).last, acceptor });
-    prepareFounding(at("quorate", "member"));
+    directoryIdOf(at("quorate", "member"));
   }
 
   async function takeOver(label: string): Promise<void> {

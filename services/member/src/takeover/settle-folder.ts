@@ -1,24 +1,18 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { maxOf } from "@quorate/base";
+import type { Identity } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";
-import { StorageLockedError, syncDirectory } from "@quorate/storage";
+import { asideNames, freeAsideName, moveInto, StorageLockedError, syncDirectory } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
-import {
-  MEMBER_FILE,
-  readMember,
-  writeMember,
-  type MemberIdentity,
-  StoredMemberError,
-} from "../folder/member-file";
-import { contentsOf, judgeFolder, type FolderOptions } from "./judge-folder";
+import { MEMBER_FILE, readMember, writeMember, StoredMemberError } from "../folder/member-file";
+import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
 import { readEtcdFolder } from "./left-by-etcd";
-import { hasTakenOver, INSIDE_ETCD } from "../folder/member-directory";
+import { hasTakenOver, INSIDE_ETCD, isEtcdFolder } from "../folder/member-directory";
 import { markOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
 
-const ASIDE_PREFIX = "former-";
+export const FORMER_PREFIX = "former-";
 
 interface Dependencies {
   readonly logger: Pick<Logger, "warn">;
@@ -40,7 +34,7 @@ export async function settleFolder(
   const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
   for (const directory of [folder, dataDir]) mustBeFree(directory);
   if (options.autoHeal === true && !hasTakenOver(folder)) setDamagedIdentityAside(folder, { logger });
-  const verdict = judgeFolder(options);
+  const verdict = verdictOn(options);
   // Whoever moves `member` away after this refusal has chosen the data of Quorate.
   if (verdict.kind === "diverged") removeMarks(dataDir);
   if ("text" in verdict) throw new StoredMemberError(verdict.text);
@@ -56,6 +50,12 @@ export async function settleFolder(
     return false;
   }
   if (contentsOf(folder) === "nothing") removeMarks(member);
+  if (contentsOf(folder) === "quorate" && isEtcdFolder(folder))
+    logger.warn(
+      "etcd has run in this folder, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
+        "and wal into the directory member of a new folder, and start etcd there. Otherwise delete snap and wal",
+      { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
+    );
   if (!hasBegun(member) || readMember(folder) !== undefined) return isOutdated;
   await writeMember(folder, await identityIn(member));
   return true;
@@ -91,17 +91,14 @@ async function setFormerAside(options: FolderOptions, why: string, { logger }: D
       { aside },
     );
     // A `member.json` beside `member` may be that of the new data, or a stale one.
-    if (judgeFolder(options).kind === "outdated") await setFormerAside(options, why, { logger });
+    if (verdictOn(options).kind === "outdated") await setFormerAside(options, why, { logger });
     return;
   }
   // Only the anchor is that of another member, which the start will report.
   const stored = readMember(folder)!;
   if (found?.memberId === stored.memberId && found.clusterId === stored.clusterId) return;
-  mkdirSync(aside, { mode: 0o700 });
   // After a takeover the broker's files are in Quorate's directory.
-  if (contents === "etcd" && existsSync(join(folder, "broker")))
-    move(folder, join(folder, "broker"), join(aside, "broker"));
-  move(folder, join(folder, MEMBER_FILE), join(aside, MEMBER_FILE));
+  moveInto(aside, folder, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
   logger.warn(`${why}, and the former data with it. The former identity of this member is set aside`, {
     aside,
   });
@@ -113,8 +110,7 @@ function setDamagedIdentityAside(folder: string, { logger }: Dependencies): void
     readMember(folder);
   } catch (error) {
     const aside = freeName(folder);
-    mkdirSync(aside, { mode: 0o700 });
-    move(folder, join(folder, MEMBER_FILE), join(aside, MEMBER_FILE));
+    moveInto(aside, folder, [MEMBER_FILE]);
     logger.warn(`healing: the damaged ${MEMBER_FILE} is set aside`, { path: aside, error });
   }
 }
@@ -133,8 +129,7 @@ function setIgnoredAside(folder: string, { logger }: Dependencies): void {
 function bringBack(folder: string, { logger }: Dependencies): boolean {
   const marks = marksIn(join(folder, "member"));
   if (marks.length === 0) return false;
-  const from = readdirSync(folder)
-    .filter((name) => name.startsWith(ASIDE_PREFIX))
+  const from = asideNames(folder, FORMER_PREFIX)
     .map((name) => join(folder, name))
     .find((aside) => marks.some((mark) => mark === markOf(aside)));
   if (from === undefined) return false;
@@ -149,7 +144,7 @@ function bringBack(folder: string, { logger }: Dependencies): boolean {
 }
 
 /** `member.json` is beside `member`, so it is missing where only that directory was brought. The data know all that it says. */
-async function identityIn(member: string): Promise<MemberIdentity> {
+async function identityIn(member: string): Promise<Identity> {
   const { identity, members } = await storedIdentityOf(member);
   const { memberName: name, memberId, clusterId, clusterName: cluster } = identity;
   const peers = members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
@@ -166,16 +161,12 @@ function mustBeFree(dataDir: string): void {
 }
 
 function freeName(folder: string): string {
-  return join(folder, freeAsideName(folder));
+  return join(folder, freeFormerName(folder));
 }
 
 /** Returns `former-N` with a higher number than all others. */
-export function freeAsideName(folder: string): string {
-  const numbers = (existsSync(folder) ? readdirSync(folder) : [])
-    .filter((name) => name.startsWith(ASIDE_PREFIX))
-    .map((name) => Number(name.slice(ASIDE_PREFIX.length)))
-    .filter(Number.isInteger);
-  return `${ASIDE_PREFIX}${1 + maxOf([0, ...numbers])}`;
+export function freeFormerName(folder: string): string {
+  return freeAsideName(folder, FORMER_PREFIX);
 }
 
 function move(folder: string, from: string, to: string): void {

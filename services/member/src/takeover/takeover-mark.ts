@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { readFoundingRecord } from "@quorate/raft-node";
+import { readRecord } from "@quorate/raft-node";
 import { syncDirectory } from "@quorate/storage";
 
 /*
@@ -26,7 +26,7 @@ export function markOf(dataDir: string): string | undefined {
   const [mark] = marksIn(dataDir);
   if (mark !== undefined) return mark;
   // With this name, a start that was killed between the two marks still knows the first one.
-  const directoryId = readFoundingRecord(join(dataDir, "member"))?.directoryId;
+  const directoryId = readRecord(join(dataDir, "member")).directoryId;
   return directoryId && PREFIX + directoryId;
 }
 

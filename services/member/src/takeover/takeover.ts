@@ -1,9 +1,10 @@
 import { hexId, messageOf, pause, type Clock } from "@quorate/base";
+import { reportForAwaitedVoter } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
-import { continueCluster, prepareFounding } from "@quorate/raft-node";
+import { continueCluster, directoryIdOf, readRecord } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import type { ClusterView, JoiningView } from "../joining/admission";
+import type { ClusterView } from "../joining/cluster-view";
 import { OtherNameError } from "../joining/shared-name";
 import { StoredMemberError } from "../folder/member-file";
 import {
@@ -40,7 +41,7 @@ export interface TakeoverDependencies {
   readonly connect: () => Promise<{
     readonly transport: Transport;
     readonly subjects: Subjects;
-    readonly cluster: ClusterView & JoiningView;
+    readonly cluster: ClusterView;
   }>;
   /** Called while no choice is known. @throws {OtherNameError} The other members are under another name. */
   readonly checkName?: () => void;
@@ -65,8 +66,11 @@ const PAUSE_MS = 40;
 const OFFER_MS = 3_600_000;
 /** Files of etcd's log that the source reads for a member that is behind. It answers nothing else meanwhile. */
 const OFFERED_FILES_MAX = 3;
-/** How often a member asks a running cluster for an offer before it gets a snapshot. */
-const OFFER_ATTEMPTS = 4;
+/** How long a member asks a running cluster for an offer. The source's broker may connect seconds after that of another member. */
+const OFFER_WAIT_MS = 15_000;
+const OFFER_PAUSE_MS = 200;
+/** How often a member asks for an offer while it reaches the others. */
+const OFFER_ATTEMPTS = 3;
 /** How long a member waits for the same thing before it says so. Members rarely start at the same moment. */
 const SILENT_MS = 5000;
 const REPEAT_TEXT_MS = 30_000;
@@ -92,10 +96,9 @@ export class Takeover {
     const { folder, dataDir, nodeDir } = options;
     this.#folder = folder;
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, folder.last);
-    const { directoryId, hasBegun } = prepareFounding(nodeDir);
     // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
-    if (hasBegun) throw this.#lostData();
-    this.#directoryId = directoryId;
+    if (readRecord(nodeDir).hasBegun) throw this.#lostData();
+    this.#directoryId = directoryIdOf(nodeDir);
   }
 
   /** @throws {StoredMemberError} This member must not start. */
@@ -121,7 +124,7 @@ export class Takeover {
     for (;;) {
       const answers = await peers.ask(others, { kind: "report" });
       if (await this.#mayJoin(answers, connection))
-        return await this.#follow(await this.#offering(others, handovers), { conversion, handovers });
+        return await this.#follow(await this.#offering(others, peers, handovers), { conversion, handovers });
       if (this.#choice === undefined) await this.#choose(answers, (question) => peers.ask(others, question));
       const choice = this.#choice;
       if (choice?.source === memberId) {
@@ -209,10 +212,11 @@ export class Takeover {
     if (directory !== undefined) return true;
     // It was down when the others chose. Only the cluster knows whether it has run since then, and the cluster may need its vote.
     const asked = running.map(({ id }) => id);
-    const members =
-      (await cluster.members()) ?? (await cluster.awaiting(({ id }) => id === memberId, asked))?.members;
-    if (members === undefined) return false;
-    const self = members.find(({ id }) => id === memberId);
+    const list =
+      (await cluster.confirmed()) ??
+      reportForAwaitedVoter(await cluster.reports(asked), ({ id }) => id === memberId);
+    if (list === undefined) return false;
+    const self = list.members.find(({ id }) => id === memberId);
     if (self === undefined)
       throw new StoredMemberError(
         `Cannot start ${this.options.name}: the cluster runs, and has removed this member. Add it again, and start it with an empty directory.`,
@@ -240,17 +244,25 @@ export class Takeover {
     return { hash: state.hash, rows: state.rows, directories, entriesAfter };
   }
 
-  /** Returns the source if it offers its state. */
-  async #offering(others: readonly bigint[], handovers: Handovers): Promise<bigint | undefined> {
+  /** Returns the source if it offers its state. A missing offer counts only while this member reaches all that it asks. */
+  async #offering(
+    others: readonly bigint[],
+    peers: TakeoverPeers,
+    handovers: Handovers,
+  ): Promise<bigint | undefined> {
+    const { clock } = this.dependencies;
     const asked = this.#choice === undefined ? others : [this.#choice.source];
-    for (let attempt = 0; attempt < OFFER_ATTEMPTS; attempt += 1) {
+    let unanswered = 0;
+    for (const endAt = clock.now() + OFFER_WAIT_MS; ; await pause(OFFER_PAUSE_MS, clock)) {
+      const answers = [...(await peers.ask(asked, { kind: "report" })).values()];
       const offers = asked.map(async (id) =>
         (await handovers.hasOffer(id)) ? id : Promise.reject(new Error()),
       );
       const source = await Promise.any(offers).catch(() => undefined);
-      if (source !== undefined) return source;
+      if (source !== undefined || clock.now() >= endAt) return source;
+      if (answers.every(({ kind }) => kind !== "none") && (unanswered += 1) >= OFFER_ATTEMPTS)
+        return undefined;
     }
-    return undefined;
   }
 
   /** Begins with this member's own copy if it equals the source's state, and else without data. */

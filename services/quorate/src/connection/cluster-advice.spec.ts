@@ -30,8 +30,8 @@ describe("hints in the status of a cluster", () => {
     );
     expect(advice).toMatchObject([
       {
-        text: expect.stringContaining("has no leader, because a majority") as string,
-        remedy: expect.stringContaining("Start the missing members") as string,
+        text: expect.stringContaining("this member has no leader, because a majority") as string,
+        remedy: expect.stringContaining("Ask the other members first") as string,
       },
     ]);
   });

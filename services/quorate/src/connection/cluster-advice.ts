@@ -1,5 +1,5 @@
 import type { Member, MemberStatus, QuorateClient } from "@quorate/client";
-import { majorityProblem, RECOVERY_REMEDY } from "@quorate/inspection";
+import { cutOffProblem, majorityProblem, noLeaderProblem, situationOf } from "@quorate/inspection";
 import { independentBrokers } from "@quorate/transport-nats";
 import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/service";
 import type { ReachedCluster } from "./connection";
@@ -7,20 +7,16 @@ import type { ReachedCluster } from "./connection";
 const BROKER_ANSWER_MS = 1000;
 /** A gateway first waits for the members that don't answer. */
 const OVERVIEW_MS = 3000;
+const WITHOUT_LEADER =
+  "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
 
-/** Why a cluster without a leader doesn't answer, and what to do. */
-export const NO_LEADER: Advice = {
-  text: "the cluster has no leader, because a majority of its voters doesn't run, or they don't reach each other",
-  remedy:
-    "Start the missing members. Until then the cluster takes no writes. It answers only `get --consistency s`, and that only to " +
-    "clients that need no password. " +
-    RECOVERY_REMEDY,
-};
-
-/** Returns why there is no leader, as far as the cluster tells. etcd and earlier builds have no overview. */
+/** Returns why a member sees no leader, as far as the cluster tells. etcd and earlier builds have no overview. */
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
   const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_MS }).catch(() => undefined);
-  return (overview && majorityProblem(overview)) ?? NO_LEADER;
+  if (overview !== undefined && situationOf(overview).hasLeader)
+    return cutOffProblem(overview.members.filter(({ role }) => role === "leader"));
+  const { text, remedy } = (overview && majorityProblem(overview)) ?? noLeaderProblem();
+  return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
 }
 
 /** Returns hints for the status of a cluster. The list of members is only known while there is a leader. */

@@ -14,7 +14,7 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
     error instanceof AccessError ? "refused" : undefined,
   );
   if (leaderId === "refused")
-    return "A member answers, but the cluster may have no leader. `status` tells that to a --user with a valid password.";
+    return "A member answers, but it may see no leader. `status` tells that to a --user with a valid password.";
   if (leaderId === 0n) {
     const { text, remedy } = await withClient(flags, leaderlessAdvice);
     return `${capitalized(text)}. ${remedy}`;

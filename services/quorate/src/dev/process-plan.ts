@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import { readAdmission } from "@quorate/raft-node";
+import { readRecord } from "@quorate/raft-node";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";
@@ -92,7 +92,7 @@ function planNode(options: PlanOptions, member: TopologyMember, homed: string[])
   const plan = planService(options, "raft-node", member.name, flags);
   const args = options.autoHeal === true ? [...plan.args, "--auto-heal"] : plan.args;
   const presentId = (): string => {
-    const admission = readAdmission(join(dataDir, member.name));
+    const { admission } = readRecord(join(dataDir, member.name));
     return admission?.isGranted === true ? hexId(admission.memberId) : member.memberId;
   };
   return { ...plan, args, memberId: member.memberId, presentId };

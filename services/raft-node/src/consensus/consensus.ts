@@ -17,6 +17,7 @@ import {
   type MemberId,
   type RaftOptions,
 } from "@quorate/raft";
+import type { Lineage } from "@quorate/lifecycle";
 import { SINCE, type ClusterMember, type Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
 import type { Logger, TraceContext, Tracer } from "@quorate/service";
@@ -50,11 +51,13 @@ export interface ConsensusOptions {
   readonly clusterVersionMax: number;
   /** Random per start, 32 bits. */
   readonly bootNonce: number;
+  /** What the member's record adds to the cluster id in its log. Default: no mark, and no ancestors. */
+  readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
 export interface ConsensusDependencies
   extends
-    Pick<PeerLinkDependencies, "toldRemoved" | "integrity">,
+    Pick<PeerLinkDependencies, "toldRemoved" | "integrity" | "rolledBack">,
     Pick<
       RaftActorDependencies,
       | "snapshots"
@@ -135,7 +138,12 @@ export class Consensus implements ActorRef<RaftMessage> {
       { clock, peers: this.#heartbeats },
     );
     this.#leaderNotices = new LeaderNotices(
-      { self, members, startedIn: start.hardState.term },
+      {
+        self,
+        members,
+        startedIn: start.hardState.term,
+        lineage: { ancestors: [], ...options.lineage, clusterId: start.identity.clusterId },
+      },
       { transport, subjects },
     );
     this.#campaignProbe = new CampaignProbe(
@@ -183,6 +191,11 @@ export class Consensus implements ActorRef<RaftMessage> {
 
   view(): NodeView {
     return this.#raft.view();
+  }
+
+  /** See {@link Raft.lacks}. */
+  lacks(entry: EntryId): boolean {
+    return this.#raft.lacks(entry);
   }
 
   get readCounts(): ReadCounts {
@@ -261,7 +274,15 @@ export class Consensus implements ActorRef<RaftMessage> {
     const { identity, incarnation } = start;
     const { memberId } = raft;
     return new PeerLink(
-      { clusterId: identity.clusterId, memberId, incarnation, bootNonce, publishBytesMax, clusterVersionMax },
+      {
+        clusterId: identity.clusterId,
+        mark: this.options.lineage?.mark,
+        memberId,
+        incarnation,
+        bootNonce,
+        publishBytesMax,
+        clusterVersionMax,
+      },
       {
         transport,
         subjects,
@@ -269,6 +290,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         logger,
         traces: this.#traces,
         toldRemoved,
+        rolledBack: this.dependencies.rolledBack,
         heard: (from, messages) => {
           this.#campaignProbe.heard(from, messages);
           this.#heartbeats.heard(from, messages);

@@ -1,3 +1,4 @@
+import { isSameHistory, type Lineage } from "@quorate/lifecycle";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
 import {
@@ -15,6 +16,7 @@ export interface LeaderNoticesOptions {
   readonly members: readonly NodeMember[];
   /** The term that this member knew when it was started. */
   readonly startedIn: Term;
+  readonly lineage: Lineage;
 }
 
 /**
@@ -90,6 +92,7 @@ export class LeaderNotices {
       term,
       leader,
       member: this.options.self,
+      lineage: this.options.lineage,
       room: leader === this.options.self.id ? this.#room?.() : undefined,
     });
     this.dependencies.transport.publish(subject, notice);
@@ -107,7 +110,8 @@ export class LeaderNotices {
 
   #learn(payload: Uint8Array): void {
     // Any client may publish here, and a malformed notice only costs an entry in the list.
-    const member = tryDecode(decodeLeaderNotice, payload)?.member;
+    const { member, lineage } = tryDecode(decodeLeaderNotice, payload) ?? {};
+    if (lineage !== undefined && !isSameHistory(lineage, this.options.lineage)) return;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);
   }
 }

@@ -25,6 +25,7 @@ function build() {
   const link = (memberId: MemberId, publishBytesMax = PUBLISH_BYTES_MAX) => {
     const heard: RaftMessage[] = [];
     const removedBy: MemberId[] = [];
+    const rolledBackBy: MemberId[] = [];
     const said: [MemberId, readonly Message[]][] = [];
     const outdatedBy: [MemberId, number][] = [];
     const notes: IntegrityNote[] = [];
@@ -34,20 +35,29 @@ function build() {
       heard: (_from: MemberId, _incarnation: number, note: IntegrityNote) => void notes.push(note),
     };
     const peer = new PeerLink(
-      { clusterId: 0xcn, memberId, incarnation: 1, bootNonce: 5, publishBytesMax, clusterVersionMax: 7 },
+      {
+        clusterId: 0xcn,
+        mark: 3,
+        memberId,
+        incarnation: 1,
+        bootNonce: 5,
+        publishBytesMax,
+        clusterVersionMax: 7,
+      },
       {
         subjects: SUBJECTS,
         transport: network.connect(`node ${memberId}`),
         raft: { tell: (message) => heard.push(message) },
         logger: SILENT_LOGGER,
         toldRemoved: (by) => removedBy.push(by),
+        rolledBack: (by) => rolledBackBy.push(by),
         outdated: (by, version) => outdatedBy.push([by, version]),
         heard: (from, messages) => void said.push([from, messages]),
         integrity,
       },
     );
     peer.start();
-    return { peer, heard, said, removedBy, outdatedBy, notes, state };
+    return { peer, heard, said, removedBy, rolledBackBy, outdatedBy, notes, state };
   };
   return { time, network, a: link(A), b: link(B) };
 }
@@ -76,6 +86,39 @@ describe("PeerLink", () => {
     ]);
     time.advance(10);
     expect(b.heard).toEqual([{ kind: "peer", from: A, incarnation: 1, messages: [HEARTBEAT, second] }]);
+  });
+
+  it.each([
+    ["a later start", { incarnation: 2 }, [B]],
+    ["another start with the same number", { bootNonce: 6 }, [B]],
+    ["only this start", {}, []],
+  ])("tells a member that its disk went back if it knows %s", (_known, start, told) => {
+    const { time, network, a } = build();
+    network.connect("earlier").publish(SUBJECTS.raft(A, B), envelope(start));
+    time.advance(10);
+    a.peer.send([{ to: B, message: HEARTBEAT }]);
+    time.advance(20);
+    expect(a.rolledBackBy).toEqual(told);
+  });
+
+  it("doesn't take the answer to a late envelope of an earlier start for a rollback", () => {
+    const { time, network, a } = build();
+    a.peer.send([{ to: B, message: HEARTBEAT }]);
+    time.advance(10);
+    network.connect("late").publish(SUBJECTS.raft(A, B), envelope({ incarnation: 0 }));
+    time.advance(20);
+    expect(a.rolledBackBy).toEqual([]);
+  });
+
+  it.each([
+    [3, 1],
+    [undefined, 1],
+    [4, 0],
+  ])("takes an envelope with the mark %s %i times", (mark, count) => {
+    const { time, network, b } = build();
+    network.connect("other").publish(SUBJECTS.raft(A, B), envelope({ mark }));
+    time.advance(10);
+    expect(b.heard).toHaveLength(count);
   });
 
   it("tells a removed member of its removal when it looks for a leader, and keeps its messages from Raft", () => {

@@ -1,4 +1,5 @@
 import { type ActorRef, hexId, messageOf } from "@quorate/base";
+import { isSameHistory } from "@quorate/lifecycle";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
 import { CLUSTER_VERSION_FIRST, PEER_VERSION_MIN } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
@@ -16,6 +17,8 @@ import type { RaftMessage } from "../messages/raft-messages";
 
 export interface PeerLinkOptions {
   readonly clusterId: bigint;
+  /** See `History`. */
+  readonly mark?: number | undefined;
   readonly memberId: MemberId;
   readonly incarnation: number;
   /** Random per start, 32 bits. */
@@ -36,6 +39,8 @@ export interface PeerLinkDependencies {
   readonly toldRemoved: (by: MemberId) => void;
   /** The cluster of `by` is at a version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
+  /** `by` knows another start of this member, which is not an earlier one. So this disk has forgotten what that start promised. */
+  readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly heard: (from: MemberId, messages: readonly Message[]) => void;
   /** Notes on the integrity of data travel with Raft's messages, but Raft does not see them. */
@@ -53,6 +58,9 @@ interface SenderSeen {
   readonly bootNonce: number;
   readonly clusterVersionMax: number;
 }
+
+/** What an envelope says about its receiver. */
+type Answer = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
 const GROUP = 0;
 const LEADER_SEARCH: readonly Message["kind"][] = ["pre-vote", "vote", "read-index"];
@@ -158,9 +166,9 @@ export class PeerLink {
     return subject;
   }
 
-  #publish(to: MemberId, messages: readonly Message[], note?: IntegrityNote, isRemoved?: true): boolean {
+  #publish(to: MemberId, messages: readonly Message[], note?: IntegrityNote, answer?: Answer): boolean {
     const headers = this.dependencies.traces?.headersFor(messages);
-    const envelope = this.#envelope(to, messages, note, isRemoved);
+    const envelope = this.#envelope(to, messages, note, answer);
     const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
     const counts = this.traffic.of(to);
     if (isSent) counts.sentBytes += envelope.length;
@@ -176,11 +184,12 @@ export class PeerLink {
     to: MemberId,
     messages: readonly Message[],
     integrity?: IntegrityNote,
-    receiverRemoved?: true,
+    answer?: Answer,
   ): Uint8Array {
-    const { clusterId, memberId, incarnation, bootNonce, clusterVersionMax } = this.options;
+    const { clusterId, mark, memberId, incarnation, bootNonce, clusterVersionMax } = this.options;
     return lendPeerEnvelope({
       clusterId,
+      mark,
       from: memberId,
       to,
       incarnation,
@@ -189,7 +198,8 @@ export class PeerLink {
       messages,
       clusterVersion: this.#clusterVersion,
       clusterVersionMax,
-      receiverRemoved,
+      receiverRemoved: answer?.receiverRemoved,
+      knownStart: answer?.knownStart,
       integrity,
     });
   }
@@ -209,12 +219,13 @@ export class PeerLink {
       return this.dependencies.outdated(from, clusterVersion);
     if (envelope.unreadable === true)
       return this.#drop(inbound.subject, "its format is unknown: the sender may run a newer build");
+    if (envelope.knownStart !== undefined) return this.#compareStart(envelope, envelope.knownStart);
     if (envelope.receiverRemoved === true) return this.dependencies.toldRemoved(from);
     // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets the reason why
     // it finds none. Its other messages may still be useful, such as the last appends of a leader that removed itself.
     const asks = messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH.includes(kind));
     if (asks && this.#removed.has(from)) {
-      this.#publish(from, [], undefined, true);
+      this.#publish(from, [], undefined, { receiverRemoved: true });
       return;
     }
     if (integrity !== undefined) this.dependencies.integrity.heard(from, incarnation, integrity);
@@ -226,6 +237,7 @@ export class PeerLink {
   #objection(envelope: PeerEnvelope, subject: string): string | undefined {
     const { clusterId, memberId } = this.options;
     if (envelope.clusterId !== clusterId) return `it belongs to cluster ${hexId(envelope.clusterId)}`;
+    if (!isSameHistory(envelope, this.options)) return "it belongs to another cluster with the same id";
     if (envelope.to !== memberId) return `it is for member ${hexId(envelope.to)}`;
     if (envelope.group !== GROUP) return `it belongs to group ${envelope.group}`;
     const seen = this.#senders.get(envelope.from);
@@ -235,18 +247,26 @@ export class PeerLink {
     // A member that is too damaged to start tells no version.
     if (clusterVersionMax < PEER_VERSION_MIN && envelope.integrity?.senderDamaged === undefined)
       return "the build of its sender is too old to work beside this one: stop that member, and start it with this build";
-    if (seen !== undefined && envelope.incarnation < seen.incarnation)
-      return "its sender has restarted since";
-    if (seen?.incarnation === envelope.incarnation) {
-      // Two processes use the same member id, for example after a data directory was copied. It is not possible to tell which
-      // one is right.
-      return seen.bootNonce === envelope.bootNonce
-        ? undefined
-        : "two processes use the identity of its sender";
-    }
     const { incarnation, bootNonce } = envelope;
-    this.#senders.set(envelope.from, { subject, incarnation, bootNonce, clusterVersionMax });
-    return undefined;
+    if (seen === undefined || incarnation > seen.incarnation) {
+      this.#senders.set(envelope.from, { subject, incarnation, bootNonce, clusterVersionMax });
+      return undefined;
+    }
+    if (incarnation === seen.incarnation && bootNonce === seen.bootNonce) return undefined;
+    // The envelope may only be late. If its sender runs, it must learn why nobody hears it.
+    const knownStart = { incarnation: seen.incarnation, bootNonce: seen.bootNonce };
+    if (envelope.knownStart === undefined) this.#publish(envelope.from, [], undefined, { knownStart });
+    return incarnation < seen.incarnation
+      ? "its sender has restarted since"
+      : "two processes use the identity of its sender";
+  }
+
+  #compareStart({ from, mark }: PeerEnvelope, known: NonNullable<PeerEnvelope["knownStart"]>): void {
+    const { incarnation, bootNonce } = this.options;
+    const isOwn = known.incarnation === incarnation && known.bootNonce === bootNonce;
+    // A sender without this member's mark may remember the member of the same id in a cluster from before a restore.
+    const isSure = mark === (this.options.mark ?? mark);
+    if (known.incarnation >= incarnation && !isOwn && isSure) this.dependencies.rolledBack?.(from);
   }
 
   #drop(subject: string, why: string): void {

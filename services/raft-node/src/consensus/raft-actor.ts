@@ -113,6 +113,10 @@ export class RaftActor implements Actor<RaftMessage> {
     return this.#proposals.traceOf(answers);
   }
 
+  lacks(entry: EntryId): boolean {
+    return this.dependencies.raft.lacks(entry);
+  }
+
   view(): NodeView {
     return {
       raft: this.dependencies.raft.status(),

@@ -47,9 +47,3 @@ export function isRequestFault(error: unknown): boolean {
   if (FATAL_CODES.includes(code)) return false;
   return !(error instanceof RangeError && /allocation failed/i.test(String(message)));
 }
-
-/** The member's data are damaged, and an operator must decide what to do with them. */
-export class FencedError extends Error {
-  override readonly name = "FencedError";
-  readonly code = "fenced";
-}

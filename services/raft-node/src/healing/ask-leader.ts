@@ -1,13 +1,21 @@
 import { EMPTY_BYTES, hexId, pause, type Clock } from "@quorate/base";
+import {
+  leaderAmong,
+  type Answers,
+  type History,
+  type Notice,
+  type Question,
+  type Verdict,
+} from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import { decodeLeaderNotice, tryDecode, type LeaderNotice, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, tryDecode, type Subjects } from "@quorate/wire";
 import {
   decodeHealMessage,
   encodeHealMessage,
   type HealMessage,
   type HealRequest,
-  type Verdict,
+  type SurveyReport,
 } from "./heal-messages";
 
 export interface PeerAccess {
@@ -15,10 +23,14 @@ export interface PeerAccess {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
+  /** Leaders of other histories are not asked. Default: any is. */
+  readonly history?: History | undefined;
 }
 
 /** How long members may take to say who leads, in milliseconds. */
 const NOTICES_MS = 300;
+/** A member sends its notice at once. Gateways listen on the same subject, and don't answer. */
+const FIRST_NOTICE_MS = 300;
 const ANSWER_MS = 5000;
 const RETRY_MS = 200;
 const REPEAT_TEXT_MS = 30_000;
@@ -45,15 +57,38 @@ export async function awaitVerdict(
 
 /** Asks once. Without an answer of a leader the verdict is "wait". */
 export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
-  const notices = await collectNotices(access);
-  const leading = leadingIn(notices);
-  if (leading === undefined) return { kind: "wait", why: withoutLeader(notices) };
-  const answer = await askMember(leading.sender, request, ANSWER_MS, access);
+  const leader = leaderAmong(await collectNotices(access), access.history);
+  return "why" in leader ? { kind: "wait", why: leader.why } : askLeaderAt(leader, request, access);
+}
+
+export async function askLeaderAt(
+  leader: Notice,
+  request: HealRequest,
+  access: PeerAccess,
+): Promise<Verdict> {
+  const answer = await askMember(leader.sender, request, ANSWER_MS, access);
   if (answer !== undefined && (answer.kind === "granted" || "why" in answer)) return answer;
-  return {
-    kind: "wait",
-    why: `the leader ${nameOf(leading)} does not answer. Its build may be too old to heal`,
-  };
+  return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
+}
+
+/** Asks members whether a raft-node has run before. */
+export async function askForPast(
+  { self, asked, history }: Extract<Question, { about: "past" }>,
+  access: PeerAccess,
+): Promise<Answers["past"]> {
+  const answers = await Promise.all(
+    asked.map((member) => askMember(member, { kind: "survey", history, about: [] }, ANSWER_MS, access)),
+  );
+  return pastOf(
+    self,
+    answers.map((answer) => (answer?.kind === "report" ? answer.hasRun : undefined)),
+  );
+}
+
+/** One report of a first start is enough, because a member that lags may not know of it yet. */
+export function pastOf(self: bigint, reports: readonly SurveyReport["hasRun"][]): Answers["past"] {
+  const told = reports.map((hasRun) => hasRun?.[hexId(self)]);
+  return told.includes(true) ? "has-run" : told.includes(false) ? "never-ran" : "unknown";
 }
 
 /** @returns `undefined` if no answer comes in time. */
@@ -70,38 +105,28 @@ export function askMember(
   });
 }
 
-export async function findLeader(access: PeerAccess): Promise<LeaderNotice | undefined> {
-  return leadingIn(await collectNotices(access));
-}
-
-function leadingIn(notices: readonly LeaderNotice[]): LeaderNotice | undefined {
-  return notices.filter(({ sender, leader }) => sender === leader).sort((a, b) => b.term - a.term)[0];
-}
-
-/** The quickest member may be one that has lost its leader, so all are heard. */
-async function collectNotices({ transport, subjects, clock }: PeerAccess): Promise<LeaderNotice[]> {
-  const notices = new Map<bigint, LeaderNotice>();
-  const subscription = transport.subscribe(subjects.leader, ({ payload }) => {
+/** Returns what the members on these brokers say about their leaders. The quickest one may have lost its leader, so all are heard. */
+export async function collectNotices({ transport, subjects, clock }: PeerAccess): Promise<Notice[]> {
+  const notices = new Map<string, Notice>();
+  const hear = ({ payload }: { readonly payload: Uint8Array }): void => {
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);
-    if (notice !== undefined) notices.set(notice.sender, notice);
+    if (notice === undefined) return;
+    const { sender, term, leader, lineage, member } = notice;
+    // Two clusters can have a member with the same id.
+    const key = [sender, lineage?.clusterId, lineage?.mark].join();
+    notices.set(key, { sender, term, leader, lineage, name: member?.name ?? hexId(sender) });
+  };
+  // Where no member runs, as before a founding, the broker says so at once.
+  await new Promise<void>((resolve) => {
+    transport.request(subjects.leader, EMPTY_BYTES, { timeoutMs: FIRST_NOTICE_MS }, (result) => {
+      if (result.kind === "answer") hear(result);
+      resolve();
+    });
   });
+  if (notices.size === 0) return [];
+  const subscription = transport.subscribe(subjects.leader, hear);
   transport.publish(subjects.leader, EMPTY_BYTES);
   await pause(NOTICES_MS, clock);
   subscription.unsubscribe();
   return [...notices.values()];
-}
-
-function withoutLeader(notices: readonly LeaderNotice[]): string {
-  const running =
-    notices.length === 0
-      ? "No member with data answers"
-      : `Only ${notices.map(nameOf).sort().join(", ")} can be heard`;
-  return (
-    `the cluster has no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or ` +
-    "two never has. Start the other members. If a majority is lost for good, run `quorate recover`"
-  );
-}
-
-function nameOf({ member, sender }: LeaderNotice): string {
-  return member?.name ?? hexId(sender);
 }

@@ -19,6 +19,7 @@ describe("a message about healing", () => {
     const messages: HealMessage[] = [
       { kind: "admit", applicant, isTrial: true },
       { kind: "survey", about: [id] },
+      { kind: "survey", about: [], history: { clusterId: id, mark: 5 } },
       { kind: "granted", clusterId: id },
     ];
     expect(messages.map((message) => decodeHealMessage(encodeHealMessage(message)))).toEqual(messages);

@@ -1,18 +1,11 @@
 import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
+import type { History, LogEnd, Verdict, Wish } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 
 /*
  * Requests about healing are JSON on `Subjects.founding` of the receiver. Only raft-nodes may publish there, so whoever can't be a
  * peer can't ask. Builds without healing don't answer.
  */
-
-/**
- * What a process wants to be if the cluster has no member of its name. Otherwise it inherits the place of that member.
- * - "return": nothing. It only takes its former place.
- * - "voter": one more voter. It is a learner until it has caught up and been stable.
- * - "spare": a learner that takes the place of a silent voter.
- */
-export type Wish = "return" | "voter" | "spare";
 
 /** A process without usable data that asks to become a member. */
 export interface Applicant {
@@ -23,12 +16,16 @@ export interface Applicant {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly wish: Wish;
+  /** Set for the pod of a StatefulSet. It takes the place of no member with another name, because that pod will come back. */
+  readonly onlyAdds?: boolean | undefined;
   /** The highest cluster version that it can apply. */
   readonly clusterVersionMax: number;
   /** The cluster to which it belongs, if it knows that. */
   readonly clusterId?: bigint | undefined;
   /** The id in the data that it still has. A member that a person has removed must not come back by itself. */
   readonly formerId?: MemberId | undefined;
+  /** The last entry that those data know to be committed. Missing from earlier builds. */
+  readonly committed?: LogEnd | undefined;
 }
 
 /** A request to the leader. */
@@ -40,28 +37,28 @@ export type HealRequest =
   /** The member leaves for good, and the cluster gets smaller. `ifSilent`: only once nobody hears it. */
   | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
-/** `why` is a text for people. */
-export type Verdict =
-  | { readonly kind: "granted"; readonly clusterId: bigint }
-  | { readonly kind: "wait"; readonly why: string }
-  /** The id was removed. An applicant must ask with a new one. */
-  | { readonly kind: "expired"; readonly why: string }
-  /** Only a person can change this. */
-  | { readonly kind: "refused"; readonly why: string };
+/** Two clusters of one name can share a member id, and so its subject. Missing from earlier builds. */
+export interface OfHistory {
+  readonly history?: History | undefined;
+}
 
 /** The receiver asks the members in `about` for a sign of life, and answers with a report. */
-export interface Survey {
+export interface Survey extends OfHistory {
   readonly kind: "survey";
   readonly about: readonly MemberId[];
 }
 
-export interface SurveyReport {
+export interface SurveyReport extends OfHistory {
   readonly kind: "report";
   readonly incarnation: number;
   readonly applied: number;
   readonly isServing: boolean;
+  /** Its disk hangs, or it is held. Missing from earlier builds. */
+  readonly isStuck?: boolean | undefined;
   /** The members of the survey that have answered the sender. */
   readonly answering: readonly MemberId[];
+  /** Whether each member has run, by its id in hexadecimal. Missing from earlier builds. */
+  readonly hasRun?: Readonly<Record<string, boolean>> | undefined;
 }
 
 export type HealMessage = HealRequest | Verdict | Survey | SurveyReport;
@@ -108,9 +105,14 @@ function isComplete(message: HealMessage): boolean {
     case "refused":
       return typeof message.why === "string";
     case "survey":
-      return Array.isArray(message.about);
+      return Array.isArray(message.about) && message.history !== null;
     case "report":
-      return Array.isArray(message.answering) && message.applied >= 0 && message.incarnation >= 0;
+      return (
+        Array.isArray(message.answering) &&
+        message.applied >= 0 &&
+        message.incarnation >= 0 &&
+        message.history !== null
+      );
     default:
       return false;
   }

@@ -44,6 +44,7 @@ function seen(
 ): Situation {
   return {
     membership,
+    copy: { lineage: { clusterId: membership.clusterId, ancestors: [] }, last: { term: 3, index: 20 } },
     healthOf: (id) => ({ ...WELL, ...health[Number(id)] }),
     isDisputed: false,
     now: NOW,
@@ -84,6 +85,21 @@ describe("a member that comes back without data", () => {
     expect(healed).toMatchObject({ configuration: { incoming: [1n, 2n, 13n], learners: [] }, removed: [3n] });
     expect(healed.members.at(-1)).toEqual(memberOf(13, "m3"));
     expect(nextStep(seen(healed))).toBeUndefined();
+  });
+
+  it.each([
+    [{ term: 2, index: 10 }, undefined],
+    [{ term: 2, index: 15 }, true],
+    [{ term: 2, index: 21 }, true],
+    [{ term: 4, index: 12 }, true],
+  ])("learns in a trial whether the leader lacks its committed entry %o", (committed, lacksEntry) => {
+    const { copy } = seen(three);
+    const situation = seen(three, { 3: GONE }, { copy: { ...copy, lacks: ({ index }) => index === 15 } });
+    expect(asks(situation, { committed }, true)).toEqual({
+      kind: "granted",
+      clusterId: three.clusterId,
+      lacksEntry,
+    });
   });
 
   it.each<readonly [string, Situation, string]>([
@@ -178,6 +194,54 @@ describe("a learner", () => {
   });
 });
 
+describe("a machine with a new name", () => {
+  const m4 = { name: "m4", wish: "voter" } as const;
+  const atAddress = { ...m4, peerUrls: ["http://m3"] };
+  const waiting = applied(three, asks(seen(three, { 3: ILL }), m4));
+  const votersAfter = (membership: Membership, health: Record<number, Partial<MemberHealth>>) =>
+    applied(membership, nextStep(seen(membership, health)), LEAVE_JOINT).configuration.incoming;
+
+  it("replaces the dead voter at its peer URL, also if it loses its disk meanwhile", () => {
+    expect(asks(seen(three, { 3: silent(2999) }), atAddress)).toEqual(verdict("wait", "is gone"));
+    const once = applied(three, asks(seen(three, { 3: GONE }), atAddress));
+    expect(votersAfter(once, { 3: GONE })).toEqual([1n, 2n, 13n]);
+    const twice = applied(once, asks(seen(once, { 3: GONE, 13: GONE }), { ...atAddress, id: idOf(23) }));
+    expect(votersAfter(twice, { 3: GONE })).toEqual([1n, 2n, 23n]);
+  });
+
+  it.each<readonly [string, Situation, Partial<Applicant>]>([
+    ["that runs", seen(three), {}],
+    ["without --auto-heal", seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsNoOthers: true } }), {}],
+    ["under the name of a third one", seen(three, { 3: GONE }), { name: "m2" }],
+  ])("can't take the peer URL of a voter %s", (_, situation, applicant) => {
+    expect(asks(situation, { ...atAddress, ...applicant })).toEqual(verdict("refused", "same peer URL"));
+  });
+
+  it("replaces a voter elsewhere after the set time, before a spare does, and that voter comes back as a spare", () => {
+    expect(nextStep(seen(waiting, { 3: silent(59_999) }))).toEqual(verdict("wait", "m4 (d) takes its place"));
+    const late = { 3: silent(60_000) };
+    expect(votersAfter(applied(withSpare, asks(seen(withSpare, late), m4)), late)).toEqual([1n, 2n, 13n]);
+    const replaced = applied(waiting, nextStep(seen(waiting, late)), LEAVE_JOINT);
+    expect(replaced.configuration.incoming).toEqual([1n, 2n, 13n]);
+    expect(asks(seen(replaced), { id: idOf(23), formerId: idOf(3) })).toMatchObject({
+      change: { member: { standing: "spare" } },
+    });
+  });
+
+  it("becomes one more voter if the silent one comes back, with or without its data", () => {
+    expect(votersAfter(waiting, {})).toEqual([1n, 2n, 3n, 13n]);
+    const both = applied(waiting, asks(seen(waiting, { 3: GONE }), { id: idOf(23) }));
+    const healed = applied(both, nextStep(seen(both, { 3: silent(60_000) })), LEAVE_JOINT);
+    expect(votersAfter(healed, {})).toEqual([1n, 2n, 23n, 13n]);
+  });
+
+  it("becomes one more voter if the silent one has a successor, or a StatefulSet has grown", () => {
+    const second = asks(seen(waiting, { 3: GONE }), { id: idOf(15), name: "m5", wish: "voter" });
+    for (const step of [second, asks(seen(three, { 3: GONE }), { ...m4, onlyAdds: true })])
+      expect(step).toMatchObject({ change: { member: { standing: "joining" } } });
+  });
+});
+
 describe("a spare", () => {
   const late = { 3: silent(60_000) };
 
@@ -221,6 +285,14 @@ describe("a member that leaves", () => {
     expect(judgeRequest(request, seen(three))).toEqual(verdict("wait", "once it is silent"));
     expect(judgeRequest(request, seen(three, { 3: silent(2999) })).kind).toBe("wait");
     expect(judgeRequest(request, seen(three, { 3: GONE }))).toMatchObject({ change: { kind: "leave" } });
+  });
+
+  it("gets two minutes to start if it was just admitted", () => {
+    const joining = applied(three, asks(seen(three), { name: "m4", wish: "voter" }));
+    const after = (ms: number) =>
+      judgeRequest({ kind: "leave", id: idOf(13), ifSilent: true }, seen(joining, { 13: silent(ms) }));
+    expect(after(119_999).kind).toBe("wait");
+    expect(after(120_000)).toMatchObject({ change: { kind: "leave" } });
   });
 
   it("is removed, and may join again", () => {

@@ -1,4 +1,5 @@
 import { hexId } from "@quorate/base";
+import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   isLearner,
@@ -8,7 +9,7 @@ import {
   type Membership,
   type MembershipChange,
 } from "@quorate/state-machine";
-import type { Applicant, HealRequest, Verdict } from "./heal-messages";
+import type { Applicant, HealRequest, SurveyReport } from "./heal-messages";
 
 /*
  * The rules of healing. They are pure: the leader tells them what it knows, and proposes the step that they return.
@@ -19,9 +20,9 @@ import type { Applicant, HealRequest, Verdict } from "./heal-messages";
 
 /** Times are in milliseconds. */
 export interface HealLimits {
-  /** How long nobody must have heard a member before a process of its name may replace it. */
+  /** How long nobody must have heard a member before a process of its name or at its peer URL may replace it. */
   readonly lostAfterMs: number;
-  /** How long nobody must have heard a voter before a spare takes its place. */
+  /** How long nobody must have heard a voter before a spare or a new machine elsewhere takes its place. */
   readonly spareAfterMs: number;
   /** How long a learner must have kept up before it gets a vote. */
   readonly stableAfterMs: number;
@@ -34,7 +35,7 @@ export interface HealLimits {
 export interface MemberHealth {
   /** It serves, follows the leader, and has the leader's hash. */
   readonly isHealthy: boolean;
-  /** How long no member has heard it. `undefined`: one has just heard it. */
+  /** How long no member has heard it, or it has answered without being able to take part. `undefined`: it is not silent. */
   readonly silentMs: number | undefined;
   /** How long it has been healthy and kept up, without a restart. */
   readonly stableMs: number;
@@ -44,6 +45,8 @@ export interface MemberHealth {
 
 export interface Situation {
   readonly membership: Membership;
+  /** The leader's own data. */
+  readonly copy: Copy;
   readonly healthOf: (member: MemberId) => MemberHealth;
   /** Members differ, and no majority agrees. */
   readonly isDisputed: boolean;
@@ -63,7 +66,29 @@ type Wait = Extract<Verdict, { kind: "wait" }>;
 
 /** Each learner costs the leader as much as a voter. */
 export const LEARNERS_MAX = 8;
+/** The advice for a new member. It names two ways, because a raft-node has no `--join`. */
+const ADD = "start it with an empty directory and --join, or as `quorate member add` prints it";
 const HOUR_MS = 3_600_000;
+/** How long a new member may be silent while it starts. The kubelet may take as long to show its file to the leader. */
+const STARTING_MS = 120_000;
+
+/**
+ * Returns whether a learner gets a vote once it is stable. A spare with `replaces` asked for a vote while that voter was not well. It takes
+ * the voter's place like any spare, or becomes one more voter if that comes back.
+ */
+export function isJoining({ standing, replaces }: ClusterMember): boolean {
+  return standing === "joining" || replaces !== undefined;
+}
+
+/** A member publishes its client URLs and its version at its first start. */
+export function whoHasRun({ members }: Membership): NonNullable<SurveyReport["hasRun"]> {
+  return Object.fromEntries(
+    members.map(({ id, clientUrls, clusterVersionMax }) => [
+      hexId(id),
+      clientUrls.length > 0 || clusterVersionMax !== undefined,
+    ]),
+  );
+}
 
 export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {
   const settled = settledVerdict(request, situation.membership);
@@ -71,7 +96,17 @@ export function judgeRequest(request: HealRequest, situation: Situation): Verdic
   if (request.kind !== "admit") return judgeLeaving(request, situation);
   const outcome = judgeApplicant(request.applicant, situation);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
-  return request.isTrial && isAdmission ? granted(situation.membership) : outcome;
+  if (!request.isTrial || !isAdmission) return outcome;
+  const lacksEntry = hasOwnWrites(request.applicant, situation);
+  return { ...granted(situation.membership), ...(lacksEntry && { lacksEntry }) };
+}
+
+/** Whether the applicant's old data have committed entries that the leader lacks. */
+function hasOwnWrites({ committed }: Applicant, { copy }: Situation): boolean {
+  if (committed === undefined) return false;
+  return ["ahead", "diverged"].includes(
+    compareCopies({ lineage: copy.lineage, last: committed, committed }, copy),
+  );
 }
 
 /** Returns the verdict if it doesn't depend on anybody's health. */
@@ -91,9 +126,7 @@ export function settledVerdict(request: HealRequest, membership: Membership): Ve
   if (removed.includes(id)) return expired(id);
   if (clusterVersionMax < membership.clusterVersion) return refused("its build is too old for the cluster");
   if (formerId !== undefined && removed.includes(formerId) && !departures.some((one) => one.id === formerId))
-    return refused(
-      `a person has removed member ${hexId(formerId)}. To add it again, start it with an empty directory and --join`,
-    );
+    return refused(`a person has removed member ${hexId(formerId)}. To add it again, ${ADD}`);
   return undefined;
 }
 
@@ -101,7 +134,7 @@ export function settledVerdict(request: HealRequest, membership: Membership): Ve
 export function nextStep(situation: Situation): Step | Wait | undefined {
   const { members, configuration } = situation.membership;
   const outcomes = [
-    ...members.filter(({ standing }) => standing === "joining").map((one) => judgeJoining(one, situation)),
+    ...members.filter(isJoining).map((one) => judgeJoining(one, situation)),
     ...members
       .filter(({ id }) => configuration.incoming.includes(id))
       .map((one) => judgeVoter(one, situation)),
@@ -113,12 +146,14 @@ export function nextStep(situation: Situation): Step | Wait | undefined {
 function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | Step {
   const { membership, healthOf, limits, now } = situation;
   const { id, name, peerUrls, clientUrls } = applicant;
-  const selves = formerSelves(applicant, membership);
+  // While a successor takes a voter's place, both are voters of one name.
+  if (isJoint(membership.configuration)) return obstacle(situation)!;
+  const selves = formerSelves(applicant, situation);
   if (typeof selves === "string") return refused(selves);
   // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
   const former = selves.find((self) => isLearner(membership, self.id)) ?? selves[0];
   const place =
-    former === undefined ? newPlace(applicant, membership) : placeOf(former, applicant, membership);
+    former === undefined ? newPlace(applicant, situation) : placeOf(former, applicant, membership);
   if (typeof place === "string") return refused(place);
   if (former === undefined && limits.admitsNoOthers === true)
     return refused(
@@ -127,13 +162,15 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   for (const self of selves) {
     const { silentMs, stableMs } = healthOf(self.id);
     // If it waited, it would take the member's place at its next restart.
-    if (stableMs >= limits.lostAfterMs && self.peerUrls.join() !== peerUrls.join())
+    const runs = stableMs >= limits.lostAfterMs;
+    if (runs && isStranger(self, name)) return refused(sameUrl(self));
+    if (runs && self.peerUrls.join() !== peerUrls.join())
       return refused(
         `${label(self)} runs at ${self.peerUrls.join()}, so this name is taken. Choose another --name`,
       );
     if (silentMs === undefined)
       return wait(
-        `${label(self)} still answers, so it is not replaced. Two processes may have the same name`,
+        `${label(self)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
       );
     if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${label(self)} is gone`);
   }
@@ -147,30 +184,52 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   if (busy !== undefined && (busy.replaces === undefined || !answers(busy.replaces, situation)))
     return wait(`one member joins at a time, and ${label(busy)} is not a voter yet`);
   const member = { id, name, peerUrls, clientUrls, ...place };
-  const role = place.standing === "spare" ? "a spare" : "a learner";
-  const because =
-    former !== undefined
-      ? `, because ${label(former)} has lost its data`
-      : place.standing === "spare" && applicant.wish !== "spare"
-        ? ", because a spare has taken its place. `member promote` makes it one more voter"
-        : "";
   return {
     kind: "step",
     change: { kind: "admit", member, ...(former && { former: former.id }), at: now },
-    text: `${label(member)} joins as ${role}${because}`,
+    text: `${label(member)} joins as ${roleText(member, former, applicant)}`,
   };
 }
 
-/** Returns the members that the applicant was, or why that can't be told. */
-function formerSelves({ name, peerUrls }: Applicant, { members }: Membership): ClusterMember[] | string {
+function roleText(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
+  const isSpare = member.standing === "spare" && !isJoining(member);
+  const role = isSpare ? "a spare" : "a learner";
+  if (former !== undefined)
+    return `${role}, because ${label(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : "has lost its data"}`;
+  return isSpare && wish !== "spare"
+    ? `${role}, because a spare has taken its place. \`member promote\` makes it one more voter`
+    : role;
+}
+
+/** Returns the members that the applicant was or whose peer URL it takes over, or why that can't be told. */
+function formerSelves(applicant: Applicant, { membership, limits }: Situation): ClusterMember[] | string {
+  const { name, peerUrls } = applicant;
+  const { members } = membership;
   // A raft-node without peer URLs shows those of its brokers, which all members share.
   const own = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
   const holders = members.filter((member) => member.peerUrls.some((url) => own.includes(url)));
-  const stranger = holders.find((holder) => holder.name !== name && holder.name !== "");
-  if (stranger !== undefined) return `${label(stranger)} has the same peer URL. Give each member its own`;
-  const selves = holders.length > 0 ? holders : members.filter((member) => member.name === name);
+  const namesakes = members.filter((member) => member.name === name);
+  const stranger = holders.find((holder) => isStranger(holder, name));
+  const mayTakeOver =
+    mayReplace(applicant) &&
+    limits.admitsNoOthers !== true &&
+    namesakes.every((one) => holders.includes(one));
+  if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger);
+  const selves = holders.length > 0 ? holders : namesakes;
   const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
   return places.length > 1 ? `several members have the name ${name}. Give each member its own` : selves;
+}
+
+function mayReplace({ wish, onlyAdds }: Applicant): boolean {
+  return wish === "voter" && onlyAdds !== true;
+}
+
+function isStranger(member: ClusterMember, name: string): boolean {
+  return member.name !== name && member.name !== "";
+}
+
+function sameUrl(holder: ClusterMember): string {
+  return `${label(holder)} has the same peer URL. Give each member its own`;
 }
 
 type Place = Pick<ClusterMember, "standing" | "replaces">;
@@ -186,14 +245,29 @@ function placeOf(
 }
 
 /** Returns the place of an applicant that is no member, or why it gets none. */
-function newPlace({ name, wish }: Applicant, { departures, configuration }: Membership): Place | string {
+function newPlace(applicant: Applicant, situation: Situation): Place | string {
+  const { name, wish } = applicant;
+  const { departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return `the cluster has ${LEARNERS_MAX} learners already`;
   // A spare has its vote now. As one more voter it would enlarge the cluster.
   const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
   if (wasDisplaced || wish === "spare") return { standing: "spare" };
+  const doubtful = mayReplace(applicant) ? doubtfulVoter(situation) : undefined;
+  if (doubtful !== undefined) return { standing: "spare", replaces: doubtful };
   if (wish === "voter") return { standing: "joining" };
-  return `the cluster has no member named ${name}. To add one, start it with --join`;
+  return `the cluster has no member named ${name}. To add one, ${ADD}`;
+}
+
+/** Returns the voter that is most likely dead and has no successor yet. One that has just died is not silent yet, only not healthy. */
+function doubtfulVoter(situation: Situation): MemberId | undefined {
+  const { membership, healthOf } = situation;
+  return membership.configuration.incoming
+    .filter((voter) => !healthOf(voter).isHealthy)
+    .filter(
+      (voter) => !membership.members.some(({ id, replaces }) => replaces === voter && answers(id, situation)),
+    )
+    .sort((a, b) => (healthOf(b).silentMs ?? -1) - (healthOf(a).silentMs ?? -1))[0];
 }
 
 /** A lost member can't say that it has been upgraded, so the version would never rise. */
@@ -217,9 +291,13 @@ function raiseVersion(lost: readonly ClusterMember[], situation: Situation): Ste
   );
 }
 
-function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait {
+function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait | undefined {
   const { membership, healthOf, limits } = situation;
-  const voter = membership.members.find(({ id }) => id === learner.replaces);
+  const replaced = membership.members.find(({ id }) => id === learner.replaces);
+  const isSpare = learner.standing === "spare";
+  // The rule for spares decides about this place.
+  if (isSpare && replaced !== undefined && !answers(replaced.id, situation)) return undefined;
+  const voter = isSpare ? undefined : replaced;
   const { stableMs, silentMs = 0 } = healthOf(learner.id);
   if (voter !== undefined && answers(voter.id, situation)) {
     if (silentMs < limits.spareAfterMs)
@@ -243,16 +321,22 @@ function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait
 
 function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | undefined {
   const { membership, healthOf, limits, now } = situation;
-  const spares = membership.members.filter(({ standing }) => standing === "spare");
-  const isComing = membership.members.some(
+  const successors = membership.members.filter(
     ({ id, replaces }) => replaces === voter.id && answers(id, situation),
   );
+  const isComing = successors.some(({ standing }) => standing === "joining");
+  // A machine that has come for this place goes first, so that the spare stays in reserve.
+  const spares =
+    successors.length > 0
+      ? successors
+      : membership.members.filter((one) => one.standing === "spare" && !isJoining(one));
   if (spares.length === 0 || isComing || answers(voter.id, situation)) return undefined;
+  const taker = successors.map(label)[0] ?? "A spare";
   if (!isSilentFor(voter.id, limits.spareAfterMs, situation))
-    return wait(`${label(voter)} is silent. A spare takes its place after ${limits.spareAfterMs / 1000} s`);
+    return wait(`${label(voter)} is silent. ${taker} takes its place after ${limits.spareAfterMs / 1000} s`);
   const spare = spares.find(({ id }) => healthOf(id).stableMs >= limits.stableAfterMs);
   if (spare === undefined) return wait(`${label(voter)} is silent, and no spare is stable`);
-  const text = `the spare ${label(spare)} becomes a voter in place of ${label(voter)}, which is silent`;
+  const text = `${isJoining(spare) ? "" : "the spare "}${label(spare)} becomes a voter in place of ${label(voter)}, which is silent`;
   // A voter that keeps losing its disk is what a spare is for, so only earlier spares count.
   return (
     overLimit(voter, ["silent"], situation) ?? {
@@ -268,8 +352,11 @@ function judgeLeaving(
   situation: Situation,
 ): Verdict | Step {
   const { membership, limits, now } = situation;
-  const leaving = label(membership.members.find((member) => member.id === id)!);
-  if (ifSilent === true && !isSilentFor(id, limits.lostAfterMs, situation))
+  const member = membership.members.find((one) => one.id === id)!;
+  const leaving = label(member);
+  // A learner costs no majority, so the cluster can wait for it.
+  const patienceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTING_MS : 0);
+  if (ifSilent === true && !isSilentFor(id, patienceMs, situation))
     return wait(`${leaving} leaves the cluster once it is silent`);
   const staying = membership.configuration.incoming.filter((voter) => voter !== id);
   if (staying.length === 0) return refused("it is the only voter");
@@ -325,7 +412,7 @@ function label({ id, name }: Pick<ClusterMember, "id" | "name">): string {
   return name === "" ? `member ${hexId(id)}` : `${name} (${hexId(id)})`;
 }
 
-function granted({ clusterId }: Membership): Verdict {
+function granted({ clusterId }: Membership): Extract<Verdict, { kind: "granted" }> {
   return { kind: "granted", clusterId };
 }
 

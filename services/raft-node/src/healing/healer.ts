@@ -1,4 +1,6 @@
 import { hexId, type ActorRef, type Clock } from "@quorate/base";
+import type { Absence } from "@quorate/inspection";
+import { isSameHistory, type History, type LogEnd } from "@quorate/lifecycle";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
@@ -11,20 +13,24 @@ import {
   encodeHealMessage,
   type HealMessage,
   type HealRequest,
+  type OfHistory,
   type SurveyReport,
 } from "./heal-messages";
 import {
+  isJoining,
   judgeRequest,
   nextStep,
   settledVerdict,
+  whoHasRun,
   type HealLimits,
   type Situation,
   type Step,
 } from "./heal-rules";
-import { HealthRecord, type Sighting } from "./health-record";
+import { HealthRecord, LogStalls, type Sighting } from "./health-record";
 
 export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHourMax" | "admitsNoOthers"> {
   readonly memberId: MemberId;
+  readonly history: History;
   readonly incarnation: number;
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
@@ -42,6 +48,9 @@ export interface HealerDependencies {
   /** As of the applied state. */
   readonly membership: Membership;
   readonly isServing: () => boolean;
+  readonly isHeld: () => boolean;
+  /** Whether this member's log certainly lacks an entry. */
+  readonly lacks: (entry: LogEnd) => boolean;
   readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
   /** Whether a member has this one's hash. */
   readonly agrees: (member: MemberId) => boolean;
@@ -64,20 +73,24 @@ const REPORT_MS = 5 * SIGN_MS;
 /** Surveys go on for this long after a request, because the applicant will ask again. */
 const ASKED_MS = 3000;
 const GAP_MS_MAX = 2000;
+/** A cluster with a spare is surveyed at least this often, because only its report tells that a member is held. */
+const ROUTINE_MS = 10_000;
 /** Further requests get no answer, and are repeated. */
 const REQUESTS_MAX = 64;
 
 /**
  * Runs the rules of healing while this member leads, and answers surveys at all times. It sends nothing while there is nothing to
- * heal. All that must outlast a leader is in the membership.
+ * heal and no spare. All that must outlast a leader is in the membership.
  */
 export class Healer {
   readonly #record = new HealthRecord(GAP_MS_MAX);
+  readonly #stalls: LogStalls;
   readonly #limits: HealLimits;
   #membership: Membership;
   #subscription: Subscription | undefined;
   #requests: OpenRequest[] = [];
   #askedAt = -Infinity;
+  #surveyedAt = -Infinity;
   #leadsTerm: Term | undefined;
   #isSurveying = false;
   #isProposing = false;
@@ -96,6 +109,7 @@ export class Healer {
       lostAfterMs,
       stableAfterMs: STABLE_TIMEOUTS * electionTimeoutMs,
     };
+    this.#stalls = new LogStalls(electionTimeoutMs);
     this.#membership = dependencies.membership;
   }
 
@@ -106,7 +120,20 @@ export class Healer {
 
   /** Their ids, in hexadecimal. */
   get spares(): string[] {
-    return this.#membership.members.filter(({ standing }) => standing === "spare").map(({ id }) => hexId(id));
+    return this.#membership.members
+      .filter((one) => one.standing === "spare" && !isJoining(one))
+      .map(({ id }) => hexId(id));
+  }
+
+  /** The members that would acknowledge no write of this leader now, by their ids in hexadecimal. */
+  get absences(): Record<string, Absence> {
+    const absences: Record<string, Absence> = {};
+    for (const { member, active, state } of this.#leading()?.peers ?? []) {
+      if (!active) absences[hexId(member)] = "unheard";
+      else if (state === "snapshot") absences[hexId(member)] = "snapshot";
+      else if (this.#stalls.has(member)) absences[hexId(member)] = "stalled";
+    }
+    return absences;
   }
 
   open(): void {
@@ -126,6 +153,7 @@ export class Healer {
   }
 
   tick(): void {
+    this.#stalls.note(this.dependencies.view().raft, this.dependencies.clock.now());
     const status = this.#leading();
     if (status === undefined || this.#isSurveying) return;
     if (this.#hasWork(status)) void this.#survey(status);
@@ -149,12 +177,25 @@ export class Healer {
   }
 
   #hasWork({ peers, configuration }: RaftStatus): boolean {
-    const standings = this.#membership.members.map(({ standing }) => standing);
+    const { members } = this.#membership;
+    if (this.#isAsked() || members.some(isJoining)) return true;
+    const hasSpare = members.some(({ standing }) => standing === "spare");
+    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_MS) return true;
     const isVoterQuiet = peers.some(
-      ({ member, active }) => !active && configuration.incoming.includes(member),
+      ({ member, active }) =>
+        configuration.incoming.includes(member) &&
+        (!active || this.#stalls.has(member) || this.#record.healthOf(member).silentMs !== undefined),
     );
-    const isAsked = this.#requests.length > 0 || this.dependencies.clock.now() - this.#askedAt < ASKED_MS;
-    return isAsked || standings.includes("joining") || (isVoterQuiet && standings.includes("spare"));
+    // Silence counts only during surveys. So they begin before a new machine asks for the voter's place.
+    return isVoterQuiet && (hasSpare || this.#limits.admitsNoOthers !== true);
+  }
+
+  #isAsked(): boolean {
+    return this.#requests.length > 0 || this.dependencies.clock.now() - this.#askedAt < ASKED_MS;
+  }
+
+  #isOfThisCluster({ history }: OfHistory): boolean {
+    return history === undefined || isSameHistory(history, this.options.history);
   }
 
   #receive({ payload, reply }: InboundMessage): void {
@@ -162,7 +203,8 @@ export class Healer {
     if (message === undefined || reply === undefined) return;
     const answer = (content: HealMessage): void =>
       void this.dependencies.transport.publish(reply, encodeHealMessage(content));
-    if (message.kind === "survey") return void this.#report(message.about).then(answer);
+    if (message.kind === "survey" && this.#isOfThisCluster(message))
+      return void this.#report(message.about).then(answer);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
     if (this.#leading() === undefined) return answer({ kind: "wait", why: "the leader has changed" });
     const settled = settledVerdict(message, this.#membership);
@@ -172,11 +214,23 @@ export class Healer {
   }
 
   async #report(about: readonly MemberId[]): Promise<SurveyReport> {
-    const { view, isServing } = this.dependencies;
+    const { view, isServing, isHeld } = this.dependencies;
     const signs = await Promise.all(about.map((member) => this.#ask(member, [], SIGN_MS)));
     const answering = about.filter((_, at) => signs[at] !== undefined);
-    const { incarnation } = this.options;
-    return { kind: "report", incarnation, applied: view().position.index, isServing: isServing(), answering };
+    const { memberId, history, incarnation } = this.options;
+    const isStuck = isHeld() || this.#stalls.has(memberId);
+    const applied = view().position.index;
+    const hasRun = whoHasRun(this.#membership);
+    return {
+      kind: "report",
+      history,
+      incarnation,
+      applied,
+      isServing: isServing(),
+      isStuck,
+      answering,
+      hasRun,
+    };
   }
 
   async #ask(
@@ -185,8 +239,9 @@ export class Healer {
     withinMs: number,
   ): Promise<SurveyReport | undefined> {
     if (member === this.options.memberId) return this.#report([]);
-    const answer = await askMember(member, { kind: "survey", about }, withinMs, this.dependencies);
-    return answer?.kind === "report" ? answer : undefined;
+    const { history } = this.options;
+    const answer = await askMember(member, { kind: "survey", history, about }, withinMs, this.dependencies);
+    return answer?.kind === "report" && this.#isOfThisCluster(answer) ? answer : undefined;
   }
 
   /** Asks all members how they are, and whether they hear those that this one doesn't. Then applies the rules. */
@@ -196,6 +251,7 @@ export class Healer {
     const members = membership.members.map(({ id }) => id);
     const quiet = peers.filter(({ active }) => !active).map(({ member }) => member);
     const beganAt = clock.now();
+    this.#surveyedAt = beganAt;
     this.#isSurveying = true;
     const reports = await Promise.all(
       members.map((id) =>
@@ -221,7 +277,7 @@ export class Healer {
     const follows = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
     const isSound = !this.#isAlarmed(member) && (isSelf || (follows && agrees(member)));
     const clusterVersionMax = isSelf ? this.options.clusterVersionMax : (clusterVersionMaxOf(member) ?? 0);
-    return { member, report, isActive, isSound, clusterVersionMax };
+    return { member, report, isActive, isStalled: this.#stalls.has(member), isSound, clusterVersionMax };
   }
 
   /** The alarm names member 0 if no majority agrees. */
@@ -232,8 +288,10 @@ export class Healer {
 
   /** Takes one step at most. A request that is not answered stays for the next survey. */
   #decide(): void {
+    const { view, lacks } = this.dependencies;
     const situation: Situation = {
       membership: this.#membership,
+      copy: { lineage: { ...this.options.history, ancestors: [] }, last: view().raft.last, lacks },
       healthOf: (member) => this.#record.healthOf(member),
       isDisputed: this.#isAlarmed(0n),
       now: this.dependencies.wallClock(),
@@ -250,6 +308,7 @@ export class Healer {
       return outcome.kind === "step";
     });
     if (step !== undefined) return this.#propose(step);
+    if (why === undefined && !this.#isAsked()) this.#status = undefined;
     if (why === undefined || `waits: ${why}` === this.#status) return;
     this.#status = `waits: ${why}`;
     this.dependencies.logger.info(`healing ${this.#status}`);

@@ -32,10 +32,17 @@ describe("the health of a member", () => {
   it.each<readonly [string, Round]>([
     ["another member hears it", { ...QUIET, answering: [WATCHED] }],
     ["Raft hears it", { report: undefined }],
-    ["it answers the survey", { isActive: false }],
   ])("begins silence anew once %s", (_, round) => {
     expect(after(QUIET, round).silentMs).toBeUndefined();
     expect(after(QUIET, round, QUIET, QUIET).silentMs).toBe(1000);
+  });
+
+  it.each<readonly [string, Round]>([
+    ["Raft doesn't hear it", { isActive: false, answering: [WATCHED] }],
+    ["it stores no entries", { isStalled: true }],
+    ["it says that it is stuck", { report: { ...REPORT, isStuck: true } }],
+  ])("counts a member that answers surveys as silent while %s", (_, round) => {
+    expect(after({}, round, round)).toMatchObject({ isHealthy: false, silentMs: 1000 });
   });
 
   it("doesn't count the time in which nobody asked", () => {

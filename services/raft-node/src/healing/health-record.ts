@@ -1,4 +1,4 @@
-import type { MemberId } from "@quorate/raft";
+import type { MemberId, RaftStatus } from "@quorate/raft";
 import type { SurveyReport } from "./heal-messages";
 import type { MemberHealth } from "./heal-rules";
 
@@ -9,6 +9,8 @@ export interface Sighting {
   readonly report: SurveyReport | undefined;
   /** Raft on the leader hears it. */
   readonly isActive: boolean;
+  /** It answers Raft's heartbeats, but stores no new entries. */
+  readonly isStalled?: boolean | undefined;
   /** It needs no snapshot, has the leader's hash, and no alarm names it. */
   readonly isSound: boolean;
   readonly clusterVersionMax: number;
@@ -48,10 +50,13 @@ export class HealthRecord {
     const last =
       this.#last !== undefined && beganAt - this.#last.endedAt <= this.gapMsMax ? this.#last : undefined;
     const heard = new Set(sightings.flatMap(({ report }) => report?.answering ?? []));
-    const courses = sightings.map(({ member, report, isActive, isSound, clusterVersionMax }) => {
+    const courses = sightings.map(({ member, report, isActive, isStalled, isSound, clusterVersionMax }) => {
       const before = last && this.#courses.get(member);
-      const isSilent = report === undefined && !isActive && !heard.has(member);
-      const isHealthy = report?.isServing === true && isActive && isSound;
+      const isUnheard = report === undefined && !isActive && !heard.has(member);
+      // Its report proves that the network works. So if Raft doesn't hear it, its messages are dropped.
+      const isLeftOut = report !== undefined && (!isActive || isStalled === true || report.isStuck === true);
+      const isSilent = isUnheard || isLeftOut;
+      const isHealthy = report?.isServing === true && !isSilent && isSound;
       // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey ago.
       const keepsUp = isHealthy && report.applied >= (last ?? survey).applied;
       const isSameStart = before?.incarnation === report?.incarnation;
@@ -73,5 +78,36 @@ export class HealthRecord {
   forget(): void {
     this.#last = undefined;
     this.#courses.clear();
+  }
+}
+
+/** Finds the logs that lack entries and don't grow. A member whose disk hangs still answers heartbeats, so Raft calls it active. */
+export class LogStalls {
+  #behind = new Map<MemberId, { readonly synced: number; readonly since: number }>();
+  #now = 0;
+
+  /** @param stallMs How long a log may stand still. */
+  constructor(private readonly stallMs: number) {}
+
+  /** Every member knows its own log, and a leader also those of the others. A snapshot may take long, so its receiver is left out. */
+  note(
+    { memberId, durable, last, peers }: Pick<RaftStatus, "memberId" | "durable" | "last" | "peers">,
+    now: number,
+  ): void {
+    const followers = peers.filter(({ active, state }) => active && state !== "snapshot");
+    const behind = [{ member: memberId, match: durable }, ...followers].filter(
+      ({ match }) => match < last.index,
+    );
+    this.#behind = new Map(
+      behind.map(({ member, match }) => {
+        const before = this.#behind.get(member);
+        return [member, before?.synced === match ? before : { synced: match, since: now }];
+      }),
+    );
+    this.#now = now;
+  }
+
+  has(member: MemberId): boolean {
+    return this.#now - (this.#behind.get(member)?.since ?? Infinity) >= this.stallMs;
   }
 }

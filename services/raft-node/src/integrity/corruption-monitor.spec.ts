@@ -19,6 +19,7 @@ class Bench {
   term = 1 as Term;
   voters = [SELF, B, C];
   alarms: Alarm[] = [];
+  peers: { member: MemberId; match: number }[] = [];
   readonly monitor: CorruptionMonitor;
   #index = 0;
 
@@ -76,8 +77,8 @@ class Bench {
 
   #view(): NodeView {
     const configuration = { incoming: this.voters, outgoing: [], learners: [] };
-    const { role, term, alarms } = this;
-    const raft = { role, term, established: true, stateIsWhole: true, configuration };
+    const { role, term, alarms, peers } = this;
+    const raft = { role, term, established: true, stateIsWhole: true, configuration, peers };
     return { raft, condition: { storedBytes: 0, alarms } } as unknown as NodeView;
   }
 }
@@ -100,6 +101,16 @@ describe("CorruptionMonitor", () => {
     expect(bench.said()).toEqual([[B, { receiverDamaged: { incarnation: 4, why } }]]);
     bench.tick();
     expect(bench.corrupt).toEqual([B]);
+  });
+
+  it("doesn't call a member damaged whose log isn't known to match: it may hold writes that the leader lacks", () => {
+    const bench = new Bench().apply().apply();
+    bench.peers = [{ member: B, match: 1 }];
+    bench.hear(B, 2, 99);
+    expect(bench.said()).toEqual([]);
+    bench.peers = [{ member: B, match: 2 }];
+    bench.hear(B, 2, 99);
+    expect(bench.said()).toEqual([[C, { effectsWanted: 2 }]]);
   });
 
   it("asks again until it is answered", () => {

@@ -164,6 +164,8 @@ export class CorruptionMonitor {
 
   #compare(from: MemberId, digest: EffectDigest): void {
     if (this.#leadsTerm === undefined) return;
+    // A member that has applied other entries is not damaged. It may hold writes that this leader lacks, and Raft finds that out.
+    if (this.#history.at(digest.index)?.hash !== digest.hash && this.#isUnmatched(from, digest.index)) return;
     const agrees = this.#comparison.heard(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
     this.#resolveDispute(this.dependencies.view().raft, !agrees);
@@ -176,6 +178,10 @@ export class CorruptionMonitor {
     if (damage !== undefined && (this.#incarnations.get(from) ?? 0) <= damage.incarnation) return;
     this.#damaged.delete(from);
     this.#sound.add(from);
+  }
+
+  #isUnmatched(member: MemberId, index: number): boolean {
+    return this.dependencies.view().raft.peers.some((peer) => peer.member === member && peer.match < index);
   }
 
   #resolveDispute({ configuration }: RaftStatus, asks: boolean): void {

@@ -8,7 +8,7 @@ import { membersOf } from "@quorate/raft";
 import type { NodeOptions } from "../options";
 
 export interface BrokerConnectionOptions
-  extends ConnectRetryOptions, Pick<ServiceConnection, "purpose" | "beforeMove" | "moveWithinMs"> {
+  extends ConnectRetryOptions, Pick<ServiceConnection, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
 }

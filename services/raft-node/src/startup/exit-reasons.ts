@@ -8,9 +8,8 @@ import {
   TransportConfigurationError,
 } from "@quorate/transport-nats";
 import { EXIT } from "../exit-codes";
-import { DamagedStateError, FencedError } from "../disk/damage";
+import { DamagedStateError } from "../disk/damage";
 import { ThreadStartError } from "../threads/thread-ref";
-import { MemberClaimedError } from "./member-claim";
 
 /** Errors of the file system that last until an operator corrects the path or its permissions. */
 const UNUSABLE_PATH = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
@@ -26,8 +25,11 @@ export function startExitCode(error: Error): number {
     error instanceof TransportConfigurationError
   )
     return EXIT.brokerDenied;
-  if (error instanceof FencedError || error instanceof DamagedStateError) return EXIT.fenced;
-  if (error instanceof MemberClaimedError) return EXIT.alreadyRunning;
+  if (hasCode(error, "fenced") || error instanceof DamagedStateError) return EXIT.fenced;
+  if (hasCode(error, "member-identity")) return EXIT.dataDirectory;
+  if (hasCode(error, "join-refused")) return EXIT.brokerDenied;
+  if (hasCode(error, "join-unanswered")) return EXIT.brokerUnavailable;
+  if (hasCode(error, "member-claimed")) return EXIT.alreadyRunning;
   if (isTooOld(error)) return EXIT.unsupportedVersion;
   if (hasCode(error, "storage-locked")) return EXIT.alreadyRunning;
   if (isDiskFull(error) || hasCode(error, "storage-write")) return EXIT.storageFailed;

@@ -1,15 +1,12 @@
-import { hostname } from "node:os";
-import { pause, systemClock } from "@quorate/base";
+import { pause } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects, type NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
 import { connectToBroker, type BrokerConnectionOptions } from "./connect-to-broker";
-import { OtherFounders, type FoundData } from "./founding/other-founders";
 import { claimMember } from "./member-claim";
 
-const CLAIM_ANSWER_MS = 1000;
 /** How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the transfer up. */
 const HAND_OVER_TIMEOUTS = 1;
 
@@ -19,8 +16,6 @@ export interface JoinClusterDependencies {
   readonly shortWay?: ShortWay | undefined;
   /** The broker forbids something that the node needs: the process must end. May be called again before the end. */
   readonly denied: (error: BrokerDeniedError) => void;
-  /** The other founders have begun another cluster without this member's data: the process must end. */
-  readonly superseded: (why: string) => void;
   /** `undefined` until the node runs. */
   readonly status: () => NodeStatus | undefined;
   /** Transfers the leadership, if this member has it. */
@@ -40,17 +35,16 @@ export function handOverMs({ electionTimeoutMs }: NodeOptions): number {
 }
 
 /**
- * Connects to the broker, claims the member id, and waits until this member may vote. `stack` owns the connections.
+ * Connects to the broker, and claims the member id. `stack` owns the connections.
  *
- * @throws As `connectToBroker`, `claimMember` and `OtherFounders.admit` do.
+ * @throws As `connectToBroker` and `claimMember` do.
  */
 export async function joinCluster(
   options: NodeOptions,
-  found: FoundData,
   stack: AsyncDisposableStack,
   dependencies: JoinClusterDependencies,
 ): Promise<Connections> {
-  const { logger, status, superseded, handOver } = dependencies;
+  const { status, handOver } = dependencies;
   // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have settled, and then transfers the
   // leadership, so that the new leader can be heard.
   const leaveInOrder = async (): Promise<void> => {
@@ -61,21 +55,8 @@ export async function joinCluster(
   const transport = stack.use(await connect(options, dependencies, { beforeMove: leaveInOrder }));
   const feedTransport = stack.use(await connect(options, dependencies, { purpose: "feed" }));
   const subjects = new Subjects(options.cluster);
-  const holder = `process ${process.pid} on ${hostname()}`;
-  const claim = await claimMember(
-    { memberId: options.memberId, answerWithinMs: CLAIM_ANSWER_MS, holder },
-    { transport, subjects },
-  );
+  const claim = await claimMember(options.memberId, { transport, subjects });
   stack.defer(() => claim.unsubscribe());
-  const founders = new OtherFounders(options, found, {
-    transport,
-    subjects,
-    clock: systemClock,
-    logger,
-    status,
-    superseded,
-  });
-  await stack.use(founders).admit();
   return { transport, feedTransport, subjects };
 }
 
@@ -86,5 +67,6 @@ function connect(
 ): Promise<Transport> {
   const moveWithinMs = handOverMs(options) + options.electionTimeoutMs;
   const waiting = { waitMs: options.brokerWaitMs, logger, denied };
-  return connectToBroker(options, { ...connection, ...waiting, moveWithinMs, shortWay });
+  const scope = { history: { clusterId: options.clusterId, mark: options.lineage?.mark } };
+  return connectToBroker(options, { ...connection, ...waiting, moveWithinMs, shortWay, scope });
 }

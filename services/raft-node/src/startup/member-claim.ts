@@ -1,15 +1,11 @@
+import { hostname } from "node:os";
 import { hexId, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
-export interface MemberClaimOptions {
-  readonly memberId: MemberId;
-  /** How long another process may take to answer, in milliseconds. */
-  readonly answerWithinMs: number;
-  /** Names this process in the error message of the other one. */
-  readonly holder: string;
-}
+/** How long another process may take to answer, in milliseconds. */
+const ANSWER_MS = 1000;
 
 /** Another process runs under this member id. Together they would vote twice. */
 export class MemberClaimedError extends Error {
@@ -32,18 +28,18 @@ export class MemberClaimedError extends Error {
  * @throws {MemberClaimedError} another process answered.
  */
 export async function claimMember(
-  options: MemberClaimOptions,
+  memberId: MemberId,
   dependencies: { readonly transport: Transport; readonly subjects: Subjects },
 ): Promise<Subscription> {
   const { transport, subjects } = dependencies;
-  const subject = subjects.claim(options.memberId);
+  const subject = subjects.claim(memberId);
   const holder = await new Promise<string | undefined>((resolve) => {
-    transport.request(subject, new Uint8Array(0), { timeoutMs: options.answerWithinMs }, (result) => {
+    transport.request(subject, new Uint8Array(0), { timeoutMs: ANSWER_MS }, (result) => {
       resolve(result.kind === "answer" ? textOf(result.payload) : undefined);
     });
   });
-  if (holder !== undefined) throw new MemberClaimedError(options.memberId, holder);
+  if (holder !== undefined) throw new MemberClaimedError(memberId, holder);
   return transport.subscribe(subject, ({ reply }) => {
-    if (reply !== undefined) transport.publish(reply, utf8(options.holder));
+    if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));
   });
 }

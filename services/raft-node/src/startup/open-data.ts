@@ -1,8 +1,10 @@
 import { randomInt } from "node:crypto";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
 import type { EntryId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import type { LogStart } from "@quorate/storage";
+import type { LogFoundation, LogStart } from "@quorate/storage";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { LateReads } from "../answers/late-reads";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
@@ -19,7 +21,8 @@ import {
   type ApplierThread,
   type LogWriterThread,
 } from "../threads/start-threads";
-import { foundation, isNewMember } from "./data-directory";
+import { directoryIdOf } from "../log/record-file";
+import { LOG_DIRECTORY } from "../log/log-end";
 import { decideStart, type StartDecision } from "./start-up";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import type { ThreadPulse } from "../threads/thread-watch";
@@ -57,7 +60,7 @@ export interface OpenData extends ApplierFindings {
  * Opens the log, then the state, and compares them. `stack` owns the threads.
  *
  * @throws {DamagedStateError} the state can't be opened; the other members have been told.
- * @throws As `decideStart` and `isNewMember` do.
+ * @throws As `decideStart` does.
  */
 export async function openData(
   options: NodeOptions,
@@ -105,7 +108,7 @@ function openLog(
   begun: PromiseWithResolvers<void>,
   { threadFolder, report, failed, meters }: OpenDataDependencies,
 ): LogWriterThread {
-  const create = isNewMember(options) ? foundation(options) : undefined;
+  const create = options.initialClusterState === "existing" ? undefined : foundation(options);
   return startLogWriter(
     threadFolder,
     options,
@@ -119,6 +122,31 @@ function openLog(
       },
     },
   );
+}
+
+/** Returns the first contents of a new member's log. A member that joins has no founders, and reads the other members from the log. */
+function foundation({
+  cluster,
+  clusterId,
+  memberId,
+  name,
+  initialCluster,
+  dataDir,
+}: NodeOptions): LogFoundation {
+  const log = join(dataDir, LOG_DIRECTORY);
+  // An earlier start may have ended while the engine created its first files.
+  // eslint-disable-next-line quorate/no-blocking-calls -- at the start
+  if (!existsSync(join(log, "CURRENT"))) rmSync(log, { recursive: true, force: true });
+  return {
+    identity: {
+      clusterId,
+      clusterName: cluster,
+      memberId,
+      memberName: name,
+      directoryId: directoryIdOf(dataDir),
+    },
+    configuration: { incoming: initialCluster.map(({ id }) => id), outgoing: [], learners: [] },
+  };
 }
 
 /** An exit waits this long for the reader. The limit is for a reader that was killed just before, and never ends its read. */

@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import { sumId, type EventKind, type EventRecord, type TimelineQuery } from "@quorate/inspection";
+import { keptRevisionsText, type Ancestor, type KeptWrites } from "@quorate/lifecycle";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { ALARM_NAMES } from "@quorate/wire";
@@ -93,6 +94,27 @@ export class Timeline {
     this.#record(`healing/${this.#applied.position.index}/${step}`, {
       kind: "healing",
       text: `healing: ${step}`,
+    });
+  }
+
+  /** Tells of data with writes that the cluster lacks. */
+  kept(writes: KeptWrites): void {
+    const { name, memberId } = this.options;
+    const text =
+      `${name} keeps ${keptRevisionsText(writes)}, which the cluster lacks. To read them, start a copy of ${writes.path} ` +
+      "as a cluster of its own. The member's log has the command";
+    this.#once(`kept/${name}/${writes.toRevision}/${writes.path}`, {
+      kind: "writes-kept",
+      text,
+      memberId: hexId(memberId),
+    });
+  }
+
+  recovered({ clusterId, fork }: Ancestor): void {
+    const source = fork === undefined ? "" : `, at its revision ${fork.revision}`;
+    this.#once("recovered", {
+      kind: "recovered",
+      text: `quorate recover has made this cluster from cluster ${hexId(clusterId)}${source}`,
     });
   }
 
@@ -215,6 +237,10 @@ export class Timeline {
     this.#exchange.share({ events: [{ id, time, ...event }] });
   }
 
+  #once(id: string, event: Told): void {
+    if (!this.dependencies.store.events.some((known) => known.id === id)) this.#record(id, event);
+  }
+
   /** Records that `subject` is on or off now, unless the timeline says so already. */
   #turn(subject: string, isOn: boolean, event: Told, time?: number): void {
     const turn = this.dependencies.store.turnOf(subject);
@@ -222,9 +248,7 @@ export class Timeline {
   }
 
   #noteLeader(term: Term, leader: MemberId): void {
-    const id = `elected/${term}`;
-    if (this.dependencies.store.events.some((event) => event.id === id)) return;
-    this.#record(id, {
+    this.#once(`elected/${term}`, {
       kind: "leader-elected",
       text: `${this.#name(leader)} is the leader of term ${term}`,
       memberId: hexId(leader),

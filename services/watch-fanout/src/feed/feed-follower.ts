@@ -48,7 +48,7 @@ export interface FeedFollowerDependencies {
 
 /**
  * Follows the feed of one node at a time. It prefers the leader, which applies entries first. It leaves a node that is
- * gone, does not answer, or knows no leader while another one does.
+ * gone, does not answer, or knows no leader while another one does. It returns to the leader once that answers again.
  *
  * Positions and batches of one node arrive on one connection, in the order in which they were sent. So a position after
  * the last batch means that batches were lost.
@@ -158,8 +158,9 @@ export class FeedFollower {
   /** Chooses the leader, or the next node in turn. Nodes that failed lately are used only if all have. */
   #choose(): MemberId | undefined {
     const { members, leader } = this.#directory;
+    // Its own notice may come after that of a follower which names it.
+    if (leader !== undefined && this.#hasNotFailed(leader)) return leader;
     const healthy = members.filter((member) => this.#hasNotFailed(member));
-    if (leader !== undefined && healthy.includes(leader)) return leader;
     const candidates = healthy.length > 0 ? healthy : members;
     this.#turn += 1;
     return candidates[this.#turn % Math.max(1, candidates.length)];
@@ -213,7 +214,7 @@ export class FeedFollower {
   }
 
   #answered(followed: MemberId, result: RequestResult, asked: number): void {
-    const position = result.kind === "answer" ? tryDecode(decodeFeedPosition, result.payload) : undefined;
+    const position = positionIn(result);
     if (position === undefined) {
       this.#checkLost();
       if (result.kind === "not-sent") return; // the connection is down, which is not the node's fault
@@ -231,9 +232,26 @@ export class FeedFollower {
     this.#leaderless = position.leader === undefined ? this.#leaderless + 1 : 0;
     const { leader } = this.#directory;
     // The node may be cut off from the others. Then the leader has newer events.
-    if (this.#leaderless < 2) return;
+    if (this.#leaderless < 2) return this.#tryLeader();
     this.#directory.ask();
     if (leader !== undefined && leader !== followed) this.#changeNode(followed);
+  }
+
+  /**
+   * Goes back to a leader that has failed earlier: its feed is the first, and metrics look for this fan-out's note there. The leader
+   * must answer first, or one that can't be reached would interrupt the feed again and again.
+   */
+  #tryLeader(): void {
+    const { transport, subjects, clock } = this.dependencies;
+    const { leader } = this.#directory;
+    if (leader === undefined || leader === this.#followed || !this.#hasNotFailed(leader)) return;
+    this.#failedAt.set(leader, clock.now()); // until it answers
+    const request = encodeFeedRequest({ events: false, ownSubject: "" });
+    transport.request(subjects.node(leader, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
+      if (positionIn(result)?.leader !== leader) return;
+      this.#failedAt.delete(leader);
+      this.#leaderChanged();
+    });
   }
 
   /** The node sends its feed to many fan-outs already. */
@@ -270,4 +288,8 @@ export class FeedFollower {
     this.#heardAt = clock.now();
     fanout.tell({ kind: "feed-lost" });
   }
+}
+
+function positionIn(result: RequestResult): FeedPosition | undefined {
+  return result.kind === "answer" ? tryDecode(decodeFeedPosition, result.payload) : undefined;
 }

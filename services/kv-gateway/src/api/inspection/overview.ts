@@ -18,15 +18,19 @@ export function overviewOf(
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
   const spares = contentsOf("machine", newestOf(statuses)?.notes ?? [])[0]?.spares ?? [];
-  const listed = members.map(({ id, name, clientUrls, learner }) => {
+  const absences = contentsOf("machine", leader?.notes ?? [])[0]?.absences ?? {};
+  const listed = members.map(({ id, name, clientUrls, peerUrls, learner }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     return {
       id: hexId(id),
       name: name || `member ${hexId(id)}`,
       clientUrls,
+      // A raft-node without peer URLs shows those of its brokers.
+      peerUrls: peerUrls.filter((url) => /^(?:http|unix)/.test(url)),
       role: learner ? "learner" : id === leader?.memberId ? "leader" : "follower",
       ...(learner && spares.includes(hexId(id)) && { isSpare: true }),
       ...(name === "" && { isUnstarted: true }),
+      absence: absences[hexId(id)],
       state: status && stateOf(status, committed),
     } as const;
   });
@@ -51,7 +55,7 @@ function stateOf(status: NodeStatus, committed: number): MemberState {
     quotaBytes,
     fault: faultOf(status),
     machine: contentsOf("machine", notes).map(
-      ({ growingPrefix: _onlyForRoot, spares: _inMembers, process, ...facts }) => ({
+      ({ growingPrefix: _onlyForRoot, spares: _inMembers, absences: _alsoInMembers, process, ...facts }) => ({
         ...facts,
         // The brokers are listed for root alone.
         process: process && { ...process, broker: undefined },

@@ -49,6 +49,7 @@ export interface HttpApiDependencies {
   readonly memberChecks?: readonly HealthCheck[];
   readonly memberLife?: MemberLife;
   readonly watchCheck?: HealthCheck;
+  readonly clusterCheck?: HealthCheck;
   readonly incomplete: IncompleteRequests;
   readonly largeRequests?: LargeRequests;
 }
@@ -95,6 +96,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     stopNotice: dependencies.stopNotice,
     memberLife: dependencies.memberLife,
     watchCheck: dependencies.watchCheck,
+    clusterCheck: dependencies.clusterCheck,
     range: gateway.kv.range,
     tracker: gateway.tracker,
     directory: gateway.directory,

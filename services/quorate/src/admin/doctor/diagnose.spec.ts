@@ -1,8 +1,17 @@
 import type { AgentStatus } from "@quorate/backup-agent";
 import type { MemberStatus } from "@quorate/client";
+import type { MemberOverview } from "@quorate/inspection";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
 
 const GIB = 2 ** 30;
+const state = {
+  version: "3.6.4",
+  clusterVersion: 1,
+  revision: 50,
+  lagEntries: 0,
+  usedBytes: 1,
+  quotaBytes: 0,
+};
 
 function member(id: number, status: Partial<MemberStatus> | string = {}, isLearner = false): ExaminedMember {
   const answered: MemberStatus = {
@@ -44,15 +53,32 @@ describe("quorate doctor", () => {
     expect(troubles({ members: [member(1)] })).toEqual([]);
   });
 
+  it.each<[string, Partial<MemberOverview>, string]>([
+    ["is cut off", { state: undefined }, "it doesn't answer the other members"],
+    [
+      "is not heard by Raft",
+      { absence: "unheard" },
+      "it runs, but acknowledges no writes: the leader doesn't hear it",
+    ],
+  ])("doesn't count a member that answers at its client address, but %s", (_, third, text) => {
+    const members = sound.members.map((one, at): ExaminedMember => ({
+      ...one,
+      seen: {
+        id: `${at + 1}`,
+        name: one.member.name,
+        clientUrls: [],
+        role: "follower",
+        state,
+        ...(at === 2 && third),
+      },
+    }));
+    expect(troubles({ members })).toEqual([
+      "warning majority: 2 of 3 voters can vote, and the cluster survives the loss of no more",
+      `warning m3: ${text}`,
+    ]);
+  });
+
   it("doesn't advise removing a member that only this command can't reach", () => {
-    const state = {
-      version: "3.6.4",
-      clusterVersion: 1,
-      revision: 50,
-      lagEntries: 0,
-      usedBytes: 1,
-      quotaBytes: 0,
-    };
     const seen = { id: "1", name: "m1", clientUrls: [], role: "leader", state } as const;
     const findings = diagnose({ ...sound, members: [{ ...member(1, "unknown CA"), seen }] });
     expect(findings[0]).toMatchObject({ subject: "m1", remedy: expect.stringContaining("--cacert") });
@@ -90,7 +116,7 @@ describe("quorate doctor", () => {
   });
 
   it("tells a spare from a learner and a voter", () => {
-    const seen = { id: "5", name: "m5", clientUrls: [], role: "learner", isSpare: true } as const;
+    const seen = { id: "5", name: "m5", clientUrls: [], role: "learner", isSpare: true, state } as const;
     const members = [member(1), member(2), member(4, {}, true), { ...member(5, {}, true), seen }];
     const texts = diagnose({ ...sound, members }).filter(({ subject }) => /^m\d/.test(subject));
     expect(texts.map(({ text }) => text.split(",")[0])).toEqual([

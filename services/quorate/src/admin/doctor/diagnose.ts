@@ -7,6 +7,7 @@ import {
   lagProblem,
   memberProblems,
   quotaProblem,
+  reserveOf,
   silenceProblem,
   sizeText,
   versionProblem,
@@ -16,7 +17,7 @@ import {
   memoryText,
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
-import { ok, warning, type Finding } from "@quorate/member";
+import { failure, ok, warning, type Finding } from "@quorate/member";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {
@@ -68,15 +69,21 @@ export function diagnose(facts: ClusterFacts): Finding[] {
 
 function majorityFinding(members: readonly ExaminedMember[]): Finding {
   const voters = members.filter(({ member }) => !member.isLearner);
-  const alive = voters.filter(({ status, seen }) => (status ?? seen?.state) !== undefined).length;
-  const spare = alive - (Math.floor(voters.length / 2) + 1);
-  const count = `${alive} of ${voters.length} voters answer`;
+  // Without an overview, a member's word that it has a leader must do.
+  const { up, spare } = reserveOf(
+    voters.map(({ status, seen }) => seen ?? { role: "follower", state: status?.leaderId ? {} : undefined }),
+  );
+  const answering = voters.filter(({ status, seen }) => (status ?? seen?.state) !== undefined).length;
+  const count = `${up} of ${voters.length} voters ${up === answering ? "answer" : "can vote"}`;
   const unasked = voters.filter(isUnasked).length;
   if (unasked > 0)
     return ok(
       "majority",
       `there is a leader; ${unasked} of ${voters.length} voters have no client address to ask`,
     );
+  const remedy = "First see to the other voters.";
+  if (spare < 0 && voters.every(({ seen }) => seen !== undefined))
+    return failure("majority", { text: `only ${count}, so writes wait`, remedy });
   // There is a leader, so the others run, too.
   if (spare < 0)
     return warning("majority", {
@@ -85,7 +92,10 @@ function majorityFinding(members: readonly ExaminedMember[]): Finding {
     });
   const survives = `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more`;
   if (spare > 0 || voters.length === 1) return ok("majority", survives);
-  return warning("majority", { text: survives, remedy: "First see to the members that don't answer." });
+  return warning("majority", {
+    text: survives,
+    remedy: up === voters.length ? "Add a third voter." : remedy,
+  });
 }
 
 /** True if the member runs without a gateway of its own, and nothing else tells about it. */
@@ -131,6 +141,9 @@ function memberFindings(
           "Look on its machine whether it runs. If clients need TLS, give --endpoints with --cacert, --cert and --key.",
       }),
     ];
+  // A member that is cut off from the others still answers at its client address.
+  if (seen !== undefined && (seen.state === undefined || seen.absence !== undefined))
+    return memberProblems(seen, situation);
   const newest = maxOf(all.map((other) => other.status?.raftIndex ?? 0));
   const lag = newest - status.appliedIndex;
   const { usedBytes = 0, quotaBytes = 0 } = status;

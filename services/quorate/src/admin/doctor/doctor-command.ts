@@ -1,26 +1,42 @@
-import { hexId, messageOf } from "@quorate/base";
-import { QuorateError, type Member, type QuorateClient } from "@quorate/client";
+import { hexId } from "@quorate/base";
+import { QuorateError, type Member, type MemberStatus, type QuorateClient } from "@quorate/client";
 import {
+  cutOffProblem,
   fullQuotaProblems,
   machineProblems,
+  noLeaderProblem,
   problemsOf,
-  RECOVERY_REMEDY,
   situationOf,
   type Overview,
 } from "@quorate/inspection";
 import type { Command } from "commander";
-import { checkClocks, failure, type Finding } from "@quorate/member";
+import { checkClocks, type Finding } from "@quorate/member";
 import { AgentConnection } from "../backup/agent-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
 import { readGauges } from "../inspect/quota-gauges";
-import { clusterAdvice, NO_LEADER } from "../../connection/cluster-advice";
+import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { withClient, type ReachedCluster } from "../../connection/connection";
+import { endpointFlagsOf, withClient, type ReachedCluster } from "../../connection/connection";
 import { parseOutputFormat } from "../../output/output-format";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
+import {
+  keptBySilentMembers,
+  overviewAt,
+  secondClusterProblem,
+  statusAt,
+  type Answer,
+} from "./other-members";
 import { securityFindings, checkServedCertificates } from "./security";
+
+/** What the examined member and the others have answered. */
+interface Survey {
+  readonly status: MemberStatus;
+  /** etcd and earlier builds have none. */
+  readonly overview: Overview | undefined;
+  readonly answers: readonly Answer[];
+}
 
 /** `quorate doctor`: examines a running cluster. */
 export function doctorCommand(): Command {
@@ -29,16 +45,23 @@ export function doctorCommand(): Command {
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, reached) => {
-        const { leaderId } = await client.status();
+        const status = await client.status();
         const overview = await overviewOf(client);
         // A leader that has just lost its majority still calls itself so, but answers nothing more.
-        if (leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader))
-          return await examine(client, overview, flags, reached);
-        const problems = overview ? problemsOf(overview) : [];
-        return [
-          failure("leader", NO_LEADER),
-          ...problems.filter(({ remedy }) => !remedy.includes(RECOVERY_REMEDY)),
-        ];
+        const hasLeader =
+          status.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
+        const listed = hasLeader ? await client.members() : undefined;
+        const answers = await askAll(listed ?? overview?.members ?? [], flags);
+        const survey = { status, overview, answers };
+        const [found, second, kept] = await Promise.all([
+          listed ? examine(client, listed, survey, flags, reached) : withoutLeader(survey),
+          secondClusterProblem(survey, answers, (url) =>
+            url === undefined ? overviewOf(client) : overviewAt(url, flags),
+          ),
+          keptBySilentMembers(client, overview),
+        ]);
+        const isTold = found.some(({ subject, state }) => subject === second?.subject && state === "error");
+        return [...(second === undefined || isTold ? [] : [second]), ...found, ...kept];
       });
       process.stdout.write(renderFindings(findings, format === "json" ? "json" : "table"));
       process.exitCode = exitCodeOf(findings);
@@ -54,20 +77,41 @@ async function overviewOf(client: QuorateClient): Promise<Overview | undefined> 
   }
 }
 
+/** Asks each member at its client addresses. Several `--endpoints` are asked too, because a second cluster may list only itself. */
+function askAll(members: readonly Pick<Member, "clientUrls">[], flags: OutputFlags): Promise<Answer[]> {
+  const given = endpointFlagsOf(flags, process.env)?.endpoints.split(",") ?? [];
+  const urls = new Set([
+    ...members.map(({ clientUrls }) => clientUrls.join()),
+    ...(given.length > 1 ? given : []),
+  ]);
+  return Promise.all([...urls].filter((url) => url !== "").map((url) => statusAt(url, flags)));
+}
+
+/** The others may have a leader. Then nothing is wrong with them, and `quorate recover` would split the cluster. */
+function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
+  if (overview === undefined) return [noLeaderProblem()];
+  const { hasLeader } = situationOf(overview);
+  const witnesses = overview.members.filter(({ role, state, clientUrls }) => {
+    const status = answers.find(({ url }) => url === clientUrls.join())?.status;
+    if (state !== undefined) return hasLeader && role === "leader";
+    return status?.clusterId === own.clusterId && status.memberId !== own.memberId && status.leaderId !== 0n;
+  });
+  if (witnesses.length > 0)
+    return [cutOffProblem(witnesses), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
+  return [noLeaderProblem(), ...problemsOf(overview).filter(({ subject }) => subject !== "leader")];
+}
+
 async function examine(
   client: QuorateClient,
-  overview: Overview | undefined,
+  listed: readonly Member[],
+  survey: Survey,
   flags: OutputFlags,
   reached: ReachedCluster,
 ): Promise<Finding[]> {
-  const [listed, alarms] = await Promise.all([client.members(), client.alarms()]);
-  const [members, backups, shape] = await Promise.all([
-    Promise.all(
-      listed.map(async (member) => ({
-        ...(await examineMember(member, flags)),
-        seen: overview?.members.find(({ id }) => id === hexId(member.id)),
-      })),
-    ),
+  const { overview } = survey;
+  const members = listed.map((member) => examineMember(member, survey));
+  const [alarms, backups, shape] = await Promise.all([
+    client.alarms(),
     overview?.details?.backups ?? backupsOf(flags, reached),
     clusterAdvice(listed, reached),
   ]);
@@ -118,21 +162,12 @@ async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
   }
 }
 
-/** Asks the member itself, at its client addresses. */
-async function examineMember(member: Member, flags: OutputFlags): Promise<ExaminedMember> {
-  const { clientUrls } = member;
-  if (clientUrls.length === 0) return { member, status: undefined, silence: undefined };
-  const { natsUrl: _, cluster: _cluster, dataDir: _dir, ...others } = flags;
-  try {
-    const own = { ...others, endpoints: clientUrls.join() };
-    const status = await withClient(own, (client) => client.status());
-    // A gateway without a home member answers for the leader.
-    return { member, status: status.memberId === member.id ? status : undefined, silence: undefined };
-  } catch (error) {
-    const isLate = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
-    const why = isLate ? `it doesn't answer at ${clientUrls.join()}` : messageOf(error).replace(/\.$/, "");
-    return { member, status: undefined, silence: why };
-  }
+function examineMember(member: Member, { answers, status: { clusterId }, overview }: Survey): ExaminedMember {
+  const { status, silence } = answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
+  // A gateway without a home member answers for the leader.
+  const isOwn = status?.memberId === member.id && status.clusterId === clusterId;
+  const seen = overview?.members.find(({ id }) => id === hexId(member.id));
+  return { member, status: isOwn ? status : undefined, silence, seen };
 }
 
 /** @returns `undefined` at a client address, where agents can't be asked, and for a development cluster, which needs no backups. */

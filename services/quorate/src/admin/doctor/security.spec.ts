@@ -21,7 +21,8 @@ const USERS_OFF = "users are off";
 describe("the part of quorate doctor on security", () => {
   it.each<[string, Partial<SecurityFacts>, string[]]>([
     ["a closed cluster", {}, []],
-    ["no users", { hasUsers: false }, [USERS_OFF]],
+    ["certificates in place of users", { ...both({ hasAuditLog: false }), hasUsers: false }, []],
+    ["no users and unknown addresses", { hasUsers: false, gateways: undefined }, [USERS_OFF, "not examined"]],
     [
       "a client address without users",
       { ...open("https://10.0.0.1:2379", "clients"), hasUsers: false },

@@ -19,6 +19,12 @@ const SUBJECT = "security";
 /** Returns the part of `quorate doctor` on security. What it can't find out is a warning, too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityFacts): Finding[] {
   const known = (gateways ?? []).flatMap(({ name, security }) => (security ? [{ name, ...security }] : []));
+  // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own audit log.
+  const trustsCertificates =
+    hasUsers === false &&
+    known.length > 0 &&
+    known.every(({ openAddresses }) => openAddresses.every(({ isFor }) => isFor !== "clients"));
+  const unaudited = known.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name);
   const advice = [
     ...known.flatMap(({ name, openAddresses }) =>
       openAddresses.map((address) => addressAdvice(name, address, hasUsers === true)),
@@ -26,8 +32,7 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     ...known.flatMap(({ name, weaknesses }) =>
       weaknesses.map(({ url, text, remedy }) => ({ text: `${url} of ${name} is open: ${text}`, remedy })),
     ),
-    usersAdvice(hasUsers),
-    auditAdvice(known.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name)),
+    ...(trustsCertificates ? [] : [usersAdvice(hasUsers), auditAdvice(unaudited)]),
     lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,
     ...oldPrograms(
       "node",
@@ -40,7 +45,10 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     unknownAdvice(gateways, memberNames),
   ].filter((each) => each !== undefined);
   if (advice.length > 0) return advice.map((each) => warning(SUBJECT, each));
-  return [ok(SUBJECT, "no address is open, users and the audit log are on, and the programs are current")];
+  const rights = trustsCertificates
+    ? "every client with a certificate may do everything"
+    : "users and the audit log are on";
+  return [ok(SUBJECT, `no address is open, ${rights}, and the programs are current`)];
 }
 
 const UNENCRYPTED_BACKUPS: Advice = {

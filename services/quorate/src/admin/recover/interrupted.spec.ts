@@ -23,7 +23,7 @@ describe("an interrupted recovery", () => {
     await using point = await openRestorePoint({
       from: join(__dirname, "../restore/testdata/format-1/plain"),
     });
-    await stage(folder, ORDER, point.state);
+    await stage(folder, ORDER, point.state, { clusterId: 9n, fork: { term: 1, index: 1, revision: 1 } });
     await carryOutOrder(folder);
   });
 

@@ -3,14 +3,23 @@ import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { hexId, maxOf, messageOf, parseHexId, pause, printable } from "@quorate/base";
 import {
+  BACKUP,
+  fullestFirst,
+  livingReason,
+  lossLines,
+  type FoundData,
+  type Survey,
+} from "@quorate/lifecycle";
+import {
   becomeOwnerOf,
   carryOutOrder,
   defaultFolders,
   drawClusterId,
-  freeAsideName,
+  freeFormerName,
   memberLogin,
   ownDirectoryIn,
   readMember,
+  readMemberRecord,
   readOrder,
   removeOrder,
   stage,
@@ -27,8 +36,7 @@ import { membershipIn } from "../restore/former-members";
 import { countOf } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
-import { BACKUP, fullestFirst, livingReason, lossLines, surveyLines, type Copy, type Survey } from "./copies";
-import { named, survey, type Finding } from "./survey";
+import { holderOf, named, survey, surveyLines, type Finding } from "./survey";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir"> {
   readonly dataDir?: readonly string[];
@@ -113,9 +121,11 @@ async function recover(flags: RecoverFlags): Promise<void> {
   }
   await becomeOwnerOf(folder);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  if (chosen.folder === undefined) await stage(folder, order, backup.point!.state).catch(unchanged);
+  const wasRunning = holderOf(folder) !== undefined;
+  const source = { clusterId: chosen.lineage.clusterId, fork: { ...chosen.last, revision: chosen.revision } };
+  if (chosen.folder === undefined) await stage(folder, order, backup.point!.state, source).catch(unchanged);
   else writeOrder(folder, order);
-  await finish(folder, order);
+  await finish(folder, order, wasRunning);
 }
 
 function foldersOf(given: readonly string[] | undefined): string[] {
@@ -137,7 +147,10 @@ async function lookAround(ask: () => Promise<Survey>): Promise<Survey> {
   if (reason === undefined) return found;
   say(...surveyLines(found));
   throw new CommandError(
-    `The cluster lives (${reason}), so nothing was changed. \`quorate doctor\` tells what it needs. Members that hang must be stopped first.`,
+    `The cluster lives (${reason}), so nothing was changed. \`quorate doctor\` tells what it needs. Members that hang must be stopped first.` +
+      (found.led === undefined
+        ? " This member's list may be out of date: if no leader appears, run the command on another member."
+        : ""),
   );
 }
 
@@ -170,7 +183,7 @@ async function findBackup(
     const copy = {
       name: BACKUP,
       where: `${manifest.id} in ${from}`,
-      clusterId,
+      lineage: { clusterId, ancestors: [] },
       revision,
       last: { term, index },
       madeAt,
@@ -191,7 +204,7 @@ async function agentTarget(folders: readonly string[]): Promise<string | undefin
   return undefined;
 }
 
-function choose({ copies, gaps }: Survey, use: string | undefined): Copy {
+function choose({ copies, gaps }: Survey, use: string | undefined): FoundData {
   const chosen = fullestFirst(copies).find(({ name }) => use === undefined || name === use);
   if (chosen === undefined)
     throw new CommandError(
@@ -239,7 +252,13 @@ function orderFor(
     throw usageError(
       `Say with --name which member runs in ${folder}: ${members.map((each) => each.name).join(", ")}.`,
     );
-  const formerIds = [...(stored ? [stored] : []), ...copies].map(({ clusterId }) => hexId(clusterId));
+  const formerIds = [...(stored ? [stored] : []), ...copies.map(({ lineage }) => lineage)].map(
+    ({ clusterId }) => hexId(clusterId),
+  );
+  const formerPeers = [
+    ...members.flatMap(({ peerUrls }) => peerUrls),
+    ...(readMemberRecord(folder).formerPeers ?? []),
+  ];
   return {
     name: member.name,
     peerUrls: member.peerUrls,
@@ -247,14 +266,15 @@ function orderFor(
     memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(drawClusterId(true)),
     formerIds: [...new Set(formerIds)],
+    formerPeers: [...new Set(formerPeers)].filter((url) => !member.peerUrls.includes(url)),
     revision: maxOf(copies.map(({ revision }) => revision)) + given.bump,
-    aside: freeAsideName(folder),
+    aside: freeFormerName(folder),
     isStaged: false,
   };
 }
 
 /** A running member sees the order, stops, and starts again. Whichever process comes first carries it out. */
-async function finish(folder: string, order: RecoveryOrder): Promise<void> {
+async function finish(folder: string, order: RecoveryOrder, wasRunning = false): Promise<void> {
   await becomeOwnerOf(folder);
   let waitedMs = 0;
   for (let step; (step = await carryOutOrder(folder).catch(unchanged)) !== "done"; await pause(POLL_MS)) {
@@ -269,6 +289,9 @@ async function finish(folder: string, order: RecoveryOrder): Promise<void> {
     throw new CommandError(
       `${order.name} could not be recovered, and its data are as they were. Its log says why.`,
     );
+  // The operator starts the former members next. They give way only if the recovered member runs again by then.
+  for (let ms = 0; wasRunning && holderOf(folder) === undefined && ms < STOP_MS; ms += POLL_MS)
+    await pause(POLL_MS);
   const aside = join(folder, order.aside);
   say(
     `Recovered: ${order.name} is the cluster now, at revision ${order.revision}.${existsSync(aside) ? ` Its former data are in ${aside}.` : ""}`,

@@ -1,6 +1,7 @@
 import { connect } from "node:net";
 import { join } from "node:path";
-import { EMPTY_BYTES, hexId, messageOf, pushAll } from "@quorate/base";
+import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
+import { fullestFirst, type FoundData, type Gap, type KnownMember, type Survey } from "@quorate/lifecycle";
 import { lockHolder, memberLogin, ownDirectoryIn, readMember } from "@quorate/member";
 import { hasBegun, LOG_DIRECTORY, openMemberCopy } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
@@ -9,15 +10,17 @@ import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
 import { CommandError } from "../../terminal/command-error";
 import { AgentConnection } from "../backup/agent-connection";
-import type { Copy, Gap, KnownMember, Survey } from "./copies";
+import { timeText } from "../restore/point-notes";
+import { runningCopy } from "../running-copy";
 
 const ANSWER_MS = 2000;
 
 /** What one folder, member or store has told. */
 export interface Finding {
-  readonly copy?: Copy;
+  readonly copy?: FoundData;
   readonly gap?: Gap;
   readonly members?: readonly KnownMember[];
+  readonly joint?: Survey["joint"];
   readonly isRunning?: boolean;
   readonly hasLeader?: boolean;
 }
@@ -30,34 +33,57 @@ export async function survey(
 ): Promise<Survey> {
   const found: Finding[] = [];
   for (const folder of folders) pushAll(found, await askFolder(folder));
-  const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.clusterId) : [])));
+  const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
       `These folders belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
         "recovered already, start the other members: they join it.",
     );
-  const newest = found
-    .filter((each) => each.members !== undefined)
-    .sort((a, b) => (b.copy?.last.index ?? 0) - (a.copy?.last.index ?? 0));
-  const members = newest[0]?.members ?? backup.members ?? [];
-  const unknown = members.filter(({ name }) => !found.some((finding) => nameOf(finding) === name));
-  pushAll(found, await Promise.all(unknown.map((member) => askAddresses(member, flags))));
+  const [fullest] = fullestFirst(found.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])));
+  const { members = [], joint } = found.find(({ copy }) => copy !== undefined && copy === fullest) ?? backup;
+  // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
+  const isFound = (member: KnownMember): boolean =>
+    found.some((finding) => idOf(finding) === member.id) ||
+    members.some((other) => other.learner && !member.learner && other.name === member.name);
+  pushAll(
+    found,
+    await Promise.all(members.filter((one) => !isFound(one)).map((one) => askAddresses(one, flags))),
+  );
   found.push(backup);
   // A member may have been heard through another's broker, and be here with its folder, too.
   const best = found
     .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
-    .filter((finding, at, all) => all.findIndex((other) => nameOf(other) === nameOf(finding)) === at);
+    .filter((finding, at, all) => all.findIndex((other) => idOf(other) === idOf(finding)) === at);
+  const replaced = members
+    .filter(({ id }) => !found.some((finding) => idOf(finding) === id))
+    .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
   return {
     members,
+    joint,
     copies: best.flatMap(({ copy }) => copy ?? []),
-    gaps: best.flatMap(({ gap }) => gap ?? []),
-    running: [...new Set(found.filter(({ isRunning }) => isRunning).map(nameOf))],
-    led: found.filter(({ hasLeader }) => hasLeader).map(nameOf)[0],
+    gaps: [...best.flatMap(({ gap }) => gap ?? []), ...replaced],
+    running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
+    led: found.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
 }
 
-function nameOf({ copy, gap }: Finding): string {
-  return (copy ?? gap)?.name ?? "";
+export function surveyLines({ copies, gaps }: Survey): string[] {
+  const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
+  const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
+  const reach = ({ revision, last: { term, index }, madeAt, mayHaveMore }: FoundData): string =>
+    `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
+    (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`);
+  return [
+    ...(copies.length > 0 ? ["Copies, the fullest first:"] : []),
+    ...fullestFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
+    ...(gaps.length > 0 ? ["Could not be asked:"] : []),
+    ...gaps.map(({ name, why }) => line(name, why)),
+  ];
+}
+
+/** `undefined` for the backup. */
+function idOf({ copy, gap }: Finding): bigint | undefined {
+  return (copy ?? gap)?.memberId;
 }
 
 async function askFolder(folder: string): Promise<Finding[]> {
@@ -69,19 +95,36 @@ async function askFolder(folder: string): Promise<Finding[]> {
   const statuses = await askBroker(folder, memberId);
   if (statuses.length > 0)
     return statuses.map((status) => findingOf(status, status.memberId === memberId ? folder : undefined));
-  const holder = lockHolder(join(nodeDir, LOG_DIRECTORY, "LOCK"));
+  const holder = holderOf(folder);
   if (holder !== undefined)
-    return [{ gap: { name, why: `process ${holder} uses ${folder}, and doesn't answer`, mayRun: true } }];
+    return [
+      { gap: { name, memberId, why: `process ${holder} uses ${folder}, and doesn't answer`, mayRun: true } },
+    ];
   try {
     await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
-    const { clusterId, last, position, membership } = copy;
+    const { clusterId, last, committed, position, membership } = copy;
     const members = membership.members.map((member) =>
       named({ ...member, learner: membership.configuration.learners.includes(member.id) }),
     );
     const where = `stopped, in ${folder}`;
-    return [{ copy: { name, where, clusterId, revision: position.revision, last, folder }, members }];
+    return [
+      {
+        copy: {
+          name,
+          memberId,
+          where,
+          lineage: { clusterId, ancestors: [] },
+          revision: position.revision,
+          last,
+          committed,
+          folder,
+        },
+        members,
+        ...(membership.configuration.outgoing.length > 0 && { joint: membership.configuration }),
+      },
+    ];
   } catch (error) {
-    return [{ gap: { name, why: `${folder} can't be used: ${messageOf(error)}` } }];
+    return [{ gap: { name, memberId, why: `${folder} can't be used: ${messageOf(error)}` } }];
   }
 }
 
@@ -104,20 +147,33 @@ async function askBroker(folder: string, self: bigint): Promise<NodeStatus[]> {
 }
 
 function findingOf(status: NodeStatus, folder: string | undefined): Finding {
-  const { memberId, clusterId, revision, lastTerm: term, lastIndex: index } = status;
+  const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(named);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
   const where = folder === undefined ? "running on another machine or folder" : `running in ${folder}`;
   const copy = {
     name,
+    memberId,
     where,
-    clusterId,
+    lineage: { clusterId, ancestors: [] },
     revision,
     last: { term, index },
+    committed: { index: status.commitIndex },
     ...(folder !== undefined && { folder }),
   };
   // A member whose log has lost its end can't help to elect a leader.
-  return { copy, members, isRunning: !status.repairing, hasLeader: status.leader !== undefined };
+  return {
+    copy,
+    members,
+    joint: status.joint,
+    isRunning: !status.repairing,
+    hasLeader: status.leader !== undefined,
+  };
+}
+
+/** Returns the process that has the member's log open. A member opens it after its broker has started. */
+export function holderOf(folder: string): number | undefined {
+  return lockHolder(join(ownDirectoryIn(folder), "member", LOG_DIRECTORY, "LOCK"));
 }
 
 export function named(member: KnownMember): KnownMember {
@@ -125,33 +181,40 @@ export function named(member: KnownMember): KnownMember {
 }
 
 async function askAddresses(
-  { name, peerUrls, clientUrls }: KnownMember,
+  { id, name, peerUrls, clientUrls }: KnownMember,
   flags: ConnectionFlags,
 ): Promise<Finding> {
-  if (!(await anyListens(peerUrls))) return { gap: { name, why: `nothing answers at ${peerUrls.join()}` } };
+  if (!(await anyListens(peerUrls)))
+    return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
   // Such an address leads to this machine, whoever has advertised it.
   const isHere = (url: string): boolean => /\/\/(?:localhost|127\.|0\.0\.0\.0|\[::1?\])|^unix/.test(url);
   const urls = clientUrls.filter((url) => !isHere(url) || peerUrls.some(isHere));
   // A member serves clients only once it has data.
   if (clientUrls.length === 0 || (urls.length > 0 && !(await anyListens(urls))))
-    return { gap: { name, why: "it runs, but serves no clients, like a member that has lost its data" } };
+    return {
+      gap: {
+        name,
+        memberId: id,
+        why: "it runs, but serves no clients, like a member that has lost its data",
+      },
+    };
   try {
     if (urls.length === 0) throw new Error("it has no client address for other machines");
     const endpoints = urls.join();
-    const status = await withClient({ ...flags, endpoints, healthIsEnough: true }, (client) =>
-      client.status(),
+    const [status, overview] = await withClient({ ...flags, endpoints, healthIsEnough: true }, (client) =>
+      Promise.all([client.status(), client.inspection.overview().catch(() => undefined)]),
     );
-    const { clusterId, revision, raftIndex: index, leaderId } = status;
+    const { memberId, revision, leaderId } = status;
     const copy = {
       name,
-      where: `running at ${endpoints}`,
-      clusterId,
+      memberId,
       revision,
-      last: { term: undefined, index },
+      where: `running at ${endpoints}`,
+      ...runningCopy(status, overview),
     };
     return { copy, isRunning: true, hasLeader: leaderId !== 0n };
   } catch (error) {
-    return { gap: { name, why: `it runs, but: ${messageOf(error)}`, mayRun: true } };
+    return { gap: { name, memberId: id, why: `it runs, but: ${messageOf(error)}`, mayRun: true } };
   }
 }
 

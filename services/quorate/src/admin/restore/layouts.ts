@@ -8,7 +8,14 @@ import { commandName, programRoot, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
 import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
-import { writeMember, foundedClusterId, founderId, parseInitialCluster, foundersOf } from "@quorate/member";
+import {
+  fenceOffEtcd,
+  writeMember,
+  foundedClusterId,
+  founderId,
+  parseInitialCluster,
+  foundersOf,
+} from "@quorate/member";
 import { countOf, type RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 
@@ -67,8 +74,9 @@ function memberLayout(flags: RestoreFlags): Layout {
     clusterId,
     members: distinct(members),
     places: [{ memberId, directory: "member" }],
-    finish: (directory) =>
-      writeMember(directory, {
+    finish: (directory) => {
+      fenceOffEtcd(directory);
+      return writeMember(directory, {
         name,
         memberId,
         clusterId,
@@ -76,7 +84,8 @@ function memberLayout(flags: RestoreFlags): Layout {
         origin: "founder",
         hasRun: true,
         peers,
-      }),
+      });
+    },
     next: startOf(name, flags.dataDir, advertised),
   };
 }

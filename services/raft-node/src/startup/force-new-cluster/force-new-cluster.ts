@@ -11,6 +11,7 @@ import type { NodeMember } from "@quorate/wire";
 import type { NodeOptions } from "../../options";
 import { AnchorFile } from "../../log/anchor-file";
 import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
+import { changeRecord } from "../../log/record-file";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 
@@ -23,7 +24,10 @@ import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
  * @throws {StorageIdentityError} it is not possible or not allowed. Nothing was changed.
  */
 export async function forceNewCluster(
-  options: Pick<NodeOptions, "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "isInMember">,
+  options: Pick<
+    NodeOptions,
+    "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "isInMember" | "lineage"
+  >,
   self: NodeMember,
   { logger }: { readonly logger: Logger },
 ): Promise<void> {
@@ -62,6 +66,8 @@ export async function forceNewCluster(
         from: hexId(plan.from),
       });
     case "due": {
+      if (options.lineage !== undefined)
+        changeRecord(dataDir, { lineage: { ...options.lineage, clusterId } });
       log.refound(plan.identity, plan.write);
       reanchor(dataDir, log, plan.identity, plan.write.hardState ?? log.start.hardState);
       const lost = membership.members.filter(({ id }) => id !== memberId);

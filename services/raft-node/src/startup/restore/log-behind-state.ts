@@ -1,10 +1,11 @@
 import { join } from "node:path";
+import { markOf, type Agreement } from "@quorate/lifecycle";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity, syncDirectory } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { AnchorFile } from "../../log/anchor-file";
 import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
-import { writeFoundingRecord, type Agreement } from "../founding/founding-record";
+import { writeRecord } from "../../log/record-file";
 
 export interface LogBehindState {
   readonly identity: LogIdentity;
@@ -56,12 +57,14 @@ export interface ContinuedCluster {
   readonly seed: number;
 }
 
-/** Creates the log and the founding record of a member whose state is in `directory` already. */
+/** Creates the log and the record of a member whose state is in `directory` already. */
 export async function continueCluster(directory: string, continued: ContinuedCluster): Promise<void> {
   const { cluster, clusterId, memberName, directoryId, directories, configuration, at, seed } = continued;
   const memberId = continued.memberId as MemberId;
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
   await createLogBehindState(directory, { identity, configuration, at, seed });
-  writeFoundingRecord(directory, { directoryId, agreement: { clusterId, directories }, hasBegun: true });
+  // etcd gives a restored cluster its former id again.
+  const lineage = { clusterId, mark: markOf(directories), ancestors: [] };
+  writeRecord(directory, { directoryId, agreement: { clusterId, directories }, lineage, hasBegun: true });
   syncDirectory(directory);
 }

@@ -16,6 +16,10 @@ import { ChunkRows } from "../../snapshots/chunk-rows";
 export interface MemberCopy extends AsyncDisposable {
   readonly clusterId: bigint;
   readonly last: EntryId;
+  /** The last entry that the member knew to be committed, and its revision. */
+  readonly committed: AppliedPosition;
+  /** No entry from `fromIndex` on has an earlier revision. `undefined`: the log doesn't reach back that far. */
+  readonly fromRevision: number | undefined;
   readonly position: AppliedPosition;
   readonly membership: Membership;
   /** The rows, as in a full backup. */
@@ -34,7 +38,11 @@ const UNCHANGING = /\.(?:sst|blob)$/;
  * @param scratch A directory on the same disk. It is emptied now, and removed at the end.
  * @throws The data are damaged, or of a newer build.
  */
-export async function openMemberCopy(nodeDir: string, scratch: string): Promise<MemberCopy> {
+export async function openMemberCopy(
+  nodeDir: string,
+  scratch: string,
+  fromIndex?: number,
+): Promise<MemberCopy> {
   const fence = fenceOf(nodeDir);
   if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is damaged: ${fence.why}`);
   await using stack = new AsyncDisposableStack();
@@ -46,12 +54,16 @@ export async function openMemberCopy(nodeDir: string, scratch: string): Promise<
   await using log = await RocksLogStorage.open({ directory: join(scratch, LOG_DIRECTORY) });
   const state = await openAppliedState(scratch, log.start.compacted.index);
   stack.use(state.storage);
-  applyRest(log, state);
+  applyUpTo(log.start.hardState.commit, log, state);
+  const committed = state.stateMachine.position;
+  applyUpTo(endOf(log.start).at.index, log, state);
   const { position, membership } = state.stateMachine;
   const owned = stack.move();
   return {
     clusterId: log.start.identity.clusterId,
     last: { term: position.term, index: position.index } as EntryId,
+    committed,
+    fromRevision: fromIndex === undefined ? undefined : firstRevision(fromIndex, log, position),
     position,
     membership,
     chunks: () => chunksOf(state),
@@ -81,8 +93,8 @@ async function copyDatabase(from: string, to: string): Promise<void> {
   }
 }
 
-function applyRest(log: LogStorage, { stateMachine, store }: AppliedState): void {
-  const last = endOf(log.start).at.index;
+function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: AppliedState): void {
+  const last = Math.min(index, endOf(log.start).at.index) as LogIndex;
   const { index: compacted } = log.start.compacted;
   if (stateMachine.position.index < compacted)
     throw new StorageIdentityError(
@@ -94,6 +106,24 @@ function applyRest(log: LogStorage, { stateMachine, store }: AppliedState): void
     stateMachine.apply(entries.map(committedEntry), batch, { answered: new Set() });
     batch.write({ sync: false });
   }
+}
+
+/** Counts back from the last revision. Not each request makes a revision, so the result may be too early, but never too late. */
+function firstRevision(
+  fromIndex: number,
+  log: LogStorage,
+  { revision }: AppliedPosition,
+): number | undefined {
+  if (fromIndex <= log.start.compacted.index) return undefined;
+  const last = endOf(log.start).at.index;
+  let requests = 0;
+  for (let next = fromIndex; next <= last;) {
+    const entries = log.read(next as LogIndex, last, STEP_BYTES);
+    for (const entry of entries)
+      if (entry.type === "command") requests += committedEntry(entry).commands.length;
+    next += entries.length;
+  }
+  return Math.max(1, revision - requests) + 1;
 }
 
 async function* chunksOf({ store }: AppliedState): AsyncGenerator<Uint8Array> {

@@ -2,9 +2,11 @@ import { randomUUID } from "node:crypto";
 import { cp, mkdir, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32, hexId, utf8 } from "@quorate/base";
+import type { MemberRecord } from "@quorate/lifecycle";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { restoreState, type RestoreRequest } from "@quorate/restore";
 import { FIRST_TERM, type AppliedPosition } from "@quorate/state-machine";
+import { writeRecord } from "../../log/record-file";
 import { createLogBehindState } from "./log-behind-state";
 import { markHalfRestored, markRestored, RestoreTargetError } from "./target-directory";
 
@@ -33,6 +35,8 @@ export interface RestoreMembersRequest extends Pick<
   "backups" | "revision" | "expected" | "progress"
 > {
   readonly cluster: RestoredCluster;
+  /** What the members of a recovered cluster know about their past. */
+  readonly record?: Pick<MemberRecord, "lineage" | "formerPeers">;
   /** The members to create here, with their directories, which must be empty or missing. */
   readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
 }
@@ -74,6 +78,9 @@ export async function restoreMembers(
   for (const { directory } of others) await copyState(first.directory, directory);
   for (const { directory, memberId } of places) {
     await foundLog(directory, cluster, memberId as MemberId, { index: restored.position.index, seed });
+    // The id may come from a token that an earlier restore has used too.
+    const lineage = { clusterId, mark: seed || 1, ancestors: [] };
+    writeRecord(directory, { hasBegun: true, lineage, ...request.record });
     markRestored(directory);
   }
   return restored;

@@ -1,8 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { StorageIdentityError } from "@quorate/storage";
-import { isHalfRestored, refuseHalfRestored, fillDirectory, RestoreTargetError } from "./target-directory";
+import { isHalfRestored, fillDirectory, RestoreTargetError } from "./target-directory";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-target-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -32,10 +31,10 @@ describe("a directory to restore into", () => {
     mkdirSync(place);
     await fillDirectory(place, (directory) => {
       expect(directory).toBe(place);
-      expect(() => refuseHalfRestored(place)).toThrow(StorageIdentityError);
+      expect(isHalfRestored(place)).toBe(true);
       return fill(directory);
     });
-    expect(() => refuseHalfRestored(place)).not.toThrow();
+    expect(isHalfRestored(place)).toBe(false);
     expect(readdirSync(place)).toEqual(["data"]);
   });
 

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { namesIn } from "@quorate/service";
-import { syncDirectory, StorageIdentityError } from "@quorate/storage";
+import { syncDirectory } from "@quorate/storage";
 
 const MARK = "restoring";
 
@@ -76,14 +76,6 @@ function empty(directory: string): void {
 /** Whether the directory holds a member that was restored only in part. */
 export function isHalfRestored(directory: string): boolean {
   return existsSync(join(directory, MARK));
-}
-
-/** @throws {StorageIdentityError} The member must not start. */
-export function refuseHalfRestored(directory: string): void {
-  if (!isHalfRestored(directory)) return;
-  throw new StorageIdentityError(
-    `Cannot start from ${directory}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again`,
-  );
 }
 
 /** From now on no member starts from the directory. The mark is on disk when this returns. */

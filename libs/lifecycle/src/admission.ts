@@ -1,0 +1,155 @@
+import { hexId } from "@quorate/base";
+import type { Application, Facts, ListedMember, MemberReport, Verdict, Wish } from "./facts";
+import type { Lineage } from "./history";
+import { isOfHistory, leaderAmong } from "./leaders";
+import { lineageOf, type Identity, type MemberRecord } from "./record";
+import { ask, refuse, type Step } from "./step";
+
+/** Whether an empty directory must ask the leader for a new id. It must never found a cluster, or take an id that it had before. */
+export function mustApply({ flags, folder }: Facts): boolean {
+  const { admission, rejoin } = folder.record;
+  return flags.mustJoin || folder.hasSetAside === true || admission !== undefined || rejoin !== undefined;
+}
+
+/** Whether `quorate recover` has made the cluster. Such a cluster admits its former members by itself. */
+export function isRecovered({ network, heard }: Facts): boolean {
+  return [network, ...(heard.notices ?? []).map(({ lineage }) => lineage)].some(
+    (one) => one?.ancestors.length,
+  );
+}
+
+/**
+ * Asks the leader until it has admitted this directory as a learner.
+ *
+ * @param clusterId The cluster in which a member has run in this folder.
+ */
+export function apply(facts: Facts, clusterId = facts.flags.givenIds?.clusterId): Step {
+  const { flags, folder, heard, drawn } = facts;
+  const { record } = folder;
+  const { admission } = record;
+  const isExpired = heard.verdict?.kind === "expired" && heard.verdict.askedId === admission?.memberId;
+  // Without the directory's id, nobody knows whether a granted member id has been used.
+  if (admission === undefined || (admission.isGranted && record.directoryId === undefined) || isExpired) {
+    if (folder.contents === "unused-log")
+      return {
+        kind: "set-aside",
+        part: "data",
+        note: "the files of a first start under another id are set aside",
+      };
+    return {
+      kind: "write",
+      record: { ...record, admission: { memberId: drawn.memberId, isGranted: false } },
+    };
+  }
+  const { memberId } = admission;
+  const verdict = askForAdmission(facts, "verdict", { id: memberId, wish: wishOf(facts), clusterId });
+  if (verdict.kind === "refused" || verdict.kind === "expired") {
+    const refusal = refuse("member-identity", `Cannot start ${flags.name} without data: ${verdict.why}.`);
+    return { ...refusal, record: { ...record, admission: undefined } };
+  }
+  if (verdict.kind !== "granted") return verdict;
+  const step = begin(
+    facts,
+    { memberId, clusterId: verdict.clusterId, origin: "joined" },
+    { memberId, isGranted: true },
+  );
+  const note = `healing: this member is admitted as a learner, with the id ${hexId(memberId)}`;
+  return step.kind === "write" ? { ...step, note } : step;
+}
+
+function wishOf(facts: Facts): Wish {
+  const { flags, folder, network } = facts;
+  if (flags.wish !== "spare" && (folder.record.rejoin !== undefined || isRecovered(facts))) return "voter";
+  return network?.hasCalled === true ? "return" : flags.wish;
+}
+
+/** Returns the leader's final verdict, or the step that leads to it. */
+export function askForAdmission(
+  { heard, folder }: Facts,
+  about: "trial" | "verdict",
+  application: Application,
+): Step | Exclude<Verdict, { readonly kind: "wait" }> {
+  if (heard.notices === undefined) return ask({ about: "notices" });
+  const { clusterId } = application;
+  const leader = leaderAmong(
+    heard.notices,
+    clusterId === undefined ? undefined : lineageOf(folder.record, clusterId),
+  );
+  if ("why" in leader) {
+    const remedy = { kind: leader.hasTwo ? "choose-cluster" : "restore-majority" } as const;
+    // The own cluster may be gone for good, with another one in its place.
+    const isOtherLed = heard.notices.some(({ sender, leader }) => sender === leader) && !leader.hasTwo;
+    return {
+      kind: "wait",
+      text: `healing waits: ${leader.why}`,
+      remedy: isOtherLed ? { kind: "choose-cluster" } : remedy,
+    };
+  }
+  const verdict =
+    about === "trial" ? heard.trial : heard.verdict?.askedId === application.id ? heard.verdict : undefined;
+  if (verdict === undefined) return ask({ about, leader, application });
+  return verdict.kind === "wait" ? { kind: "wait", text: `healing waits: ${verdict.why}` } : verdict;
+}
+
+/** Stores who this member is, and then lets it create its data. It learns its lineage from the members that run. */
+export function begin(
+  { flags, folder, heard, network, drawn }: Facts,
+  ids: Pick<Identity, "memberId" | "clusterId" | "origin">,
+  admission?: MemberRecord["admission"],
+): Step {
+  const { record } = folder;
+  const { identity: stored, directoryId = drawn.directoryId } = record;
+  const { memberId, clusterId } = ids;
+  const isStored =
+    stored?.memberId === memberId &&
+    stored.clusterId === clusterId &&
+    record.lineage?.clusterId === clusterId &&
+    record.directoryId !== undefined;
+  if (isStored && record.admission?.isGranted === admission?.isGranted) {
+    const warnings = flags.forceNewCluster
+      ? ["--force-new-cluster has no effect: this member joins a cluster"]
+      : [];
+    const forced = flags.forceNewCluster ? { clusterId, token: flags.givenCluster } : undefined;
+    const identity = { ...stored, forced };
+    return { kind: "run", identity, lineage: lineageOf(record, clusterId), data: "create", warnings };
+  }
+  let lineage: Lineage = lineageOf(record, clusterId);
+  if (record.agreement === undefined || admission !== undefined) {
+    if (heard.notices === undefined) return ask({ about: "notices" });
+    const leader = leaderAmong(heard.notices, { clusterId });
+    const candidates = "why" in leader || leader.lineage === undefined ? heard.notices : [leader];
+    const [told, ...others] = candidates.filter((notice) => notice.lineage?.clusterId === clusterId);
+    // The list of members may have come from either of two clusters with this id.
+    if (others.some((other) => !isOfHistory(other, told!.lineage)))
+      return {
+        kind: "wait",
+        text: "waiting: TWO CLUSTERS of this name run",
+        remedy: { kind: "choose-cluster" },
+      };
+    lineage = told?.lineage ?? { ...lineage, ancestors: network?.ancestors ?? [] };
+  }
+  const identity: Identity = {
+    ...{ name: flags.name, cluster: network?.cluster ?? flags.cluster, ...ids },
+    ...{ hasRun: stored?.hasRun ?? false, peers: stored?.peers ?? [] },
+  };
+  return { kind: "write", record: { ...record, directoryId, identity, lineage, admission } };
+}
+
+/**
+ * Returns the newest report if the cluster lacks a majority, and gets one with the voter that `isSelf` selects and other voters that have
+ * never run. No majority can then confirm the list of members before they run, so they must go by what the others have applied, as in etcd.
+ */
+export function reportForAwaitedVoter(
+  reports: readonly MemberReport[],
+  isSelf: (member: ListedMember) => boolean,
+): MemberReport | undefined {
+  const newest = reports.toSorted((one, other) => other.appliedIndex - one.appliedIndex)[0];
+  const voters = newest?.members.filter(({ learner }) => !learner) ?? [];
+  const self = voters.find(isSelf);
+  if (self === undefined) return undefined;
+  const answering = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
+  const majority = Math.floor(voters.length / 2) + 1;
+  if (answering.includes(self) || answering.length >= majority) return undefined;
+  const coming = voters.filter((voter) => voter === self || voter.clientUrls.length === 0);
+  return new Set([...answering, ...coming]).size >= majority ? newest : undefined;
+}

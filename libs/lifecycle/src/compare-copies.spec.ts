@@ -1,0 +1,39 @@
+import { compareCopies, type Copy, type Relation } from "./compare-copies";
+import type { Lineage } from "./history";
+
+const PARENT: Lineage = { clusterId: 1n, mark: 7, ancestors: [] };
+const FORKED = [{ clusterId: 1n, mark: 7, fork: { term: 2, index: 10, revision: 5 } }];
+const CHILD: Lineage = { clusterId: 2n, ancestors: FORKED };
+const REVERSE: Partial<Record<Relation, Relation>> = { ahead: "behind", behind: "ahead" };
+
+function copy(lineage: Lineage, term: number, index: number, committed = 0): Copy {
+  return { lineage, last: { term, index }, committed: { index: committed } };
+}
+
+it.each<[string, Copy, Copy, Relation]>([
+  ["the same last entry", copy(PARENT, 2, 5), copy(PARENT, 2, 5), "equal"],
+  ["a later term and a longer log", copy(PARENT, 3, 5), copy(PARENT, 2, 9), "ahead"],
+  ["a later term and more committed entries", copy(PARENT, 3, 5), copy(PARENT, 2, 9, 6), "diverged"],
+  ["a child and its parent at the fork", copy(CHILD, 1, 1), copy(PARENT, 2, 10), "ahead"],
+  ["a child and its parent past the fork", copy(CHILD, 1, 1), copy(PARENT, 2, 11), "diverged"],
+  [
+    "a child and commits of an earlier term past the fork",
+    copy(CHILD, 1, 1),
+    copy(PARENT, 1, 12, 11),
+    "diverged",
+  ],
+  ["two children", copy(CHILD, 1, 1), copy({ clusterId: 3n, ancestors: FORKED }, 1, 1), "diverged"],
+  ["two restores with one cluster id", copy(PARENT, 2, 5), copy({ ...PARENT, mark: 8 }, 2, 5), "unrelated"],
+  [
+    "a child and a restore with its parent's id",
+    copy(CHILD, 1, 1),
+    copy({ ...PARENT, mark: 8 }, 1, 1),
+    "unrelated",
+  ],
+  ["a member of an earlier build", copy(PARENT, 2, 6), copy({ clusterId: 1n, ancestors: [] }, 2, 5), "ahead"],
+])("compares %s", (_copies, one, other, relation) => {
+  expect([compareCopies(one, other), compareCopies(other, one)]).toEqual([
+    relation,
+    REVERSE[relation] ?? relation,
+  ]);
+});

@@ -1,0 +1,55 @@
+import { ancestorIn, isSameHistory, type Ancestor, type Lineage, type LogEnd } from "./history";
+
+/** The data of a member, or a backup. */
+export interface Copy {
+  readonly lineage: Lineage;
+  /** The last entry of its log. */
+  readonly last: LogEnd;
+  /** An entry that it knows to be committed. */
+  readonly committed?: (Pick<LogEnd, "index"> & Partial<LogEnd>) | undefined;
+  /** Whether its log certainly lacks an entry. Only an open log can tell; the others are judged by their ends. */
+  readonly lacks?: (entry: LogEnd) => boolean;
+}
+
+/**
+ * How one copy relates to another.
+ * - "ahead": it has every acknowledged write of the other one. "behind" is the reverse.
+ * - "diverged": they have a common past, but each may have acknowledged writes that the other lacks.
+ * - "unrelated": no common past is known.
+ */
+export type Relation = "ahead" | "behind" | "equal" | "diverged" | "unrelated";
+
+/** Returns how `one` relates to `other`. */
+export function compareCopies(one: Copy, other: Copy): Relation {
+  if (isSameHistory(one.lineage, other.lineage)) return compareLogs(one, other);
+  const replaced = ancestorIn(other.lineage, one.lineage);
+  if (replaced !== undefined) return passesFork(one, replaced) ? "diverged" : "behind";
+  const replacing = ancestorIn(one.lineage, other.lineage);
+  if (replacing !== undefined) return passesFork(other, replacing) ? "diverged" : "ahead";
+  const areSiblings = one.lineage.ancestors.some((ancestor) => ancestorIn(other.lineage, ancestor));
+  return areSiblings ? "diverged" : "unrelated";
+}
+
+/** Orders logs as Raft's elections do. The term comes first, because a deposed leader may have many entries that never counted. */
+export function compareLogEnds(one: LogEnd, other: LogEnd): number {
+  return one.term - other.term || one.index - other.index;
+}
+
+function compareLogs(one: Copy, other: Copy): Relation {
+  const order = compareLogEnds(one.last, other.last);
+  if (order === 0) return "equal";
+  const [newer, older] = order > 0 ? [one, other] : [other, one];
+  // Raft rules this out. It happens if a disk went back in time, and its member helped to elect a leader.
+  if (lacksCommitted(newer, older)) return "diverged";
+  return order > 0 ? "ahead" : "behind";
+}
+
+function lacksCommitted({ last, lacks }: Copy, { committed }: Copy): boolean {
+  const { term, index = 0 } = committed ?? {};
+  return last.index < index || (index > 0 && term !== undefined && lacks?.({ term, index }) === true);
+}
+
+/** Without a known fork, nobody can tell that the successor has all of the copy. */
+function passesFork({ last, committed }: Copy, { fork }: Ancestor): boolean {
+  return fork === undefined || compareLogEnds(last, fork) > 0 || (committed?.index ?? 0) > fork.index;
+}

@@ -1,0 +1,112 @@
+import type { History } from "./history";
+import type { Agreement, MemberRecord } from "./record";
+
+/** How much of the cluster's data a member holds. */
+export interface CopyStatus extends History {
+  readonly revision: number;
+  /** The last index of its log. */
+  readonly lastIndex: number;
+  readonly appliedIndex: number;
+  /** Whether it knows a leader, which means that the cluster serves. */
+  readonly hasLeader: boolean;
+}
+
+/** The answer of a founder to another one. */
+export type FounderAnswer =
+  | {
+      readonly kind: "empty";
+      readonly directoryId: string;
+      /** The founders in its `--initial-cluster-without`. */
+      readonly without: readonly bigint[];
+    }
+  | {
+      readonly kind: "begun";
+      /** `undefined`: an earlier build has begun the cluster, a backup was restored, or the member joined later. */
+      readonly agreement: Agreement | undefined;
+      /** `undefined`: the member is still starting. */
+      readonly copy: CopyStatus | undefined;
+    };
+
+/** A founder and its answer. `undefined`: it has not answered. */
+export interface AskedFounder {
+  readonly id: bigint;
+  readonly name: string;
+  readonly answer: FounderAnswer | undefined;
+}
+
+export interface FoundingSituation {
+  readonly self: bigint;
+  /** The id of this founder's data directory, which is empty. */
+  readonly directoryId: string;
+  /** The founders in `--initial-cluster-without`. This founder may begin although they do not answer. */
+  readonly without: readonly bigint[];
+  readonly others: readonly AskedFounder[];
+
+  readonly clusterIdOf: (directories: ReadonlyMap<bigint, string>) => bigint;
+}
+
+/** A member that has data of the cluster. */
+export interface FoundCopy {
+  readonly name: string;
+  readonly copy: CopyStatus | undefined;
+}
+
+export type FoundingDecision =
+  /** `isNew`: no founder has begun yet. */
+  | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
+  /** `missing` founders have not answered. Empty while another founder is about to begin. */
+  | { readonly kind: "wait"; readonly missing: readonly string[] }
+  /** The cluster has run before. `hasLost`: this founder was part of it, and has lost its disk. Otherwise that is unknown. */
+  | { readonly kind: "has-run"; readonly hasLost: boolean; readonly copies: readonly FoundCopy[] };
+
+/**
+ * Decides whether a founder with an empty disk may begin. It may if the cluster began with this disk, or if every
+ * founder is empty.
+ *
+ * The founder with the lowest id decides, and the others follow it. So all of them give the cluster the same id.
+ */
+export function decideFounding(situation: FoundingSituation): FoundingDecision {
+  const { self, directoryId, others, clusterIdOf } = situation;
+  const begun = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));
+  const knownAs = begun.map(({ agreement }) => agreement?.directories.get(self));
+  const followed = begun[knownAs.indexOf(directoryId)]?.agreement;
+  if (followed !== undefined) return { kind: "begin", agreement: followed, isNew: false };
+  if (begun.length > 0) {
+    const hasLost = knownAs.some((known) => known !== undefined);
+    return { kind: "has-run", hasLost, copies: begun.map(({ name, copy }) => ({ name, copy })) };
+  }
+
+  const present = [{ id: self, directoryId, without: situation.without }, ...others.flatMap(emptyOne)];
+  const leftOut = new Set(present.flatMap(({ without }) => without));
+  const silent = others.filter(({ answer }) => answer === undefined);
+  const isMajority = present.length > (others.length + 1) / 2;
+  const missing = isMajority ? silent.filter(({ id }) => !leftOut.has(id)) : silent;
+  if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
+
+  const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));
+  const deciding = present.map(({ id }) => id).filter((id) => !leftOut.has(id));
+  if (deciding.some((id) => id < self) || !deciding.includes(self)) return { kind: "wait", missing: [] };
+  return { kind: "begin", agreement: { clusterId: clusterIdOf(directories), directories }, isNew: true };
+}
+
+/** Returns what a founder says before it runs. */
+export function founderAnswer(
+  { directoryId = "", agreement, identity }: MemberRecord,
+  without: readonly bigint[],
+): FounderAnswer {
+  const isEmpty = agreement === undefined && identity === undefined;
+  return isEmpty ? { kind: "empty", directoryId, without } : { kind: "begun", agreement, copy: undefined };
+}
+
+/** Lists the members that have data of the cluster, and how much. */
+export function describeCopies(copies: readonly FoundCopy[]): string {
+  return copies
+    .map(({ name, copy }) =>
+      copy === undefined ? name : `${name} (revision ${copy.revision}, raft index ${copy.lastIndex})`,
+    )
+    .join(", ");
+}
+
+function emptyOne({ id, answer }: AskedFounder) {
+  return answer?.kind === "empty" ? [{ id, ...answer }] : [];
+}

@@ -1,0 +1,30 @@
+import type { Facts } from "./facts";
+import { refuse, type Step } from "./step";
+import { decideWithData, noteRival } from "./with-data";
+import { decideTakeover, decideWithoutData } from "./without-data";
+
+/**
+ * Returns what a starting member does next. The first of these counts: unfinished work, the operator's order, the member's own data,
+ * the data of etcd, a living cluster, and only then a new cluster.
+ */
+export function decide(facts: Facts): Step {
+  const { flags, folder } = facts;
+  const { path, contents, record, unfinished, etcd } = folder;
+  if (unfinished !== undefined) return { kind: "finish", work: unfinished };
+  if (contents === "half-restored")
+    return refuse(
+      "member-identity",
+      `Cannot start from ${path}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again.`,
+    );
+  const rival = facts.takeover?.kind === "done" ? noteRival(facts) : undefined;
+  if (rival !== undefined) return rival;
+  if (etcd !== undefined) return decideTakeover(facts, etcd);
+  if (contents === "half-taken-over")
+    return refuse(
+      "member-identity",
+      `Cannot start ${flags.name}: a takeover into ${path} did not finish, so it holds only a part of the data of etcd. Start ` +
+        "`quorate member` on the data folder of etcd again.",
+    );
+  const hasData = contents === "member" || contents === "log-lost" || folder.fence !== undefined;
+  return hasData || record.identity?.hasRun === true ? decideWithData(facts) : decideWithoutData(facts);
+}

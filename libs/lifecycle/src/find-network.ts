@@ -1,0 +1,121 @@
+import type { BrokerName, Facts, Greeting, Network } from "./facts";
+import { ask, connectTo, refuse, type Step } from "./step";
+import { greeted } from "./successors";
+
+/**
+ * Connects a member without data to the brokers of its cluster. As in etcd, the token counts only for a new cluster, so the name may
+ * come from the other members.
+ *
+ * @returns `undefined` once the member is where it belongs.
+ */
+export function findNetwork(facts: Facts): Step | undefined {
+  const { flags, folder, heard, network } = facts;
+  const { record } = folder;
+  const own = { cluster: flags.cluster, brokerCluster: flags.cluster, ancestors: [], peers: [] };
+  if (!flags.hasOwnBroker || record.agreement !== undefined) return connectTo(own, network);
+  const urls = [...(record.rejoin ?? []), ...flags.givenPeers];
+  const isFounder = flags.whenEmpty === "found" && !flags.mustJoin && record.rejoin === undefined;
+  if (network === undefined && (flags.mustJoin || record.rejoin !== undefined))
+    return findToJoin(facts, urls);
+  if (network === undefined && !isFounder && urls.length > 0) return findListed(facts, urls);
+
+  // The cluster may have been forced or recovered while this member was away, or while it waits.
+  if (heard.greetings === undefined) return ask({ about: "greetings", urls, purpose: "check" });
+  if (heard.callers === undefined) return ask({ about: "callers" });
+  const present: Network = network ?? own;
+  const named = [...greeted(heard.greetings), ...(isFounder ? heard.callers : [])].filter(
+    ({ cluster }) => cluster === present.cluster,
+  );
+  const [best] = newestFirst(named);
+  const successors = greeted(heard.greetings).filter(
+    ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === best?.brokerCluster,
+  );
+  // From now on this founder begins no cluster, even if the recovered one is down at its next start.
+  if (isFounder && successors.length > 0)
+    return { kind: "write", record: { ...record, rejoin: successors.map(({ url }) => url) } };
+  if (best === undefined) return connectTo(present, network);
+  const gain = ageOf(best) - ageOf(present);
+  if (gain > 0) return connectTo(networkAt(best, urls), network);
+  // Among older brokers, a founder could begin an empty cluster, and a former member could join the one that was replaced.
+  const mayLeave = gain === 0 || (!isFounder && record.rejoin === undefined);
+  if (!mayLeave || named.some(({ brokerCluster }) => brokerCluster === present.brokerCluster))
+    return connectTo(present, network);
+  if (network !== undefined && heard.notices === undefined) return ask({ about: "notices" });
+  return connectTo(heard.notices?.length ? present : networkAt(best, urls), network);
+}
+
+/** Learns the name from the first address that has a member, or else from a cluster that calls. */
+function findToJoin({ flags, folder, heard, elapsedMs }: Facts, urls: readonly string[]): Step {
+  if (heard.greetings === undefined) return ask({ about: "greetings", urls, purpose: "join" });
+  const isRejoining = folder.record.rejoin !== undefined;
+  const given = flags.givenCluster;
+  // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
+  const isWanted = ({ cluster, brokerCluster }: BrokerName): boolean =>
+    isRejoining ? brokerCluster !== cluster : cluster === (given ?? cluster);
+  const [found] = newestFirst(greeted(heard.greetings).filter(isWanted));
+  if (found !== undefined) return { kind: "connect", network: networkAt(found, urls) };
+  if (heard.callers === undefined) return ask({ about: "callers" });
+  const caller = heard.callers.find(isWanted);
+  if (caller !== undefined)
+    return { kind: "connect", network: { ...networkAt(caller, urls), hasCalled: true } };
+  const problems = heard.greetings.map((greeting) =>
+    "problem" in greeting
+      ? greeting
+      : {
+          url: greeting.url,
+          isFinal: true,
+          problem: isRejoining
+            ? "it belongs to the cluster that was replaced"
+            : `its cluster is not ${given}, which --initial-cluster-token asks for`,
+        },
+  );
+  const reasons = problems.map(({ url, problem }) => `${url}: ${problem}`).join("; ");
+  if (isRejoining)
+    return {
+      kind: "wait",
+      text: `waiting for the recovered cluster. ${reasons}`,
+      remedy: { kind: "restore-majority" },
+    };
+  if (problems.length > 0 && problems.every(({ isFinal }) => isFinal))
+    return refuse("join-refused", `--join ${reasons}.`);
+  if (elapsedMs < flags.joinWaitMs)
+    return { kind: "wait", text: `waiting for the cluster: no member of --join answers. ${reasons}` };
+  return refuse(
+    "join-unanswered",
+    `no member of --join has answered within ${flags.joinWaitMs / 1000} s (--broker-wait-ms). ${reasons}. Give --join the peer URL of a member that runs.`,
+  );
+}
+
+/** Waits until a member of `--initial-cluster` says the name. If they differ, the token decides, or else the most members. */
+function findListed({ flags, heard }: Facts, urls: readonly string[]): Step {
+  if (heard.greetings === undefined) return ask({ about: "greetings", urls, purpose: "find" });
+  const found = greeted(heard.greetings);
+  const weight = ({ cluster, brokerCluster }: Greeting): number =>
+    found.filter((other) => other.brokerCluster === brokerCluster).length +
+    (cluster === flags.givenCluster ? urls.length : 0);
+  const [best] = found.toSorted((one, other) => weight(other) - weight(one));
+  if (best !== undefined) return { kind: "connect", network: networkAt(best, urls) };
+  const reasons = heard.greetings
+    .map((one) => `${one.url}: ${"problem" in one ? one.problem : ""}`)
+    .join("; ");
+  return {
+    kind: "wait",
+    text: `waiting for the cluster: no member of --initial-cluster answers. ${reasons}`,
+    remedy: { kind: "restore-majority" },
+  };
+}
+
+type Named = BrokerName & Partial<Pick<Network, "ancestors">>;
+
+/** Each recovery adds an ancestor, and the brokers of a forced or recovered cluster have a name of their own. */
+function ageOf({ cluster, brokerCluster, ancestors = [] }: Named): number {
+  return ancestors.length + Number(brokerCluster !== cluster);
+}
+
+function newestFirst<T extends Named>(names: readonly T[]): T[] {
+  return names.toSorted((one, other) => ageOf(other) - ageOf(one));
+}
+
+function networkAt({ cluster, brokerCluster, ancestors = [] }: Named, peers: readonly string[]): Network {
+  return { cluster, brokerCluster, ancestors, peers };
+}

@@ -1,0 +1,20 @@
+export { reportForAwaitedVoter } from "./admission";
+export * from "./compare-copies";
+export { decide } from "./decide";
+export {
+  describeCopies,
+  founderAnswer,
+  type AskedFounder,
+  type CopyStatus,
+  type FounderAnswer,
+} from "./decide-founding";
+export type * from "./facts";
+export * from "./history";
+export * from "./judge-folder";
+export { leaderAmong } from "./leaders";
+export * from "./record";
+export * from "./recovery";
+export * from "./remedy";
+export * from "./review";
+export type { Refusal, Run, Step, Wait } from "./step";
+export { retirementText } from "./with-data";

@@ -1,0 +1,84 @@
+import type { Lineage } from "./history";
+import type { KeptWrites } from "./remedy";
+
+/** What a data directory says about its member. */
+export interface MemberRecord {
+  /** Drawn at the first start. Directories of a restore and of the oldest builds have none. */
+  readonly directoryId?: string | undefined;
+  /** Whether the member may have voted with this directory. Before that its log is empty, and no other member relies on it. */
+  readonly hasBegun: boolean;
+  /** `undefined`: the founders or the cluster have not said yet who this member is. */
+  readonly identity?: Identity | undefined;
+  /** Counts only for its own cluster id: see {@link lineageOf}. */
+  readonly lineage?: Lineage | undefined;
+  /** Only for a founder. */
+  readonly agreement?: Agreement | undefined;
+  /** The id under which this directory has asked to join. It is stored before the first request, and overrides `--member-id`. */
+  readonly admission?: { readonly memberId: bigint; readonly isGranted: boolean } | undefined;
+  /** Set once the member must never vote with these data again. */
+  readonly retirement?: Retirement | undefined;
+  /** Peer URLs of a recovered cluster that this member shall join, whatever its flags say. */
+  readonly rejoin?: readonly string[] | undefined;
+  /** The id of this member's cluster, if that had a leader beside its successor. Then only a person may end one of the two. */
+  readonly rivalId?: bigint | undefined;
+  /** This member's own peer URLs at its last start. A copy of the folder on another machine looks for its original there. */
+  readonly peerUrls?: readonly string[] | undefined;
+  /** Peer URLs of members from before a recovery. The broker keeps calling them, so that none of them begins an empty cluster. */
+  readonly formerPeers?: readonly string[] | undefined;
+}
+
+/** The record of a directory that has none. */
+export const NO_RECORD: MemberRecord = { hasBegun: false };
+
+export interface Identity {
+  readonly name: string;
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  /** The name of the cluster. */
+  readonly cluster: string;
+  /** Decides how the first start creates the data. */
+  readonly origin: "founder" | "joined";
+  /** Whether a member has run in this folder. From then on, missing data are lost data. */
+  readonly hasRun: boolean;
+  /** The last known peer URLs of the other members. */
+  readonly peers: readonly string[];
+  /** The last start had `--force-new-cluster`, with this token. `clusterId` equals the member's own once the flag has done its work. */
+  readonly forced?: { readonly clusterId: bigint; readonly token: string | undefined } | undefined;
+}
+
+/** The agreement of the founders before the cluster began. */
+export interface Agreement {
+  readonly clusterId: bigint;
+  /** The data directory of each founder, by member id. A founder with another directory has lost its disk since then. */
+  readonly directories: ReadonlyMap<bigint, string>;
+}
+
+/** Why undamaged data must not be used any more. */
+export interface Retirement {
+  /**
+   * - "rolled-back": another member knows a later start, so this disk has forgotten votes and entries.
+   * - "diverged": the leader lacks entries that this member knows to be committed.
+   * - "removed": healing has given its place to another member while it was away.
+   * - "replaced": `quorate recover` has made another cluster.
+   */
+  readonly cause: "rolled-back" | "diverged" | "removed" | "replaced";
+  /** A retirement ends with its cluster, as when `--force-new-cluster` makes another one of the data. */
+  readonly clusterId: bigint;
+  /** For "diverged": the first entry that the leader lacks, if it is known. */
+  readonly fromIndex?: number | undefined;
+  /** Set if the data have writes that the cluster lacks. This note moves with the data when they are set aside. */
+  readonly kept?: Omit<KeptWrites, "path"> | undefined;
+}
+
+/** Returns the lineage of a member of this cluster. What the record says about another cluster is left over from other data. */
+export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage {
+  return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };
+}
+
+/** Derives a history's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
+export function markOf(directories: Agreement["directories"]): number {
+  let hash = 0x811c9dc5;
+  for (const character of [...directories.values()].sort().join())
+    hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
+  return hash >>> 0 || 1;
+}

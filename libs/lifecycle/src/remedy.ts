@@ -1,0 +1,137 @@
+// The texts for operators. The page shows them too, so this file imports nothing.
+
+/** Another cluster of the same name that a member has met. */
+export interface OtherCluster {
+  /** The peer URL or the name of one of its members. */
+  readonly url: string;
+  /** `quorate recover` has replaced this member's cluster by the other one. */
+  readonly isSuccessor: boolean;
+  /** Set if neither cluster was made from the other. Missing from earlier builds. */
+  readonly isUnrelated?: boolean | undefined;
+  /** Set if the other cluster may have no leader. Then this one stays healthy. Missing from earlier builds. */
+  readonly mayBeIdle?: boolean | undefined;
+}
+
+/** Says what has happened, for the log, the health pages and `quorate doctor`. */
+export function otherClusterText({ url, isSuccessor, isUnrelated }: OtherCluster): string {
+  if (isSuccessor)
+    return `quorate recover has replaced this cluster by the one at ${url}, but this one has had a leader since`;
+  return isUnrelated === true
+    ? `another cluster of the same name runs at ${url}, with other data`
+    : `a member of the cluster that quorate recover replaced still runs at ${url}`;
+}
+
+/** Writes that a member has kept in a directory of their own, because its cluster lacks them. */
+export interface KeptWrites {
+  readonly path: string;
+  /** The first revision that the cluster may lack. `undefined`: it is unknown. */
+  readonly fromRevision?: number | undefined;
+  /** `undefined`: the data could not be read. */
+  readonly toRevision?: number | undefined;
+}
+
+/** What an operator can do about a member or a cluster. The simulation follows each kind, and checks that it helps. */
+export type Remedy =
+  /** These members are silent, and the cluster needs them. */
+  | { readonly kind: "start"; readonly members: readonly string[] }
+  /** No majority can be heard from here. It may still run behind a broken network. */
+  | { readonly kind: "restore-majority" }
+  /** Empty founders wait for these founders. `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
+  | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
+  /** The member must not come back under its id, which is in hexadecimal. */
+  | {
+      readonly kind: "replace-member";
+      readonly name: string;
+      readonly id: string;
+      readonly peerUrls: readonly string[];
+    }
+  /** The cluster doesn't know this process. */
+  | { readonly kind: "add-member"; readonly name: string; readonly peerUrls: readonly string[] }
+  /** Two clusters have met. */
+  | { readonly kind: "choose-cluster" }
+  /** The other voters run another cluster, so this member's own cluster can never have a majority again. */
+  | { readonly kind: "choose-data" }
+  | { readonly kind: "read-kept-writes"; readonly path: string };
+
+const ADD_AGAIN =
+  "with --join in place of --initial-cluster, or as `quorate member add` prints it. A raft-node that is still listed needs only --auto-heal";
+
+/** Returns the advice for a person. */
+export function remedyText(remedy: Remedy): string {
+  switch (remedy.kind) {
+    case "start":
+      return `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}.`;
+    case "restore-majority":
+      return (
+        "Ask the other members first: they may be a majority behind a broken network. If they are, and the network is sound, move " +
+        "this data directory away, and add this member anew. If they don't run, start each one that has its " +
+        "data. If a majority is lost for good, run `quorate recover` on a member that is left. A raft-node, or a member with " +
+        "--nats-url, needs --force-new-cluster; newer writes may be missing in the copy that you choose."
+      );
+    case "start-founders":
+      return remedy.mayLeaveOut
+        ? `Start ${remedy.members.join(", ")}. If data of this cluster may be there, wait for them: they may be the only copy. If the ` +
+            `data never existed or are lost for good, --initial-cluster-without ${remedy.members.join()} lets a majority begin an empty cluster. ` +
+            "If the cluster runs on other machines, use --join."
+        : `Start ${remedy.members.join(", ")}. To begin without a founder, leave it out of every founder's --initial-cluster, and add it ` +
+            "to the running cluster later.";
+    case "replace-member":
+      return (
+        `Start it with --auto-heal: it then replaces itself. Or remove it (\`${toolFor(remedy)} member remove ${remedy.id}\`), add it again ` +
+        `(\`${addCommand(remedy)}\`), start it with an empty directory and --initial-cluster-state ${stateOfAdded(remedy)}, and ${promotion(remedy)}.`
+      );
+    case "add-member":
+      return `Add it first (\`${addCommand(remedy)}\`), start it with --initial-cluster-state ${stateOfAdded(remedy)}, and ${promotion(remedy)}.`;
+    case "choose-cluster":
+      return (
+        "Each cluster may have writes that the other lacks, so choose the one that stays. Stop all members of the other one, and move " +
+        `their data directories away. Then start them as new members of the one that stays: ${ADD_AGAIN}.`
+      );
+    case "choose-data":
+      return (
+        "To go on with these data, start this member with --force-new-cluster (a raft-node also needs a new cluster name); writes that " +
+        `only the others had are missing there. To join the others instead, move the data directory away, and start it ${ADD_AGAIN}.`
+      );
+    case "read-kept-writes":
+      return (
+        `To read them, start a copy as a cluster of its own on that machine: \`mkdir kept && cp -a ${remedy.path} kept/member && ` +
+        "quorate member --data-dir kept --force-new-cluster --initial-cluster-token kept --listen-client-urls http://127.0.0.1:12379 --listen-peer-urls " +
+        `http://127.0.0.1:12380 --listen-nats-url off\`.`
+      );
+  }
+}
+
+/** Says which writes were kept, as the end of a sentence: "revisions 5 to 9". */
+export function keptRevisionsText({ fromRevision, toRevision }: Omit<KeptWrites, "path">): string {
+  if (toRevision === undefined) return "writes that could not be counted";
+  if (fromRevision === undefined) return `the last revisions up to ${toRevision}`;
+  if (fromRevision > toRevision) return `log entries after revision ${toRevision} that change no key`;
+  return fromRevision === toRevision
+    ? `revision ${toRevision}`
+    : `revisions ${fromRevision} to ${toRevision}`;
+}
+
+interface Added {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+/** Whoever runs `quorate member` with etcd's flags has etcdctl. It can't add a raft-node, which has no peer URL. */
+function toolFor({ peerUrls }: Added): string {
+  return peerUrls.length === 0 ? "quorate" : "etcdctl";
+}
+
+function promotion(added: Added): string {
+  return `give it a vote (\`${toolFor(added)} member promote\` with its new id)`;
+}
+
+function addCommand(added: Added): string {
+  const { name, peerUrls } = added;
+  // A raft-node listens at no peer URL, but the command needs one that no other member has.
+  return `${toolFor(added)} member add ${name} --learner --peer-urls=${peerUrls.join() || `http://${name}:2380`}`;
+}
+
+/** Only `quorate member` has peer URLs. A raft-node gets its new id from the command. */
+function stateOfAdded({ peerUrls }: Added): string {
+  return peerUrls.length === 0 ? "join and the new --member-id" : "existing";
+}

@@ -1,0 +1,306 @@
+import { hexId } from "@quorate/base";
+import { apply, askForAdmission, mustApply } from "./admission";
+import { compareCopies } from "./compare-copies";
+import type { Answers, Facts, Network } from "./facts";
+import { lineageOf, markOf, type Identity, type Retirement } from "./record";
+import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
+import { ask, connectTo, refuse, type Step } from "./step";
+import { greeted, successorsAmong } from "./successors";
+
+/** Decides for a folder in which a member has run. */
+export function decideWithData(facts: Facts): Step {
+  const { flags, folder } = facts;
+  const identity = identityOf(facts);
+  if (identity === undefined) return refuseLostLog(facts);
+  const { retirement: noted } = folder.record;
+  const retirement = noted?.clusterId === identity.clusterId ? noted : undefined;
+  const mayForce = folder.contents === "member" && !isLeftInPlace(facts, identity, retirement);
+  if (flags.forceNewCluster && mayForce) return force(facts, identity);
+  if (retirement?.cause === "replaced") {
+    const loss =
+      retirement.kept && ` They hold ${keptRevisionsText(retirement.kept)}, which the new cluster may lack`;
+    const note = `quorate recover has replaced this member's cluster, so it sets its data aside and joins the new one.${loss ?? ""}`;
+    return { kind: "set-aside", part: "member", note };
+  }
+  return (
+    refuseClone(facts, identity) ??
+    giveWay(facts, identity) ??
+    mend(facts, identity, retirement) ??
+    run(facts, identity)
+  );
+}
+
+/** A raft-node goes by its flags, and opening its data checks them. Only healing overrides its member id. */
+function identityOf({ flags, folder }: Facts): Identity | undefined {
+  const { identity, admission } = folder.record;
+  const { givenIds, name, cluster } = flags;
+  if (givenIds === undefined) return identity;
+  const own = { ...givenIds, name, cluster, hasRun: true, peers: [] };
+  if (admission?.isGranted === true) return { ...own, memberId: admission.memberId, origin: "joined" };
+  return { ...own, origin: flags.whenEmpty === "added" ? "joined" : "founder" };
+}
+
+/** A member can't tell a lost majority from one that starts slowly. So the flag works only if it is new, or comes with a new token. */
+function isLeftInPlace({ flags }: Facts, identity: Identity, retirement: Retirement | undefined): boolean {
+  // The flags of a raft-node name the new cluster. If its data were retired in that cluster, it has been forced before.
+  if (flags.givenIds !== undefined) return retirement !== undefined;
+  const { forced, clusterId, cluster } = identity;
+  return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
+}
+
+function force(facts: Facts, identity: Identity): Step {
+  const { flags, folder, drawn } = facts;
+  const { record } = folder;
+  if (folder.fence !== undefined)
+    return refuse(
+      "fenced",
+      `Cannot start: --force-new-cluster can't use damaged data. Leave the flag out. ${folder.fence.explanation}`,
+    );
+  // A raft-node gets the new id by a flag, and its log knows whether the work is done.
+  if (flags.givenIds !== undefined) {
+    const { clusterId, memberId } = identity;
+    // Flags that are left in place force an older disk to the same id again, so each forcing draws a mark.
+    const mark = markOf(new Map([[memberId, drawn.directoryId]]));
+    const isDue = (folder.clusterId ?? clusterId) !== clusterId;
+    const lineage = isDue ? { clusterId, mark, ancestors: [] } : lineageOf(record, clusterId);
+    return { kind: "run", identity, lineage, data: "force", warnings: [] };
+  }
+  const cluster = flags.givenCluster ?? identity.cluster;
+  const keepsName = cluster === identity.cluster;
+  const clusterId = identity.forced?.clusterId ?? identity.clusterId;
+  // The new id is on disk before the raft-node writes it into the log.
+  if (clusterId === identity.clusterId) {
+    if (keepsName && !flags.hasOwnBroker)
+      return refuse(
+        "member-identity",
+        "With --nats-url, --force-new-cluster needs a new --initial-cluster-token: former members could come back to the same brokers.",
+      );
+    const drawnId = keepsName ? drawn.clusterId.separated : drawn.clusterId.renamed;
+    const forced = { clusterId: drawnId, token: flags.givenCluster };
+    const lineage = { clusterId: drawnId, ancestors: lineageOf(record, identity.clusterId).ancestors };
+    return {
+      kind: "write",
+      record: { ...record, identity: { ...identity, forced }, lineage, formerPeers: [] },
+    };
+  }
+  const forced = {
+    ...identity,
+    cluster,
+    clusterId,
+    peers: [],
+    forced: { clusterId, token: flags.givenCluster },
+  };
+  const lineage = lineageOf(record, clusterId);
+  return (
+    connectTo(networkOf(facts, forced), facts.network) ?? {
+      kind: "run",
+      identity: forced,
+      lineage,
+      data: "force",
+      warnings: [],
+    }
+  );
+}
+
+/**
+ * An ancestor that was known only from a backup stands for every cluster with its id, and etcd's restore brings that id back. Data that
+ * were taken over just now are there on purpose, so only a person may end one of the two clusters.
+ */
+export function noteRival({ flags, folder: { record }, heard }: Facts): Step | undefined {
+  const { identity } = record;
+  if (!flags.hasOwnBroker || identity === undefined || record.rivalId === identity.clusterId)
+    return undefined;
+  if (heard.greetings === undefined)
+    return ask({ about: "greetings", urls: identity.peers, purpose: "check" });
+  const hasRival = successorsAmong(heard.greetings, lineageOf(record, identity.clusterId)).length > 0;
+  return hasRival ? { kind: "write", record: { ...record, rivalId: identity.clusterId } } : undefined;
+}
+
+/**
+ * A copy of a folder must not start while its original runs: the others would take it for a later start, and the original would retire.
+ * Two brokers of one name don't connect, so only a call at the original's address finds it.
+ */
+function refuseClone({ flags, folder, heard, network }: Facts, identity: Identity): Step | undefined {
+  // A copy with another name is found later, when it claims its id. The copy of an only member takes no vote away.
+  const isHarmful = flags.hasOwnBroker && flags.name === identity.name && identity.peers.length > 0;
+  if (!isHarmful || network !== undefined) return undefined;
+  const own = [...flags.peerUrls, ...(folder.record.peerUrls ?? [])];
+  if (heard.greetings === undefined)
+    return ask({
+      about: "greetings",
+      urls: [...own, ...identity.peers, ...flags.givenPeers],
+      purpose: "start",
+    });
+  const brokers = flags.brokersOf(identity.cluster, identity.clusterId);
+  const original = greeted(heard.greetings).find(
+    ({ url, name, brokerCluster }) =>
+      own.includes(url) && name === identity.name && brokerCluster === brokers,
+  );
+  return (
+    original &&
+    refuse(
+      "member-claimed",
+      `Member ${identity.name} is already running at ${original.url}, and ${folder.path} is a copy of its data. If this process is meant ` +
+        "to take its place, stop that one first. For one more member, start with an empty directory and another --name.",
+    )
+  );
+}
+
+/** Retires the data if `quorate recover` has replaced their cluster. This comes before the first vote. */
+function giveWay(facts: Facts, identity: Identity): Step | undefined {
+  const { flags, folder, heard } = facts;
+  const { record } = folder;
+  const { clusterId } = identity;
+  if (!flags.hasOwnBroker || record.rivalId === clusterId) return undefined;
+  if (heard.greetings === undefined)
+    return ask({ about: "greetings", urls: [...identity.peers, ...flags.givenPeers], purpose: "check" });
+  const lineage = lineageOf(record, clusterId);
+  const successors = successorsAmong(heard.greetings, lineage);
+  const [best] = successors;
+  if (best === undefined) return undefined;
+  const { copy } = heard;
+  if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
+  const { fork } = best.replaced;
+  // The successor's own id and log don't matter, only where it has left this history.
+  const successor = { lineage: { clusterId: 0n, ancestors: best.ancestors }, last: { term: 0, index: 0 } };
+  const hasMore = copy === "unreadable" || compareCopies({ lineage, ...copy }, successor) === "diverged";
+  const kept = hasMore ? keptOf(copy, fork && fork.revision + 1) : undefined;
+  // Writes that an earlier cluster lacked are missing in its successor too.
+  const earlier = record.retirement?.kept;
+  const retirement = { cause: "replaced", clusterId, kept: earlier ?? kept } as const;
+  return { kind: "write", record: { ...record, retirement, rejoin: successors.map(({ url }) => url) } };
+}
+
+/** Sets unusable data aside. A log stays in place until the leader would admit this member again: a cluster without a majority may need it. */
+function mend(facts: Facts, identity: Identity, retirement: Retirement | undefined): Step | undefined {
+  const { flags, folder, heard } = facts;
+  const { fence, record } = folder;
+  const isLogLost = folder.contents === "log-lost";
+  if (fence === undefined && retirement === undefined && !isLogLost) return undefined;
+  if (retirement !== undefined && heard.copy === undefined)
+    return ask({ about: "copy", fromIndex: retirement.fromIndex });
+  const copy = heard.copy === "unreadable" ? undefined : heard.copy;
+  const hasOwnWrites =
+    retirement?.cause === "diverged" || (heard.trial?.kind === "granted" && heard.trial.lacksEntry === true);
+  if (hasOwnWrites && retirement !== undefined && retirement.kept === undefined) {
+    const kept = keptOf(heard.copy!, copy?.fromRevision);
+    return { kind: "write", record: { ...record, retirement: { ...retirement, kept } } };
+  }
+  const why = retirement === undefined ? (fence?.why ?? "its log is gone") : retirementText(retirement);
+  if (!flags.autoHeal || fence?.isOnlyCopy === true) {
+    if (fence !== undefined) return refuse("fenced", `Cannot start: ${fence.explanation}`);
+    return retirement === undefined
+      ? refuseLostLog(facts, identity)
+      : refuseRetired(facts, identity, retirement);
+  }
+  const part = fence?.part === "state" && !isLogLost && retirement === undefined ? "state" : "log";
+  if (heard.room === undefined) return ask({ about: "room", part });
+  const { hindrance } = heard.room;
+  if (hindrance !== undefined) return { kind: "wait", text: `healing waits: ${hindrance}`, ms: 2000 };
+  if (part === "state")
+    return {
+      kind: "set-aside",
+      part,
+      note: `healing: the damaged state is set aside, and is fetched again: ${why}`,
+    };
+
+  const formerId = fence === undefined ? retirement && identity.memberId : fence.memberId;
+  const application = {
+    id: facts.drawn.memberId,
+    wish: flags.wish,
+    formerId,
+    clusterId: identity.clusterId,
+    committed: copy?.committed,
+  };
+  const connection = connectTo(networkOf(facts, identity), facts.network);
+  const verdict = connection ?? askForAdmission(facts, "trial", application);
+  if (verdict.kind === "wait" && "text" in verdict)
+    return { ...verdict, text: `${verdict.text}. This member can't go on with its data: ${why}` };
+  if (verdict.kind === "refused" || verdict.kind === "expired")
+    return refuse(
+      "fenced",
+      `Cannot heal: ${verdict.why}. ${fence?.explanation ?? `Its data are kept: ${why}.`}`,
+    );
+  if (verdict.kind !== "granted") return verdict;
+  // This note stays behind when the data go.
+  if (flags.givenIds === undefined && !identity.hasRun)
+    return { kind: "write", record: { ...record, identity: { ...identity, hasRun: true } } };
+  return { kind: "set-aside", part: "data", note: `healing: the old data are set aside: ${why}` };
+}
+
+function keptOf(copy: Answers["copy"], fromRevision: number | undefined): Retirement["kept"] {
+  return copy === "unreadable" ? {} : { fromRevision, toRevision: copy.revision };
+}
+
+function run(facts: Facts, identity: Identity): Step {
+  const { flags, folder } = facts;
+  const connection = connectTo(networkOf(facts, identity), facts.network);
+  if (folder.contents !== "member") {
+    if (mustApply(facts) || (flags.autoHeal && identity.peers.length > 0))
+      return connection ?? apply(facts, identity.clusterId);
+    return refuse(
+      "member-identity",
+      `Cannot start ${flags.name} as a member of an existing cluster: ${folder.path} is empty. A member that lost its directory must not come back under its id.`,
+      replacementOf(facts, identity),
+    );
+  }
+  const warnings = [];
+  if (flags.forceNewCluster)
+    warnings.push(
+      "--force-new-cluster has no effect: the last start had it, too. It works again after a start without it",
+    );
+  if ((flags.givenCluster ?? identity.cluster) !== identity.cluster)
+    warnings.push(
+      `--initial-cluster-token has no effect: the cluster has its name already, ${identity.cluster}`,
+    );
+  const forced = flags.forceNewCluster
+    ? { clusterId: identity.clusterId, token: flags.givenCluster }
+    : undefined;
+  const lineage = lineageOf(folder.record, identity.clusterId);
+  return connection ?? { kind: "run", identity: { ...identity, forced }, lineage, data: "open", warnings };
+}
+
+function networkOf({ flags, folder }: Facts, { cluster, clusterId, peers }: Identity): Network {
+  return {
+    cluster,
+    brokerCluster: flags.brokersOf(cluster, clusterId),
+    ancestors: lineageOf(folder.record, clusterId).ancestors,
+    peers: [...peers, ...(folder.record.formerPeers ?? [])],
+  };
+}
+
+/** Says why the data are retired, as a part of a sentence. */
+export function retirementText({ cause, kept }: Retirement): string {
+  if (cause === "removed" && kept === undefined)
+    return "the cluster went on without this member, and has removed its id";
+  if (cause === "rolled-back" && kept === undefined)
+    return "another member knows a later start of this member. So its disk has gone back in time, or a copy of it has run";
+  const writes = kept === undefined ? "writes" : keptRevisionsText(kept);
+  return `it holds ${writes}, which the cluster had acknowledged and now lacks. The disk of another member may have gone back in time`;
+}
+
+function refuseRetired(facts: Facts, identity: Identity, retirement: Retirement): Step {
+  const { name } = facts.flags;
+  const { path } = facts.folder;
+  const lastResort = facts.flags.hasOwnBroker ? "`quorate recover`" : "--force-new-cluster";
+  const reading = retirement.kept && ` ${remedyText({ kind: "read-kept-writes", path })}`;
+  return refuse(
+    "fenced",
+    `Cannot start ${name}: ${retirementText(retirement)}. Its data are kept as they are.${reading ?? ""} It must not come back under its id. ` +
+      `If the majority is lost for good, use ${lastResort}. The following advice needs a majority.`,
+    replacementOf(facts, identity),
+  );
+}
+
+function refuseLostLog(facts: Facts, identity?: Identity): Step {
+  return refuse(
+    "member-identity",
+    `Cannot start ${facts.flags.name}: ${facts.folder.path} belongs to a member, but its log in raft/ is gone. Keep what is left: if no ` +
+      "other member has the data, it may be the only copy. It must not come back under its id.",
+    identity && replacementOf(facts, identity),
+  );
+}
+
+function replacementOf({ flags: { name, peerUrls } }: Facts, { memberId }: Identity): Remedy {
+  return { kind: "replace-member", name, peerUrls, id: hexId(memberId) };
+}

@@ -1,0 +1,50 @@
+import { equalBytes, utf8 } from "@quorate/base";
+import { etcdserverpb } from "@quorate/wire";
+import type { Abandonable, ApiMethod } from "../../call/api-method";
+import { definite } from "../../call/request-failure";
+import type { MemberId } from "../../routing/leader-view";
+import type { MemberDirectory } from "../../routing/member-directory";
+import { NODE_ANSWER_MS, type NodeQueries } from "../../routing/node-queries";
+
+/** The request of `etcdctl endpoint health`. */
+const PROBE = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish());
+
+/**
+ * Fails `etcdctl endpoint health` at a learner, as etcd does, so that a rolling update waits for its vote. Other requests are served.
+ *
+ * @param range Has the check of the caller, because the probe takes "permission denied" for health.
+ */
+export function refusingProbeAtLearner(
+  range: ApiMethod,
+  homeMember: MemberId | undefined,
+  {
+    queries,
+    directory,
+  }: {
+    readonly queries: Pick<NodeQueries, "status">;
+    readonly directory: Pick<MemberDirectory, "isLearner">;
+  },
+): ApiMethod {
+  if (homeMember === undefined) return range;
+  // A voter never becomes a learner again.
+  let hasVote = false;
+  return (request, context, done) => {
+    if (hasVote || !equalBytes(request, PROBE)) return range(request, context, done);
+    let call: Abandonable | undefined;
+    let isAbandoned = false;
+    // The directory may be seconds old, and takes a learner that has just started for a voter.
+    queries.status(homeMember, NODE_ANSWER_MS, (status) => {
+      hasVote ||= status?.members.some(({ id, learner }) => id === homeMember && !learner) === true;
+      if (isAbandoned) return;
+      if (hasVote || (status === undefined && !directory.isLearner(homeMember)))
+        call = range(PROBE, context, done);
+      else done({ kind: "failed", failure: definite("at-learner") });
+    });
+    return {
+      abandon: (): void => {
+        isAbandoned = true;
+        call?.abandon();
+      },
+    };
+  };
+}

@@ -1,0 +1,25 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { syncDirectory } from "@quorate/storage";
+
+/**
+ * etcd refuses a data folder that has an entry of this name, which its former proxy mode used. It looks for the name before it opens
+ * any file, so a refused start changes nothing. Earlier builds of Quorate ignore it.
+ */
+const FENCE_FILE = "proxy";
+
+const TEXT = `This file keeps etcd from starting in this folder.
+
+Quorate has the data here. etcd can't read them, and would serve old data or none.
+Delete this file only to go back to etcd on purpose, while Quorate is stopped.
+`;
+
+/** Keeps etcd from starting in the folder. `kubeadm upgrade` can put etcd back there. @throws The file can't be made. */
+export function fenceOffEtcd(folder: string): void {
+  const path = join(folder, FENCE_FILE);
+  if (existsSync(path)) return;
+  // Only the name counts, so a text that a crash cuts short does no harm.
+  writeFileSync(path, TEXT, { mode: 0o600 });
+  syncDirectory(folder);
+}

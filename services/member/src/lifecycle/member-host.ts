@@ -1,0 +1,338 @@
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { systemClock } from "@quorate/base";
+import { Callers, Greetings } from "@quorate/broker";
+import {
+  markOf,
+  NO_RECORD,
+  type Answers,
+  type Drawn,
+  type Flags,
+  type Folder,
+  type MemberRecord,
+  type Network,
+  type Question,
+  type Step,
+  type TakeoverOutcome,
+  type UnfinishedWork,
+} from "@quorate/lifecycle";
+import {
+  BaseHost,
+  changeRecord,
+  hasBegun,
+  readNodeFolder,
+  type HostOptions,
+  type LifecycleHost,
+  type PeerAccess,
+  type WatchedHost,
+} from "@quorate/raft-node";
+import type { Logger } from "@quorate/service";
+import { asideNames, moveInto } from "@quorate/storage";
+import type { Transport } from "@quorate/transport";
+import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
+import { brokerUserOptions, parseClusterName, Subjects } from "@quorate/wire";
+import { startMemberBroker, type MemberBroker } from "../broker/member-broker";
+import { NatsPorts } from "../broker/nats-port";
+import { isUsableUrl } from "../broker/peer-keeper";
+import { checkOwnAddresses } from "../check/addresses";
+import { brokerCredentialsPath } from "../folder/broker-files";
+import { etcdDirectory, givenDirectory, INSIDE_ETCD } from "../folder/member-directory";
+import { MEMBER_FILE, readMember, writeMember } from "../folder/member-file";
+import { ancestorsTag, brokerNameOf, drawClusterId, etcdClusterTag } from "../joining/broker-names";
+import { ClusterView } from "../joining/cluster-view";
+import { OtherNameError, SharedName } from "../joining/shared-name";
+import { advertisedPeerUrls } from "../options/founder-check";
+import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
+import { readMemberRecord, writeMemberRecord } from "../recovery/member-record";
+import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order";
+import { memberSettingsOf, type MemberSettings } from "../settings/service-options";
+import type { EtcdFolder } from "../takeover/etcd-folder";
+import { readEtcdFolder } from "../takeover/left-by-etcd";
+import { FORMER_PREFIX, freeFormerName, settleFolder, tryToMark } from "../takeover/settle-folder";
+import { Takeover } from "../takeover/takeover";
+import { readTakeover } from "../takeover/takeover-record";
+import { flagsOf } from "./member-flags";
+import { PeerGreetings } from "./peer-greetings";
+
+export interface MemberHostDependencies {
+  readonly logger: Logger;
+  /** Reads the options again. Which flags count, and the name of the cluster, depend on the data. */
+  readonly parse: () => ParsedMemberOptions;
+  /** Called when the certificate of a member or an application is revoked. */
+  readonly revoked: () => void;
+}
+
+/** The folder and the broker of `quorate member`. */
+export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
+  /** `undefined` with `--nats-url`. */
+  broker: MemberBroker | undefined;
+  #flags: Flags;
+  #greetings: PeerGreetings;
+  #isSettled = false;
+  #hasWarned = false;
+  /** Tells the broker's files from those of a volume that is mounted later. */
+  #brokerFiles: string | undefined;
+  #natsPorts: NatsPorts | undefined;
+  #listener: Callers | undefined;
+  #etcd: EtcdFolder | undefined;
+  /** Has the permissions of a client, which a gateway needs to answer. */
+  #client: Transport | undefined;
+
+  constructor(
+    public given: MemberOptions,
+    private readonly dependencies: MemberHostDependencies,
+  ) {
+    super();
+    this.#flags = flagsOf(given);
+    this.#greetings = new PeerGreetings(given);
+  }
+
+  get settings(): MemberSettings {
+    return memberSettingsOf(this.given);
+  }
+
+  /** The directories of raft-nodes that were set aside in the folder. */
+  get setAsideDirectories(): string[] {
+    const formers = asideNames(this.#root, FORMER_PREFIX).map((name) => join(this.#root, name));
+    return formers.flatMap((former) => [join(former, "member"), join(former, INSIDE_ETCD, "member")]);
+  }
+
+  flags(): Flags {
+    return this.#flags;
+  }
+
+  override record(): MemberRecord {
+    return readMemberRecord(this.#root);
+  }
+
+  folder(): Folder {
+    const { nodeDir, dataDir } = this.settings;
+    const isSettled =
+      this.#isSettled && (this.broker === undefined || this.#brokerFiles === this.#brokerFilesNow());
+    const unfinished = hasOrder(this.#root) ? "recovery" : isSettled ? undefined : "settling";
+    if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
+    const folder = { ...readNodeFolder(nodeDir), record: this.record() };
+    if (this.#etcd === undefined || this.#hasOwnData()) return folder;
+    const { memberId, clusterId, members } = this.#etcd;
+    const peers = members.all.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+    const cluster = readTakeover(dataDir)?.acceptor.chosen?.cluster ?? this.given.cluster;
+    return { ...folder, etcd: { memberId, clusterId, cluster, peers } };
+  }
+
+  override draw(): Drawn {
+    return { ...super.draw(), clusterId: { renamed: drawClusterId(false), separated: drawClusterId(true) } };
+  }
+
+  override async ask(question: Question): Promise<Partial<Answers>> {
+    if (question.about === "members")
+      return { members: (await (await this.#view()).confirmed()) ?? "unconfirmed" };
+    if (question.about === "reports") return { reports: await (await this.#view()).reports() };
+    if (question.about === "callers") return { callers: this.callers() };
+    if (question.about !== "greetings") return await super.ask(question);
+    const { urls, purpose } = question;
+    if (purpose === "check") return { greetings: await this.#greetings.lately(urls) };
+    if (purpose === "join" && this.#listener === undefined) {
+      this.#listener = new Callers();
+      await this.#listener.listen(this.given, this.dependencies.logger);
+    }
+    return { greetings: await this.#greetings.of(urls, purpose) };
+  }
+
+  hasOrder(): Promise<boolean> {
+    return hasOrderSoon(this.#root);
+  }
+
+  callers(): Answers["callers"] {
+    const names = [this.#listener?.cluster ?? "", ...(this.broker?.keptOut() ?? [])];
+    return names
+      .flatMap((name) => brokerNameOf(name) ?? [])
+      .filter((one) => one.brokerCluster !== this.network?.brokerCluster);
+  }
+
+  async hearBrokers(peerUrls: readonly string[]): Promise<Pick<Answers, "greetings" | "callers">> {
+    const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
+    return { greetings: await this.#greetings.of(urls, "check"), callers: this.callers() };
+  }
+
+  async finish(work: UnfinishedWork): Promise<void> {
+    const { logger } = this.dependencies;
+    if (work === "set-aside")
+      return logger.warn("healing: the old data are set aside", { path: await this.setAside("data") });
+    await this.#disconnect();
+    this.#isSettled = false;
+    await (work === "recovery" ? finishOrder(this.#root, logger) : this.#settle());
+  }
+
+  async connect(network: Network): Promise<void> {
+    await this.#disconnect();
+    this.given = { ...this.given, cluster: network.cluster };
+    if (this.given.natsUrl === undefined) {
+      const { settings } = this;
+      const etcdId =
+        settings.dataDir === this.#root ? undefined : (this.#etcd ?? readMember(settings.dataDir))?.clusterId;
+      const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
+      const tag = ancestorsTag(network.ancestors) + (isTakingOver ? etcdClusterTag(etcdId) : "");
+      const options = { ...this.given, brokerCluster: network.brokerCluster };
+      const peers = network.peers.filter(isUsableUrl);
+      this.broker = await startMemberBroker(options, { ...this.dependencies, settings, peers, tag });
+      await this.broker.listening();
+      this.#natsPorts?.inUse();
+      this.#brokerFiles = this.#brokerFilesNow();
+    }
+    this.network = network;
+  }
+
+  override async setAside(part: "state" | "data" | "member"): Promise<string | undefined> {
+    if (part !== "member") return await super.setAside(part);
+    await this.#disconnect();
+    this.#isSettled = false;
+    const aside = join(this.#root, freeFormerName(this.#root));
+    // `member` goes first. After a crash, the next start finds it gone, and sets the rest aside.
+    moveInto(aside, this.#root, ["member", INSIDE_ETCD, MEMBER_FILE]);
+    return aside;
+  }
+
+  async takeOver({ identity, hasYielded }: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome> {
+    const { name, cluster, clusterId } = identity;
+    const { dataDir, nodeDir } = this.settings;
+    const { logger } = this.dependencies;
+    const isAlone = identity.forced !== undefined;
+    const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
+    using sharedName = new SharedName(
+      { cluster, clusterId, peerUrls, hasYielded },
+      { greetings: new Greetings(this.given, peerUrls), clock: systemClock },
+    );
+    const electionTimeoutMs = this.given.electionTimeout;
+    const takeover = new Takeover(
+      { name, cluster, folder: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone },
+      {
+        ...{ clock: systemClock, logger, checkName: () => sharedName.check() },
+        connect: async () => ({
+          cluster: await this.#view(),
+          transport: this.#client!,
+          subjects: this.#subjects,
+        }),
+        connectAsNode: () => this.logIn(),
+        begun: async (hasRun) => {
+          const chosen = readTakeover(dataDir)?.acceptor.chosen;
+          if (chosen !== undefined)
+            changeRecord(nodeDir, {
+              lineage: { clusterId, mark: markOf(chosen.directories), ancestors: [] },
+            });
+          await writeMember(dataDir, { ...identity, hasRun });
+        },
+      },
+    );
+    try {
+      await takeover.run();
+      return { kind: "done" };
+    } catch (error) {
+      if (!(error instanceof OtherNameError)) throw error;
+      logger.info("the members have different tokens, so this one takes the name of another", {
+        cluster: error.cluster,
+      });
+      return { kind: "renamed", cluster: error.cluster, hasYielded: error.hasYielded };
+    }
+  }
+
+  override async [Symbol.asyncDispose](): Promise<void> {
+    await super[Symbol.asyncDispose]();
+    await this.#client?.[Symbol.asyncDispose]();
+    this.#client = this.#etcd = undefined;
+  }
+
+  protected get options(): HostOptions {
+    const { advertiseClientUrls, listenClientUrls } = this.given;
+    const urls = {
+      peerUrls: advertisedPeerUrls(this.given),
+      clientUrls: advertiseClientUrls ?? listenClientUrls,
+    };
+    return {
+      ...this.given,
+      ...urls,
+      onlyAdds: this.given.memberFiles !== undefined,
+      dataDir: this.settings.nodeDir,
+    };
+  }
+
+  protected override store(record: MemberRecord): Promise<void> {
+    return writeMemberRecord(this.#root, record);
+  }
+
+  protected async logIn(): Promise<PeerAccess> {
+    return { transport: await this.#connectAs("node"), subjects: this.#subjects, clock: systemClock };
+  }
+
+  /** `--data-dir`. After a takeover, the member's own directory is inside it. */
+  get #root(): string {
+    return givenDirectory(this.given);
+  }
+
+  get #subjects(): Subjects {
+    return new Subjects(parseClusterName(this.given.cluster));
+  }
+
+  /** Makes the folder fit its directory `member`, and then reads the options that depend on it. */
+  async #settle(): Promise<void> {
+    const { logger, parse } = this.dependencies;
+    await settleFolder({ ...this.given, folder: this.#root }, { logger });
+    const { options, warnings, choosesNatsPort } = parse();
+    if (!this.#hasWarned) for (const warning of warnings) logger.warn(warning);
+    this.#hasWarned = true;
+    this.#natsPorts?.[Symbol.dispose]();
+    this.#natsPorts = new NatsPorts(memberSettingsOf(options).dataDir);
+    const access =
+      options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
+    this.given = { ...options, ...access };
+    this.#flags = flagsOf(this.given);
+    this.#greetings = new PeerGreetings(this.given);
+    await checkOwnAddresses(this.given);
+    const folder = this.#hasOwnData() ? undefined : etcdDirectory(options);
+    this.#etcd = folder === undefined ? undefined : readEtcdFolder({ folder, walDir: options.walDir });
+    if (folder !== undefined) tryToMark(folder, { logger });
+    this.#isSettled = true;
+  }
+
+  #hasOwnData(): boolean {
+    const { dataDir, nodeDir } = this.settings;
+    const stored = readMember(dataDir);
+    return stored !== undefined && (stored.hasRun || hasBegun(nodeDir));
+  }
+
+  #brokerFilesNow(): string {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start
+    const found = statSync(brokerCredentialsPath(this.settings.dataDir, "member"), { throwIfNoEntry: false });
+    return `${found?.dev}:${found?.ino}`;
+  }
+
+  async #disconnect(): Promise<void> {
+    const etcd = this.#etcd;
+    await this[Symbol.asyncDispose]();
+    this.#etcd = etcd;
+    this.#listener?.[Symbol.dispose]();
+    await this.broker?.stop();
+    this.#listener = this.broker = this.network = undefined;
+  }
+
+  async #view(): Promise<ClusterView> {
+    this.#client ??= await this.#connectAs("client");
+    return new ClusterView(parseClusterName(this.given.cluster), this.#client);
+  }
+
+  #connectAs(role: "client" | "node"): Promise<Transport> {
+    const { natsUrl, brokerCredentials } = this.settings;
+    const { login, ...access } = brokerAccess({ ...this.given, natsUrl, brokerCredentials });
+    const { inboxPrefix, acceptsReply } = brokerUserOptions(parseClusterName(this.given.cluster), {
+      roles: [role],
+      user: login,
+    });
+    // Every member may publish there, whatever its id. Without this check, a wrong user or token would wait for ever.
+    const probe = this.#subjects.founding(0n);
+    const needs = { publish: [probe], subscribe: [], probes: [probe] };
+    return connectWithRetry(
+      { ...access, inboxPrefix, acceptsReply, name: `quorate member ${this.given.name} start`, needs },
+      { waitMs: this.given.brokerWaitMs, logger: this.dependencies.logger },
+      { clock: systemClock },
+    );
+  }
+}

@@ -1,0 +1,117 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { existsSync, lstatSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { maxOf } from "@quorate/base";
+import {
+  judgeFolder,
+  type Contents,
+  type EtcdFiles,
+  type FolderFlags,
+  type FolderVerdict,
+  type OwnDirectory,
+} from "@quorate/lifecycle";
+import { namesIn } from "@quorate/service";
+import { anchorOf, hasBegun, isHalfRestored, LOG_DIRECTORY } from "@quorate/raft-node";
+import { readMember } from "../folder/member-file";
+import { EtcdFolder, etcdPlaces, lastLogFile } from "./etcd-folder";
+import { hasTakenOver, INSIDE_ETCD, isEtcdFolder, TAKEOVER_FILE } from "../folder/member-directory";
+import { isMark, markOf, marksIn } from "./takeover-mark";
+import { readTakeover } from "./takeover-record";
+
+export interface FolderOptions extends FolderFlags {
+  /** The absolute path of `--data-dir`. */
+  readonly folder: string;
+  /** The directory of etcd's log, if it ran with `--wal-dir`. */
+  readonly walDir?: string | undefined;
+}
+
+const COPY_OF_ONE_FILE_MS = 50;
+
+/** Reads what `judgeFolder` asks for, and changes nothing. @throws {StoredMemberError} A file of Quorate is damaged. */
+export function verdictOn(options: FolderOptions): FolderVerdict {
+  const { folder } = options;
+  const [member, own] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
+  const facts = onDemand({
+    paths: () => ({ folder, member, own }),
+    halfRestored: () => [folder, member].find(isHalfRestored),
+    contents: () => contentsOf(folder),
+    isNested: () => existsSync(join(member, "member")),
+    stored: () => readMember(folder),
+    anchored: () => anchorOf(member),
+    // A rename changes both times. `chown` changes only the second.
+    arrivedAt: () => Math.min(statSync(folder).mtimeMs, statSync(member).ctimeMs),
+    ranAt: () => (hasTrueTimes(folder) ? lastRun(folder) : undefined),
+    etcd: () => etcdFilesIn(options),
+    own: () => (hasTakenOver(folder) ? ownDirectoryOf(folder) : undefined),
+  });
+  return judgeFolder(facts, options);
+}
+
+export function contentsOf(folder: string): Contents {
+  const member = join(folder, "member");
+  if (existsSync(join(member, LOG_DIRECTORY))) return "quorate";
+  if (isEtcdFolder(folder)) return "etcd";
+  // A link whose target is missing may lead to a disk that is not mounted yet.
+  if (!existsSync(member)) return lstatSync(member, { throwIfNoEntry: false }) ? "other" : "nothing";
+  return namesIn(member).every(isMark) ? "nothing" : "other";
+}
+
+function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
+  const places = etcdPlaces(folder, walDir);
+  const database = join(places.snapshots, "db");
+  return onDemand({
+    log: () => (isEtcdFolder(folder) ? lastLogFile(places) : undefined),
+    end: () => {
+      try {
+        return new EtcdFolder(places).last;
+      } catch {
+        return undefined;
+      }
+    },
+    ranAt: () => lastWrite(places.log),
+    writtenAt: () => statSync(database).mtimeMs,
+    placedAt: () => statSync(database).ctimeMs,
+  });
+}
+
+function ownDirectoryOf(folder: string): OwnDirectory {
+  const dataDir = join(folder, INSIDE_ETCD);
+  return onDemand({
+    isMarked: () => marksIn(join(folder, "member")).some((mark) => mark === markOf(dataDir)),
+    needsMark: () => marksIn(dataDir).length > 0,
+    hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
+    memberId: () => readMember(dataDir)?.memberId,
+    taken: () => readTakeover(dataDir)?.etcd,
+    takenAt: () => statSync(join(dataDir, TAKEOVER_FILE)).mtimeMs,
+    hasPromised: () => readTakeover(dataDir)?.acceptor.promised.round !== 0,
+    isChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
+    markedLogs: () =>
+      readdirSync(folder)
+        .filter((name) => existsSync(join(folder, name, markOf(dataDir)!)))
+        .flatMap((name) => lastLogFile({ log: join(folder, name, "wal") })?.last ?? []),
+    ranAt: () => lastRun(dataDir),
+    hasTrueTimes: () => hasTrueTimes(dataDir),
+  });
+}
+
+/** Returns an object that reads each of its fields when it is asked for. */
+function onDemand<T extends object>(readers: { readonly [Key in keyof T]: () => T[Key] }): T {
+  return new Proxy(readers, { get: (_, key) => readers[key as keyof T]() }) as T;
+}
+
+/** False for a copy with new times. A member changes its anchor long after it has created it, and such a copy does both at once. */
+function hasTrueTimes(dataDir: string): boolean {
+  const anchor = statSync(join(dataDir, "member", "anchor"), { throwIfNoEntry: false });
+  if (anchor === undefined || anchor.birthtimeMs === 0) return false;
+  return Math.abs(anchor.mtimeMs - anchor.birthtimeMs) > COPY_OF_ONE_FILE_MS;
+}
+
+function lastRun(dataDir: string): number {
+  return lastWrite(join(dataDir, "member", LOG_DIRECTORY));
+}
+
+/** Returns when the newest file was written, in milliseconds; 0 if there is none. */
+function lastWrite(directory: string): number {
+  if (!existsSync(directory)) return 0;
+  return maxOf([0, ...readdirSync(directory).map((name) => statSync(join(directory, name)).mtimeMs)]);
+}

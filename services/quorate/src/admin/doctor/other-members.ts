@@ -1,0 +1,105 @@
+import { hexId, messageOf } from "@quorate/base";
+import { QuorateError, type MemberStatus, type QuorateClient } from "@quorate/client";
+import { advised, reserveOf, type Overview, type Problem } from "@quorate/inspection";
+import { compareCopies, isSameHistory, type Relation } from "@quorate/lifecycle";
+import type { Finding } from "@quorate/member";
+import type { ConnectionFlags } from "../../connection/cluster-address";
+import { withClient } from "../../connection/connection";
+import { runningCopy } from "../running-copy";
+
+/** What was answered at a client address. */
+export interface Answer {
+  readonly url: string;
+  readonly status: MemberStatus | undefined;
+  /** Why there is no status. */
+  readonly silence: string | undefined;
+}
+
+/** Asks at a client address, past the brokers, because they may be cut or belong to another cluster. */
+export async function statusAt(url: string, flags: ConnectionFlags): Promise<Answer> {
+  try {
+    return { url, status: await askAt(url, flags, (client) => client.status()), silence: undefined };
+  } catch (error) {
+    const isLate = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
+    const silence = isLate ? `it doesn't answer at ${url}` : messageOf(error).replace(/\.$/, "");
+    return { url, status: undefined, silence };
+  }
+}
+
+export function overviewAt(url: string, flags: ConnectionFlags): Promise<Overview | undefined> {
+  return askAt(url, flags, (client) => client.inspection.overview()).catch(() => undefined);
+}
+
+const OTHER_HISTORY: Readonly<Record<Relation, string>> = {
+  unrelated: "which has other data",
+  equal: "which has the same data",
+  behind: "which quorate recover has replaced by this one. It has no writes that this one lacks",
+  ahead: "by which quorate recover has replaced this one. This one has no writes that it lacks",
+  diverged: "which quorate recover has split from this one. Each may have writes that the other lacks",
+};
+
+/**
+ * Returns a problem if the answers come from more than one cluster.
+ *
+ * @param own What the examined member has answered.
+ * @param overviewOf Without a URL, it asks the examined member again.
+ */
+export async function secondClusterProblem(
+  own: { readonly status: MemberStatus; readonly overview: Overview | undefined },
+  answers: readonly Answer[],
+  overviewOf: (url?: string) => Promise<Overview | undefined>,
+): Promise<Problem | undefined> {
+  const { clusterId, leaderId, term } = own.status;
+  const ownCopy = runningCopy(own.status, own.overview);
+  const ownLeader = leaderWithMajority(own.overview);
+  const judge = async ({ url, status }: Answer): Promise<string | undefined> => {
+    if (status === undefined) return undefined;
+    // An overview is costly, and a member with the same leader in the same term is hardly of another cluster.
+    if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
+      return undefined;
+    const overview = await overviewOf(url);
+    const copy = runningCopy(status, overview);
+    if (!isSameHistory(copy.lineage, ownCopy.lineage))
+      return `${url} answers for cluster ${hexId(status.clusterId)}, ${OTHER_HISTORY[compareCopies(copy, ownCopy)]}`;
+    // Earlier builds and copies of all disks repeat a history. A second leader proves nothing without a majority, because a deposed one
+    // takes a moment to notice.
+    const leader = leaderWithMajority(overview);
+    if (ownLeader === undefined || leader === undefined || leader === ownLeader) return undefined;
+    const isStillLed = leaderWithMajority(await overviewOf()) === ownLeader;
+    return isStillLed ? `${url} has another leader, with a majority of its own` : undefined;
+  };
+  const text = (await Promise.all(answers.map(judge))).find((found) => found !== undefined);
+  return text === undefined
+    ? undefined
+    : { subject: "two clusters", state: "error", text, ...advised({ kind: "choose-cluster" }) };
+}
+
+/** A silent member can't tell of the writes that it has kept, but the timeline may. */
+export async function keptBySilentMembers(
+  client: Pick<QuorateClient, "inspection">,
+  overview: Overview | undefined,
+): Promise<Finding[]> {
+  const silent = overview?.members.filter(({ state }) => state === undefined) ?? [];
+  if (silent.length === 0) return [];
+  // The other findings matter more, so they don't depend on this answer.
+  const events = (await client.inspection.events().catch(() => undefined))?.events ?? [];
+  return silent
+    .flatMap(
+      ({ id }) => events.findLast(({ kind, memberId }) => kind === "writes-kept" && memberId === id) ?? [],
+    )
+    .map(({ text }) => ({ subject: "kept writes", state: "warning", text }));
+}
+
+function leaderWithMajority(overview: Overview | undefined): string | undefined {
+  const members = overview?.members ?? [];
+  return reserveOf(members).spare < 0 ? undefined : members.find(({ role }) => role === "leader")?.id;
+}
+
+function askAt<T>(
+  url: string,
+  flags: ConnectionFlags,
+  work: (client: QuorateClient) => Promise<T>,
+): Promise<T> {
+  const { natsUrl: _, cluster: _cluster, dataDir: _dir, ...others } = flags;
+  return withClient({ ...others, endpoints: url, healthIsEnough: true }, work);
+}

@@ -1,0 +1,54 @@
+import { textOf, utf8 } from "@quorate/base";
+import type { FounderAnswer } from "@quorate/lifecycle";
+import * as z from "zod";
+import { AGREEMENT, ID, jsonWithIds } from "../log/record-file";
+
+export interface FounderQuestion {
+  readonly requester: bigint;
+  readonly hasBegun: boolean;
+}
+
+const QUESTION = z.object({ asker: ID, hasBegun: z.boolean() });
+const COPY = z.object({
+  ...{ clusterId: ID, mark: z.number().optional(), hasLeader: z.boolean() },
+  ...{ revision: z.number(), lastIndex: z.number(), appliedIndex: z.number() },
+});
+const ANSWER = z.discriminatedUnion("state", [
+  z.object({ state: z.literal("empty"), directoryId: z.string(), without: z.array(ID).default([]) }),
+  AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY.optional() }),
+]);
+
+export function encodeQuestion({ requester, hasBegun }: FounderQuestion): Uint8Array {
+  return utf8(jsonWithIds({ asker: requester, hasBegun }));
+}
+
+/** @returns `undefined` if the question is malformed. */
+export function decodeQuestion(payload: Uint8Array): FounderQuestion | undefined {
+  const given = parsed(payload, QUESTION);
+  return given && { requester: given.asker, hasBegun: given.hasBegun };
+}
+
+export function encodeAnswer(answer: FounderAnswer): Uint8Array {
+  const fields =
+    answer.kind === "empty"
+      ? { directoryId: answer.directoryId, without: answer.without }
+      : { ...answer.agreement, copy: answer.copy };
+  return utf8(jsonWithIds({ state: answer.kind, ...fields }));
+}
+
+/** @returns `undefined` if the answer is malformed. */
+export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
+  const given = parsed(payload, ANSWER);
+  if (given?.state !== "begun")
+    return given && { kind: "empty", directoryId: given.directoryId, without: given.without };
+  const { clusterId, directories = new Map<bigint, string>(), copy } = given;
+  return { kind: "begun", agreement: clusterId === undefined ? undefined : { clusterId, directories }, copy };
+}
+
+function parsed<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {
+  try {
+    return schema.parse(JSON.parse(textOf(payload)));
+  } catch {
+    return undefined; // requests about healing come on the same subject
+  }
+}

@@ -1,0 +1,84 @@
+import type { Clock, Timer } from "@quorate/base";
+import type { AskedFounder, FounderAnswer } from "@quorate/lifecycle";
+import type { Subscription, Transport } from "@quorate/transport";
+import type { Subjects } from "@quorate/wire";
+import { decodeAnswer, decodeQuestion, encodeAnswer, encodeQuestion } from "./founder-answer";
+
+export interface FoundersOptions {
+  readonly self: bigint;
+  /** Returns the founders to ask now. */
+  readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
+  /** Returns the current answer of this founder. */
+  readonly answer: () => FounderAnswer;
+}
+
+const ANSWER_MS = 500;
+const PAUSE_MS = 300;
+
+/** The connection between the founders of a cluster over the broker. From its creation on it answers the other founders. */
+export class Founders implements Disposable {
+  readonly #answering: Subscription;
+  /** The kind of the last answer of each founder. */
+  readonly #heard = new Map<bigint, FounderAnswer["kind"] | undefined>();
+  #hasHeard = false;
+  #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
+
+  constructor(
+    private readonly options: FoundersOptions,
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      readonly clock: Clock;
+    },
+  ) {
+    const { transport, subjects } = dependencies;
+    this.#answering = transport.subscribe(subjects.founding(options.self), ({ payload, reply }) => {
+      const question = decodeQuestion(payload);
+      if (question === undefined) return;
+      if (reply !== undefined) transport.publish(reply, encodeAnswer(options.answer()));
+      const kind = question.hasBegun ? "begun" : "empty";
+      if (this.#heard.get(question.requester) === kind) return;
+      this.#heard.set(question.requester, kind);
+      this.#hasHeard = true;
+      this.#pause?.end();
+    });
+  }
+
+  /** Asks all other founders at once, and waits for half a second at most. */
+  async ask(): Promise<AskedFounder[]> {
+    this.#hasHeard = false;
+    return Promise.all(this.options.others().map((other) => this.#askOne(other)));
+  }
+
+  /** A short pause before the next question. It ends early when another founder appears or begins. */
+  async pause(): Promise<void> {
+    if (this.#hasHeard) return;
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        this.#pause?.timer.cancel();
+        this.#pause = undefined;
+        resolve();
+      };
+      this.#pause = { timer: this.dependencies.clock.setTimer(PAUSE_MS, end), end };
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#answering.unsubscribe();
+  }
+
+  #askOne({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
+    const { transport, subjects } = this.dependencies;
+    const question = encodeQuestion({
+      requester: this.options.self,
+      hasBegun: this.options.answer().kind === "begun",
+    });
+    return new Promise((resolve) => {
+      transport.request(subjects.founding(id), question, { timeoutMs: ANSWER_MS }, (result) => {
+        const answer = result.kind === "answer" ? decodeAnswer(result.payload) : undefined;
+        this.#heard.set(id, answer?.kind);
+        resolve({ id, name, answer });
+      });
+    });
+  }
+}

@@ -1,0 +1,211 @@
+import { hexId, pause, type Clock } from "@quorate/base";
+import { unstartedVoterProblem } from "@quorate/inspection";
+import {
+  describeCopies,
+  otherClusterText,
+  remedyText,
+  review,
+  sortVoters,
+  type Answers,
+  type CopyStatus,
+  type Lineage,
+  type MemberRecord,
+  type OtherCluster,
+  type Refusal,
+  type RunningFacts,
+} from "@quorate/lifecycle";
+import type { Logger } from "@quorate/service";
+import type { NodeStatus } from "@quorate/wire";
+import { collectNotices, type PeerAccess } from "../healing/ask-leader";
+import { Founders } from "./founders";
+import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
+
+/** What a running member needs of its host. */
+export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
+  record(): MemberRecord;
+  /** Whether `quorate recover` has left an order. A hanging disk must not block the thread. */
+  hasOrder?(): Promise<boolean>;
+  /** The brokers of other clusters that have called lately. */
+  callers?(): Answers["callers"];
+  /** Listens to the brokers at the peer URLs of other members. */
+  hearBrokers?(peerUrls: readonly string[]): Promise<Pick<RunningFacts["heard"], "greetings" | "callers">>;
+}
+
+export interface LifeWatchOptions {
+  readonly memberId: bigint;
+  readonly cluster: string;
+  readonly lineage: Lineage;
+}
+
+export interface LifeWatchDependencies extends PeerAccess {
+  readonly host: WatchedHost;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, "warn" | "error">;
+  /** Before the node runs, this is what it has found on its disk. */
+  readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
+  /** The process must start again, and decide anew. */
+  readonly restart: () => void;
+  /** The process must end. */
+  readonly refused: (refusal: Refusal) => void;
+}
+
+const CHECK_MS = 1000;
+/** A member with a leader looks around at every tenth check, and at the first ones, while the brokers find each other. */
+const LED_CHECKS = 10;
+const FIRST_CHECKS = 3;
+/** Much longer than an election takes. */
+const LEADERLESS_MS = 10_000;
+const REPEAT_TEXT_MS = 60_000;
+
+/** Carries out `review` while a member runs, and answers the founders that ask about its data. */
+export class LifeWatch implements Disposable {
+  /** The result of the last look. */
+  otherCluster: OtherCluster | undefined;
+  readonly #founders: Founders;
+  #record: MemberRecord;
+  #isDisposed = false;
+  #metSince: number | undefined;
+  #leaderlessLogAt: number;
+  #otherLogAt = -Infinity;
+
+  constructor(
+    private readonly options: LifeWatchOptions,
+    private readonly dependencies: LifeWatchDependencies,
+  ) {
+    const { host, status, clock } = dependencies;
+    this.#record = host.record();
+    this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
+    this.#founders = new Founders(
+      {
+        self: options.memberId,
+        others: () =>
+          status()
+            .members.filter(({ id, learner }) => !learner && id !== options.memberId)
+            .map(({ id, name }) => ({ id, name: name || hexId(id) })),
+        answer: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#own() }),
+      },
+      dependencies,
+    );
+  }
+
+  /**
+   * Makes sure that the other voters have not begun another cluster, and that no successor has started meanwhile, as after a power
+   * cut. This comes before the member's first message.
+   *
+   * @throws {StartRefusedError} Or another error, if the process starts again.
+   */
+  async checkVoters(): Promise<void> {
+    const { host, restart } = this.dependencies;
+    const founders = await this.#founders.ask();
+    // A peer whose machine is off makes greetings slow, so they are asked for only if another cluster has called.
+    const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
+    const { step } = review(this.#facts({ founders, ...brokers }));
+    if (step?.kind === "refuse") throw new StartRefusedError(step);
+    if (step?.kind !== "restart") return;
+    restart();
+    throw new Error("quorate recover has replaced this member's cluster");
+  }
+
+  /** Looks around until it is disposed. */
+  async run(): Promise<void> {
+    for (let checks = 1; ; checks += 1) {
+      await pause(CHECK_MS, this.dependencies.clock);
+      if (this.#isDisposed) return;
+      // Files and sockets may fail for a moment, as when file descriptors run out.
+      await this.#check(checks).catch(() => undefined);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#isDisposed = true;
+    this.#founders[Symbol.dispose]();
+  }
+
+  async #check(checks: number): Promise<void> {
+    const { host, clock } = this.dependencies;
+    if ((await host.hasOrder?.()) === true) return await this.#act({ ...this.#facts({}), hasOrder: true });
+    const { hasLeader } = this.#own();
+    if (hasLeader) this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
+    const isCalm = hasLeader && this.otherCluster === undefined && this.#metSince === undefined;
+    if (isCalm && checks > FIRST_CHECKS && checks % LED_CHECKS !== 0) return;
+    const asksVoters = clock.now() >= this.#leaderlessLogAt;
+    const [notices, brokers, founders] = await Promise.all([
+      collectNotices(this.dependencies),
+      host.hearBrokers?.(this.#peerUrls()),
+      asksVoters ? this.#founders.ask() : undefined,
+    ]);
+    if (this.#isDisposed) return;
+    const facts = this.#facts({ notices, ...brokers, ...(founders && { founders }) });
+    await this.#act(facts);
+    if (asksVoters && !this.#isDisposed) this.#logLeaderless(facts);
+  }
+
+  async #act(facts: RunningFacts): Promise<void> {
+    const { host, clock, logger, restart, refused } = this.dependencies;
+    const { step, otherCluster, meetsOtherBrokers } = review(facts);
+    const now = clock.now();
+    this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? now) : undefined;
+    if (step?.kind === "change") {
+      const record = { ...host.record(), ...step.changes };
+      await host.write(record);
+      this.#record = record;
+    } else if (step !== undefined) {
+      this[Symbol.dispose]();
+      return step.kind === "restart" ? restart() : refused(step);
+    }
+    this.otherCluster = otherCluster;
+    if (otherCluster === undefined) this.#otherLogAt = -Infinity;
+    if (otherCluster === undefined || now < this.#otherLogAt) return;
+    this.#otherLogAt = now + REPEAT_TEXT_MS;
+    logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
+      other: otherCluster.url,
+      remedy: remedyText({ kind: "choose-cluster" }),
+    });
+  }
+
+  #logLeaderless(facts: RunningFacts): void {
+    const { logger, status, clock } = this.dependencies;
+    this.#leaderlessLogAt = clock.now() + REPEAT_TEXT_MS;
+    const { empty, silent, copies } = sortVoters(facts);
+    const unstarted = unstartedVoterProblem(
+      status()
+        .members.filter(({ learner }) => !learner)
+        .map(({ id, name }) => ({
+          id: hexId(id),
+          isUnstarted: name === "",
+          answers: !silent.includes(name || hexId(id)),
+        })),
+    );
+    logger.warn(
+      unstarted?.text ?? "this member sees no leader: a majority of the voters must run with their data",
+      {
+        data: describeCopies([{ name: facts.flags.name, copy: facts.own }, ...copies]),
+        ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
+        ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
+        remedy: unstarted?.remedy ?? remedyText({ kind: "restore-majority" }),
+      },
+    );
+  }
+
+  #facts(heard: RunningFacts["heard"]): RunningFacts {
+    const { host, status, clock } = this.dependencies;
+    return {
+      ...{ ...this.options, heard, flags: host.flags(), record: this.#record, own: this.#own() },
+      peerUrls: status().members.flatMap(({ peerUrls }) => peerUrls),
+      metMs: clock.now() - (this.#metSince ?? clock.now()),
+    };
+  }
+
+  /** A member that has just joined knows no members yet. */
+  #peerUrls(): string[] {
+    const { identity, formerPeers = [], rejoin = [] } = this.#record;
+    const known = this.dependencies.status().members.flatMap(({ peerUrls }) => peerUrls);
+    return [...(known.length > 0 ? known : [...(identity?.peers ?? []), ...rejoin]), ...formerPeers];
+  }
+
+  #own(): CopyStatus {
+    const { clusterId, mark } = this.options.lineage;
+    const { revision, lastIndex, appliedIndex, leader } = this.dependencies.status();
+    return { clusterId, mark, revision, lastIndex, appliedIndex, hasLeader: leader !== undefined };
+  }
+}

@@ -1,0 +1,139 @@
+import type { Clock } from "@quorate/base";
+import {
+  decide,
+  remedyText,
+  type Answers,
+  type Drawn,
+  type Facts,
+  type Flags,
+  type Folder,
+  type MemberRecord,
+  type Network,
+  type Question,
+  type Refusal,
+  type Run,
+  type Step,
+  type TakeoverOutcome,
+  type UnfinishedWork,
+  type Wait,
+} from "@quorate/lifecycle";
+import type { Logger } from "@quorate/service";
+
+/** The disk and the network of a starting member. `quorate member`, a raft-node and the simulation each have one. */
+export interface LifecycleHost {
+  flags(): Flags;
+  /** Reads the disk, and changes nothing. */
+  folder(): Folder;
+  draw(): Drawn;
+  /** Returns an object with the answer, under the name of the question. */
+  ask(question: Question): Promise<Partial<Answers>>;
+  finish(work: UnfinishedWork): Promise<void>;
+  connect(network: Network): Promise<void>;
+  /** The record is on disk when this resolves. */
+  write(record: MemberRecord): Promise<void>;
+  /** @returns The new path of the data. */
+  setAside(part: Extract<Step, { kind: "set-aside" }>["part"]): Promise<string | undefined>;
+  takeOver(step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome>;
+  /** May end early if another founder appears. */
+  pause(wait: Wait): Promise<void>;
+  /** The brokers of the last `connect`. `undefined` before, and after a step that had to stop the broker. */
+  readonly network: Network | undefined;
+}
+
+/** A member can't start, and only a person can help. The text is for the operator. */
+export class StartRefusedError extends Error {
+  override readonly name = "StartRefusedError";
+  readonly code: Refusal["code"];
+
+  constructor(readonly refusal: Refusal) {
+    super(refusal.text);
+    this.code = refusal.code;
+  }
+}
+
+/** Neither a usual wait nor advice is logged before this. */
+const SILENT_MS = 10_000;
+const REPEAT_TEXT_MS = 30_000;
+/** The pause between two log lines with different texts. */
+const NEW_TEXT_MS = 1000;
+
+/**
+ * Carries out the steps that `decide` returns, until the member may run. The disk is read anew before each step, so a start goes on
+ * wherever a killed one has ended, and notices a volume or an order that comes late.
+ *
+ * @throws {StartRefusedError}
+ */
+export async function runLifecycle(
+  host: LifecycleHost,
+  { clock, logger }: { readonly clock: Pick<Clock, "now">; readonly logger: Pick<Logger, "warn"> },
+): Promise<Run> {
+  const startedAt = clock.now();
+  let heard: Facts["heard"] = {};
+  const met = new Set<string>();
+  let takeover: Facts["takeover"];
+  let drawn = host.draw();
+  let logged = { line: "", at: -Infinity };
+  const logWait = ({ text, remedy, isUsual }: Wait, elapsedMs: number): void => {
+    const isLong = elapsedMs >= SILENT_MS;
+    if (text === undefined || (isUsual === true && !isLong)) return;
+    // Advice such as `quorate recover` is wrong while the others only elect a leader.
+    const advice = remedy && isLong ? { remedy: remedyText(remedy) } : undefined;
+    const line = `${text} ${advice?.remedy}`;
+    if (elapsedMs - logged.at < (line === logged.line ? REPEAT_TEXT_MS : NEW_TEXT_MS)) return;
+    logged = { line, at: elapsedMs };
+    logger.warn(text, advice);
+  };
+  for (;;) {
+    const elapsedMs = clock.now() - startedAt;
+    const step = decide({
+      flags: host.flags(),
+      folder: host.folder(),
+      network: host.network,
+      heard,
+      met: [...met],
+      takeover,
+      elapsedMs,
+      drawn,
+    });
+    switch (step.kind) {
+      case "ask":
+        heard = { ...heard, ...(await host.ask(step.question)) };
+        for (const { name } of heard.notices ?? []) met.add(name);
+        break;
+      case "write":
+        await host.write(step.record);
+        drawn = host.draw();
+        if (step.note !== undefined) logger.warn(step.note);
+        break;
+      case "connect":
+        await host.connect(step.network);
+        // Greetings don't come through the brokers, and a peer whose machine is off makes them slow.
+        heard = heard.greetings === undefined ? {} : { greetings: heard.greetings };
+        break;
+      case "finish":
+        await host.finish(step.work);
+        heard = {};
+        break;
+      case "set-aside":
+        logger.warn(step.note, { path: await host.setAside(step.part) });
+        heard = {};
+        break;
+      case "take-over":
+        takeover = await host.takeOver(step);
+        heard = {};
+        break;
+      case "wait":
+        logWait(step, elapsedMs);
+        await host.pause(step);
+        // Measuring the data takes a copy of them, and they don't change meanwhile.
+        heard = heard.copy === undefined ? {} : { copy: heard.copy };
+        break;
+      case "refuse":
+        if (step.record !== undefined) await host.write(step.record);
+        throw new StartRefusedError(step);
+      case "run":
+        for (const warning of step.warnings) logger.warn(warning);
+        return step;
+    }
+  }
+}

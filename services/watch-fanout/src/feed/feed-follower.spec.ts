@@ -1,0 +1,82 @@
+import { seededPrng, VirtualTime } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import { SILENT_LOGGER } from "@quorate/service";
+import {
+  encodeFeedPosition,
+  encodeLeaderNotice,
+  parseClusterName,
+  Subjects,
+  type LeaderNotice,
+} from "@quorate/wire";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { FeedFollower } from "./feed-follower";
+import type { MemberId } from "./node-directory";
+
+const [LEADER, OTHER] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
+
+/** @param senders The order in which the notices of the nodes arrive. */
+function start(senders: readonly MemberId[]) {
+  const time = new VirtualTime();
+  const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
+  const subjects = new Subjects(parseClusterName("test"));
+  const nodes = network.connect("nodes");
+  const term = 1 as LeaderNotice["term"];
+  const leader = { isSilent: false, names: LEADER };
+  const follower = new FeedFollower({
+    transport: network.connect("fanout"),
+    subjects,
+    clock: time,
+    logger: SILENT_LOGGER,
+    fanout: { tell: () => undefined },
+  });
+  for (const memberId of [LEADER, OTHER])
+    nodes.subscribe(subjects.node(memberId, "feed"), ({ reply }) => {
+      if (memberId === LEADER && leader.isSilent) return;
+      const revision = 1 as Revision;
+      const position = {
+        ...{ clusterId: 1n, memberId, term, revision, compactRevision: revision },
+        ...{ leader: memberId === LEADER ? leader.names : LEADER, isAuthEnabled: false, atOwnSubject: true },
+      };
+      nodes.publish(reply!, encodeFeedPosition(position));
+    });
+  time.advance(10);
+  for (const sender of senders)
+    nodes.publish(subjects.leader, encodeLeaderNotice({ sender, term, leader: LEADER, member: undefined }));
+  /** Returns the nodes that are followed in the next seconds, in turn. */
+  const followedWithin = (seconds: number): (MemberId | undefined)[] => {
+    const all = Array.from({ length: seconds * 10 }, () => (time.advance(100), follower.followed));
+    return all.filter((member, at) => at === 0 || member !== all[at - 1]);
+  };
+  return { leader, followedWithin };
+}
+
+/** A fan-out that has left the leader, because that was silent. */
+function afterSilence() {
+  const { leader, followedWithin } = start([LEADER, OTHER]);
+  expect(followedWithin(1)).toEqual([LEADER]);
+  leader.isSilent = true;
+  expect(followedWithin(3).at(-1)).toBe(OTHER);
+  return { leader, followedWithin };
+}
+
+describe("FeedFollower", () => {
+  it("follows the leader even if it hears of it from another node", () => {
+    expect(start([OTHER]).followedWithin(5)).toEqual([LEADER]);
+  });
+
+  it("returns to the leader once that answers again", () => {
+    const { leader, followedWithin } = afterSilence();
+    leader.isSilent = false;
+    expect(followedWithin(5)).toEqual([OTHER, LEADER]);
+  });
+
+  it("keeps its feed while the leader stays silent", () => {
+    expect(afterSilence().followedWithin(30)).toEqual([OTHER]);
+  });
+
+  it("doesn't return to a node that leads no more", () => {
+    const { leader, followedWithin } = afterSilence();
+    Object.assign(leader, { isSilent: false, names: OTHER });
+    expect(followedWithin(30)).toEqual([OTHER]);
+  });
+});
