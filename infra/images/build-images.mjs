@@ -1,4 +1,5 @@
-// Builds `quorate:local`, which holds all programs of Quorate, from the sources of this checkout.
+// Builds `quorate:local`, which holds all programs of Quorate, from the sources of this checkout. Also builds
+// `quorate/etcd:local`, which replaces etcd's image.
 //   node infra/images/build-images.mjs [--base IMAGE] [--broker IMAGE] [--tag NAME]
 // Without --base and --broker no registry is needed: both are made of local files, as `quorate-base:local` and `quorate-nats:local`.
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -33,6 +34,7 @@ try {
   if (options.base === undefined) await makeBase(join(folder, "base"));
   if (options.broker === undefined) await makeBroker(join(folder, "broker"));
   await buildImage(join(folder, "context"));
+  buildEtcdImage();
 } catch (error) {
   console.error(error.message);
   process.exitCode = 1;
@@ -75,6 +77,14 @@ async function buildImage(context) {
     resolve(context),
   ]);
   tell(options.tag, true);
+}
+
+/** `--tag NAME:TAG` becomes `NAME/etcd:TAG`, the form that kubeadm expects. */
+function buildEtcdImage() {
+  const tag = options.tag.replace(/(:[^:/]+)?$/, "/etcd$1");
+  const file = join(here, "etcd.Dockerfile");
+  docker(["build", `--file=${file}`, `--build-arg=QUORATE=${options.tag}`, `--tag=${tag}`, here]);
+  tell(tag, true);
 }
 
 function tell(tag, isNew) {

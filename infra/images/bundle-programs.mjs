@@ -70,6 +70,8 @@ export async function bundlePrograms(folder) {
     chmodSync(join(programs, `${name}.js`), 0o755);
     symlinkSync(`/${PROGRAMS_FOLDER}/${name}.js`, join(commands, name));
   }
+  // By this name, `quorate` runs a member.
+  symlinkSync(`/${PROGRAMS_FOLDER}/quorate.js`, join(commands, "etcd"));
   mkdirSync(join(folder, "owned/data"), { recursive: true, mode: 0o700 });
 }
 

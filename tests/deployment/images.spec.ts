@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
@@ -27,7 +27,9 @@ describe("the programs in the image", () => {
   afterAll(() => folder[Symbol.asyncDispose]());
 
   it("are commands", () => {
-    expect(readdirSync(join(folder.path, "programs/usr/local/bin")).sort()).toEqual(COMMANDS);
+    expect(readdirSync(join(folder.path, "programs/usr/local/bin")).sort()).toEqual(
+      [...COMMANDS, "etcd"].sort(),
+    );
   });
 
   it.each(["raft-node", "kv-gateway", "watch-fanout", "backup-agent"])(
@@ -38,6 +40,17 @@ describe("the programs in the image", () => {
         exitCode: 0,
         stdout: expect.stringMatching(/^\d+\.\d+\.\d+\n$/),
       });
+    },
+    WITHIN_MS,
+  );
+
+  it(
+    "print the version as etcd does, if called by its name",
+    async () => {
+      const link = join(folder.path, "etcd");
+      symlinkSync(program("quorate"), link);
+      const { stdout } = await run(nodeExecutable, [link, "--version"], { timeoutMs: WITHIN_MS });
+      expect(stdout).toMatch(/^etcd Version: 3\.\d+\.\d+\nGit SHA: .+\nGo Version: .+\nGo OS\/Arch: .+\n$/);
     },
     WITHIN_MS,
   );
