@@ -62,6 +62,11 @@ function wholeRunHooks(folder) {
   return existsSync(setup) ? { globalSetup: setup, globalTeardown: teardown } : {};
 }
 
+const reporters = [
+  ...(process.env.QUORATE_SKIPS === "fail" ? [join(__dirname, "skips-reporter.cjs")] : []),
+  ...(process.env.QUORATE_FAILURES ? [join(__dirname, "failures-reporter.cjs")] : []),
+];
+
 module.exports = {
   testSequencer: join(__dirname, "longest-first.cjs"),
   // Three even on two cores, where jest would take one: many suites wait for processes, elections and the ends of leases.
@@ -69,9 +74,7 @@ module.exports = {
   maxWorkers: Math.max(runs(tier, "tests/simulation/cluster.spec.ts") ? 4 : 3, availableParallelism() - 1),
   // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
   testTimeout: 60_000,
-  ...(process.env.QUORATE_SKIPS === "fail" && {
-    reporters: ["default", join(__dirname, "skips-reporter.cjs")],
-  }),
+  ...(reporters.length > 0 && { reporters: ["default", ...reporters] }),
   projects: [
     ...["libs", "services"].flatMap(foldersIn).flatMap((folder) => projectOf(folder.split("/")[1], folder)),
     ...foldersIn("tests").flatMap((folder) => projectOf(folder, folder)),

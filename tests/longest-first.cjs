@@ -16,6 +16,7 @@ const LONGEST = [
   "tests/containers/",
   "tests/e2e/command-line.spec.ts",
   "tests/release/",
+  "tests/lifecycle/",
   "tests/upgrade/",
   "tests/recipes/",
   "tests/inspection/",

@@ -61,16 +61,16 @@ export class ChartCluster extends ContainerCluster {
   /** Waits until all probes of all pods succeed. */
   async untilReady(): Promise<void> {
     const { startupProbe, readinessProbe, livenessProbe } = this.#set!.containers[0]!;
+    // A start has as long as a kubelet gives it. On a busy machine it takes ten times as long as usual, or more.
+    const startMs = startupProbe!.periodSeconds * startupProbe!.failureThreshold! * 1000;
     for (const name of this.members)
-      for (const { httpGet } of [startupProbe!, readinessProbe!, livenessProbe!]) {
-        const pod = new HttpCaller(`127.0.0.1:${this.#ports.get(name)![httpGet.port]}`);
-        await eventually(
-          `${httpGet.path} of ${name}`,
-          { withinMs: READY_WITHIN_MS, everyMs: 200 },
-          async () => {
-            return (await pod.get(httpGet.path)).status === 200;
-          },
-        );
+      for (const probe of [startupProbe!, readinessProbe!, livenessProbe!]) {
+        const { path, port } = probe.httpGet;
+        const pod = new HttpCaller(`127.0.0.1:${this.#ports.get(name)![port]}`);
+        const withinMs = probe === startupProbe ? startMs : READY_WITHIN_MS;
+        await eventually(`${path} of ${name}`, { withinMs, everyMs: 200 }, async () => {
+          return (await pod.get(path)).status === 200;
+        });
       }
   }
 

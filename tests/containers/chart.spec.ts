@@ -6,7 +6,8 @@ import { ChartCluster } from "./chart-cluster";
 import { checkSetUp, skippedBecause } from "./docker-access";
 import { orKeepEvidence } from "./evidence";
 
-const STEP_MS = 300_000;
+/** Longer than the chart's startup probe waits, so that a pod which never starts leaves its logs. */
+const STEP_MS = 900_000;
 const WRITES_PER_STEP = 10;
 const settings = { "ballast-bytes": "0", "election-timeout": "500" };
 const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;

@@ -97,7 +97,8 @@ async function leasesOf(client: EtcdClient) {
 async function digestOf(folder: string): Promise<string> {
   const hash = createHash("sha256");
   for (const name of (await readdir(folder, { recursive: true })).sort())
-    if (/\.(?:snap|wal)$|db$/.test(name)) hash.update(name).update(await readFile(join(folder, name)));
+    if (/\.(?:snap|wal)$|(?:^|[./])db$/.test(name))
+      hash.update(name).update(await readFile(join(folder, name)));
   return hash.digest("hex");
 }
 
@@ -204,8 +205,19 @@ whereEtcdIsInstalled("a cluster that etcd has left", () => {
     expect(watch.events.map(({ kv }) => `${kv?.modRevision}`)).toEqual([`${written.header?.revision}`]);
   });
 
+  it("keeps etcd from starting by accident, and that attempt changes nothing", async () => {
+    const { dataDir } = members.planOf("m1");
+    await members.stop("m1");
+    const before = await digestOf(dataDir);
+    expect(await etcd.runToEnd("m1")).toMatch(/^1 .*both member and proxy/is);
+    expect(await digestOf(dataDir)).toBe(before);
+    members.start("m1");
+    await serving("m1");
+  }, 120_000);
+
   it("can go back to etcd, and is then not mixed up with it", async () => {
     for (const name of members.founders) await members.stop(name);
+    for (const name of members.founders) await rm(join(members.planOf(name).dataDir, "proxy"));
     for (const name of members.founders) etcd.start(name);
     for (const name of members.founders) await serving(name);
     const { kvs } = await clients.get("m1")!.range({ key: Buffer.from("after") });

@@ -15,8 +15,10 @@ describe("founders that lost their disks", () => {
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3 });
     members.startFounders();
+    // The tests expect revision 2, so the put must not be repeated.
+    await withClient("m1", (client) => client.range({ key: Buffer.from("only") }));
     await withClient("m1", (client) =>
-      client.put({ key: Buffer.from("only"), value: Buffer.from("copy") }, 2000),
+      client.put({ key: Buffer.from("only"), value: Buffer.from("copy") }, WITHIN_MS),
     );
     await Promise.all(members.founders.map((name) => members.stop(name)));
     for (const name of ["m2", "m3"]) await members.wipe(name);

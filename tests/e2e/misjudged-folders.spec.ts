@@ -21,6 +21,23 @@ async function etcdctl(members: MemberCluster, ...args: string[]): Promise<strin
   });
 }
 
+whereEtcdIsInstalled("a lone member", () => {
+  it("starts with peer port 0, as Kubernetes' test tools start etcd, and again with its data", async () => {
+    await using members = await MemberCluster.plan({ members: 1, flags: FAST });
+    const { dataDir, address } = members.planOf("m1");
+    const urls = ["--listen-client-urls", "--advertise-client-urls"].map(
+      (flag) => `${flag}=http://${address}`,
+    );
+    const flags = [...FAST, ...urls, `--data-dir=${dataDir}`, "--listen-peer-urls=http://127.0.0.1:0"];
+    members.replan("m1", { flags: [...flags, "--listen-nats-url=off"], environment: undefined });
+    members.start("m1");
+    await etcdctl(members, "put", "a", "kept");
+    await members.stop("m1");
+    members.start("m1");
+    expect(await etcdctl(members, "get", "a")).toContain("kept");
+  }, 90_000);
+});
+
 whereEtcdIsInstalled("a takeover", () => {
   it("does not wait for a learner that got a member update", async () => {
     await using members = await MemberCluster.plan(
@@ -45,6 +62,27 @@ whereEtcdIsInstalled("a takeover", () => {
     members.start("m1");
     await eventually("m1 to start", { withinMs: 20_000 }, () => members.logOf("m1").includes("member is up"));
     expect(await etcdctl(members, "member", "list")).toMatch(new RegExp(`${id}, unstarted, .*, true`));
+  }, 90_000);
+
+  it("keeps etcd out of a folder that Quorate has founded, and says so if etcd has run there", async () => {
+    await using members = await MemberCluster.plan({ members: 1, flags: FAST });
+    await using etcd = new EtcdMembers(members);
+    members.start("m1");
+    await etcdctl(members, "put", "a", "of Quorate");
+    await members.stop("m1");
+    expect(await etcd.runToEnd("m1")).toMatch(/^1 .*both member and proxy/is);
+
+    // Earlier builds made no such file.
+    await rm(join(members.planOf("m1").dataDir, "proxy"));
+    etcd.start("m1");
+    await etcdctl(members, "put", "a", "of etcd");
+    await etcd.end("m1", "SIGTERM");
+    expect(members.logOf("m1")).not.toContain("etcd has run");
+    members.start("m1");
+    expect(await etcdctl(members, "get", "a")).toContain("of Quorate");
+    expect(members.logOf("m1")).toContain("etcd has run in this folder");
+    await members.stop("m1");
+    expect(await etcd.runToEnd("m1")).toMatch(/^1 .*both member and proxy/is);
   }, 90_000);
 
   it("says calmly for whom it waits while the others are etcds", async () => {

@@ -121,7 +121,11 @@ describe("services on the brokers of three members", () => {
       expect(await quorate("top")).toMatch(/^SERVICE .*\norders +\d[^]*^mailer ü +\d[^]*^orders +4$/m);
       return true;
     });
-    const metrics = await Promise.all(members.founders.map(metricsOf));
+    // The overview has the notes at all members. Metrics lack that of a fan-out which hasn't yet returned to the leader.
+    const metrics = await eventually("the notes of all fan-outs at the leader", WITHIN, async () => {
+      const texts = await Promise.all(members.founders.map(metricsOf));
+      return texts.every((text) => text.includes("quorate_nats_watchers 7\n")) && texts;
+    });
     for (const text of metrics) expect(text).toContain('quorate_service_watchers{service="orders"} 4\n');
     const watchers = metrics.map((text) =>
       Number(/^etcd_debugging_mvcc_watcher_total (\d+)$/m.exec(text)?.[1]),

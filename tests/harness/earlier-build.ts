@@ -3,7 +3,10 @@ import { join } from "node:path";
 import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
-/** The last release. Its members must work together with members of this version. */
+/** The last release. It has the cluster version of this build, so its members can also replace those of this build. */
+export const lastCommit = "10c51d1db3717bd2a95614dbd4b892b36385c7dd";
+
+/** The oldest release whose members must work together with members of this version. */
 export const earlierCommit = "4edbb2b15db59e0be28b505f8730221639ae5ca3";
 
 /** The first release. Programs that use its client library must work with this version. */
@@ -28,7 +31,7 @@ export async function hasCommit(commit: string): Promise<boolean> {
  * @throws {Error} A step failed. The message contains its output.
  */
 export async function buildEarlier(commit: string, folder: string): Promise<string> {
-  await checkOut(commit, folder);
+  await checkOut(commit, folder, ["LICENSE", "package.json", "package-lock.json"]);
   await succeed(nodeExecutable, [join(folder, "infra/scripts/bundle-programs.mjs")]);
   return folder;
 }
@@ -54,7 +57,10 @@ export async function earlierTests(commit: string, folder: string): Promise<void
 async function checkOut(commit: string, folder: string, more: readonly string[] = []): Promise<void> {
   await mkdir(folder);
   const archive = `${folder}.tar`;
-  const paths = ["libs", "services", "proto", "infra", "tsconfig.base.json", ...more];
+  const files = ["tsconfig.base.json", "package-lock.json", "LICENSE"];
+  const wanted = ["libs", "services", "proto", "infra", ...files, ...more];
+  // `git archive` refuses a path that the commit lacks.
+  const paths = (await git(["ls-tree", "--name-only", commit, ...wanted])).trim().split("\n");
   await git(["archive", "--output", archive, commit, ...paths]);
   await succeed("tar", ["-xf", archive, "-C", folder]);
   await linkPackages(folder);
@@ -76,8 +82,8 @@ async function linkPackages(folder: string): Promise<void> {
     "exports.Client = class {};\nexports.S3Error = class extends Error {};\n",
   );
   for (const group of ["libs", "services"]) {
-    for (const name of await readdir(join(folder, group)))
-      await symlink(join("../..", group, name), join(to, own, name));
+    for (const entry of await readdir(join(folder, group), { withFileTypes: true }))
+      if (entry.isDirectory()) await symlink(join("../..", group, entry.name), join(to, own, entry.name));
   }
 }
 

@@ -73,6 +73,17 @@ export const etcdMethods = {
   resign: unary("/v3electionpb.Election/Resign", electionpb.ResignRequest, electionpb.ResignResponse),
 } as const;
 
+/** The methods that turn users on. They stand apart, because tests that compare answers go through `etcdMethods`. */
+export const authMethods = {
+  userAdd: unary("/etcdserverpb.Auth/UserAdd", pb.AuthUserAddRequest, pb.AuthUserAddResponse),
+  grantRole: unary(
+    "/etcdserverpb.Auth/UserGrantRole",
+    pb.AuthUserGrantRoleRequest,
+    pb.AuthUserGrantRoleResponse,
+  ),
+  enable: unary("/etcdserverpb.Auth/AuthEnable", pb.AuthEnableRequest, pb.AuthEnableResponse),
+} as const;
+
 /** The server refused the call, or there was no answer. */
 export class CallError extends Error {
   override readonly name = "CallError";
@@ -124,10 +135,24 @@ export class EtcdClient {
   }
 
   /** @throws {CallError} The status isn't OK. */
-  call<Request, Response>(
+  async call<Request, Response>(
     method: UnaryMethod<Request, Response>,
     request: Request,
     deadlineMs = this.#deadlineMs,
+  ): Promise<Response> {
+    try {
+      return await this.#call(method, request, deadlineMs);
+    } catch (error) {
+      // Only here, after an `await`, does the stack lead to the test that has called.
+      if (error instanceof CallError) Error.captureStackTrace(error);
+      throw error;
+    }
+  }
+
+  #call<Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    deadlineMs: number,
   ): Promise<Response> {
     return new Promise((resolve, reject) => {
       this.#client.makeUnaryRequest(

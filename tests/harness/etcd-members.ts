@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 
-import { killAndWait } from "./child-process";
+import { killAndWait, run } from "./child-process";
 import { etcdProgram } from "./etcd-server";
 import type { MemberCluster } from "./member-cluster";
 
@@ -16,12 +16,17 @@ export class EtcdMembers implements AsyncDisposable {
 
   /** @param dataDir Default: the member's own. */
   start(name: string, dataDir = this.members.planOf(name).dataDir): void {
-    const { flags } = this.members.planOf(name);
-    const own = flags.filter((flag, at) => !`${flag} ${flags[at - 1]}`.includes("--listen-nats-url"));
-    const child = spawn(etcdProgram() ?? "etcd", [...own, ...this.flags, "--data-dir", dataDir], {
-      stdio: "ignore",
-    });
-    this.#running.set(name, child);
+    this.#running.set(
+      name,
+      spawn(etcdProgram() ?? "etcd", this.#flagsOf(name, dataDir), { stdio: "ignore" }),
+    );
+  }
+
+  /** For an etcd that must refuse to start. @returns Its exit code, and then its log. */
+  async runToEnd(name: string): Promise<string> {
+    const flags = this.#flagsOf(name, this.members.planOf(name).dataDir);
+    const { exitCode, stderr } = await run(etcdProgram() ?? "etcd", flags, { timeoutMs: 20_000 });
+    return `${exitCode} ${stderr}`;
   }
 
   async end(name: string, signal: NodeJS.Signals): Promise<void> {
@@ -30,5 +35,11 @@ export class EtcdMembers implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#running.values()].map((child) => killAndWait(child)));
+  }
+
+  #flagsOf(name: string, dataDir: string): string[] {
+    const { flags } = this.members.planOf(name);
+    const own = flags.filter((flag, at) => !`${flag} ${flags[at - 1]}`.includes("--listen-nats-url"));
+    return [...own, ...this.flags, "--data-dir", dataDir];
   }
 }

@@ -1,6 +1,7 @@
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
 
+import { freeze } from "@quorate/testing";
 import { diskFaultsEnvironment } from "./disk-faults";
 import { losePower, type PowerLoss } from "./power-loss";
 import { QuorateCluster, type QuorateOptions } from "./quorate-cluster";
@@ -36,7 +37,7 @@ export async function cutPower(
   // Pauses all of them first, because each kill is a separate command.
   for (const name of names) {
     const { pid } = cluster.process(name);
-    if (pid !== undefined) process.kill(pid, "SIGSTOP");
+    if (pid !== undefined) freeze(pid);
   }
   await Promise.all(names.map((name) => cluster.tell("kill", name)));
   const lost = names.map((name) => losePower(diskOf(cluster, name), loss));

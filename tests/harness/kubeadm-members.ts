@@ -25,9 +25,15 @@ export function kubeadmFlags(): readonly string[] {
   return pod.spec.containers[0].command.slice(2);
 }
 
-/** Writes `ca.crt` of an intermediate CA, and certificates of it for 127.0.0.1 and 127.0.0.2: `server`, `peer` and `client`. */
-export function writeCertificates(folder: string): void {
-  const authority = new TestAuthority("etcd-ca", new TestAuthority("root"));
+/**
+ * Writes `ca.crt`, and certificates of that CA for 127.0.0.1 and 127.0.0.2: `server`, `peer` and `client`.
+ *
+ * @param authority Default: an intermediate CA.
+ */
+export function writeCertificates(
+  folder: string,
+  authority = new TestAuthority("etcd-ca", new TestAuthority("root")),
+): void {
   writeFileSync(join(folder, "ca.crt"), authority.pair.cert);
   for (const name of ["server", "peer", "client"]) {
     const pair = authority.issue({ commonName: name, hosts: ["127.0.0.1", "127.0.0.2"] });

@@ -1,13 +1,15 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { brokerConfig } from "@quorate/broker";
+import { brokerConfig, type RoutesPlan } from "@quorate/broker";
 import { accepts, findNatsServer } from "@quorate/programs";
 
 import { eventually } from "./eventually";
 import { KeptProcess } from "./kept-process";
 import { freePorts } from "./ports";
 import { TcpLink } from "./tcp-link";
+
+export type BrokerTls = NonNullable<RoutesPlan["tls"]>;
 
 export interface Broker {
   readonly name: string;
@@ -35,8 +37,12 @@ export class LinkedBrokers implements AsyncDisposable {
     readonly routes: readonly Route[],
   ) {}
 
-  /** @param folder For the configuration files. @param logs For the brokers' output. */
-  static async start(count: number, folder: string, logs: string): Promise<LinkedBrokers> {
+  /**
+   * @param folder For the configuration files.
+   * @param logs For the brokers' output.
+   * @param tls With it, the brokers demand certificates from services and from each other.
+   */
+  static async start(count: number, folder: string, logs: string, tls?: BrokerTls): Promise<LinkedBrokers> {
     const program = findNatsServer();
     if (program === undefined) throw new Error("Cannot start brokers: nats-server is not installed");
     const ports = await freePorts(2 * count);
@@ -63,8 +69,9 @@ export class LinkedBrokers implements AsyncDisposable {
         advertisedPeerUrl: "nats://127.0.0.1:1",
         peers: own.map(({ link }) => `nats://127.0.0.1:${link.port}`),
         hidesBrokers: true,
+        tls,
       };
-      writeFileSync(path, brokerConfig({ name, listenUrl: url, routes: cluster }));
+      writeFileSync(path, brokerConfig({ name, listenUrl: url, routes: cluster }) + clientTlsText(tls));
       const process = new KeptProcess({ command: [program, "-c", path], logPath: join(logs, `${name}.log`) });
       process.start();
       brokers.push({ name, clientPort, url, process });
@@ -80,6 +87,12 @@ export class LinkedBrokers implements AsyncDisposable {
     for (const { process } of this.brokers) await process.kill();
     for (const { link } of this.routes) await link[Symbol.asyncDispose]();
   }
+}
+
+function clientTlsText(tls: BrokerTls | undefined): string {
+  if (tls === undefined) return "";
+  const { cert, key, trustedCa } = tls;
+  return `\ntls { cert_file: "${cert}", key_file: "${key}", ca_file: "${trustedCa}", verify: true, timeout: 10 }\n`;
 }
 
 /** Opens a link on a port that no broker is about to use. */

@@ -2,11 +2,12 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
-import { EtcdClient, etcdMethods } from "./etcd-client";
+import { EtcdClient, etcdMethods, type EtcdClientOptions } from "./etcd-client";
 import { eventually } from "./eventually";
 import { KeptProcess } from "./kept-process";
-import { LinkedBrokers, type Route } from "./linked-brokers";
+import { LinkedBrokers, type BrokerTls, type Route } from "./linked-brokers";
 import { SMALL_BALLAST } from "./member-cluster";
+import { clientTls } from "./operator";
 import { freePorts } from "./ports";
 import type { ClusterProcess, ProcessVerb, RunningCluster } from "./quorate-cluster";
 import { nodeExecutable, serviceMain } from "./repository";
@@ -26,6 +27,10 @@ export interface LinkedClusterOptions {
   readonly direct: boolean;
   /** More flags for raft-nodes. */
   readonly nodeFlags?: readonly string[];
+  /** More flags for gateways. */
+  readonly gatewayFlags?: readonly string[];
+  /** The path of `certificatesFolder`. With it, brokers and gateways demand certificates, and each founder names its gateway. */
+  readonly certificates?: string;
   /**
    * Returns additional environment variables for the raft-node with this name. @param membersDir The parent of its
    * data directory.
@@ -63,6 +68,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   readonly #directPorts = new Map<string, number>();
   readonly #clusterId = randomId();
   #founders: readonly { readonly name: string; readonly memberId: string }[] = [];
+  #gatewayPorts: readonly number[] = [];
   #joined = 0;
 
   private constructor(
@@ -76,7 +82,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     const folder = await temporaryFolder("linked");
     const logs = join(folder.path, "logs");
     for (const path of [logs, join(folder.path, "members")]) mkdirSync(path, { recursive: true });
-    const brokers = await LinkedBrokers.start(options.brokers, folder.path, logs);
+    const brokers = await LinkedBrokers.start(options.brokers, folder.path, logs, tlsFiles(options, "peer"));
     const cluster = new LinkedCluster(options, folder, brokers);
     try {
       await cluster.#startAll();
@@ -167,7 +173,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   untilWritable(withinMs: number): Promise<number> {
-    return untilWritable(this.address(), withinMs);
+    return untilWritable(this.address(), withinMs, this.#clientOptions);
   }
 
   /** Resumes and starts all processes, and repairs all links. */
@@ -184,7 +190,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   /** Adds a learner. Returns when it is running and its name is known in the cluster. @returns Its name and id. */
   async addLearner(): Promise<{ readonly name: string; readonly memberId: string }> {
     const name = `joined${(this.#joined += 1)}`;
-    const client = new EtcdClient({ address: this.address() });
+    const client = new EtcdClient({ address: this.address(), ...this.#clientOptions });
     try {
       const { member } = await client.call(etcdMethods.memberAdd, {
         peerURLs: [`nats://${name}`],
@@ -224,20 +230,28 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     this.#founders = Array.from({ length: members }, (_, at) => {
       return { name: `n${at + 1}`, memberId: randomId() };
     });
+    this.#gatewayPorts = await freePorts(gateways);
     for (const [at, member] of this.#founders.entries())
       await this.#startMember(member, at, this.#founding("new"));
     for (let at = 0; at < fanouts; at += 1) await this.#startFanout(`fanout${at + 1}`);
-    // Opens the links first. Otherwise one of them could get the port of a gateway that starts later.
-    for (let at = 0; at < gateways; at += 1) await this.#allUrls(`gateway${at + 1}`);
-    const ports = await freePorts(gateways);
-    for (const [at, port] of ports.entries()) await this.#startGateway(`gateway${at + 1}`, at, port);
+    for (let at = 0; at < gateways; at += 1) await this.#startGateway(`gateway${at + 1}`, at);
     for (const gateway of this.namesOf("kv-gateway"))
-      await untilWritable(this.address(gateway), START_WITHIN_MS);
+      await untilWritable(this.address(gateway), START_WITHIN_MS, this.#clientOptions);
     // From now on, a member without data has lost them and must not vote like a new member.
     for (const [at, { name, memberId }] of this.#founders.entries()) {
       const url = await this.#urlOf(name, at);
       this.kept(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#founding("existing")) });
     }
+  }
+
+  get #clientOptions(): Pick<EtcdClientOptions, "tls"> {
+    const { certificates } = this.options;
+    return certificates === undefined ? {} : { tls: clientTls(certificates) };
+  }
+
+  #clientUrl(gateway: number): string {
+    const scheme = this.options.certificates === undefined ? "http" : "https";
+    return `${scheme}://127.0.0.1:${this.#gatewayPorts[gateway]}`;
   }
 
   #founding(state: "new" | "existing"): readonly string[] {
@@ -261,6 +275,8 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   #nodeCommand(name: string, memberId: string, url: string, flags: readonly string[]): readonly string[] {
+    const at = this.#founders.findIndex((founder) => founder.name === name);
+    const namesGateway = this.options.certificates !== undefined && at in this.#gatewayPorts;
     return [
       ...[nodeExecutable, serviceMain("raft-node")],
       ...["--name", name, "--member-id", memberId, "--cluster", NAME, "--cluster-id", this.#clusterId],
@@ -270,6 +286,8 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
         this.options.direct ? `${DIRECT_HOST}:${this.#directPorts.get(name)}` : "off",
       ],
       ...SMALL_BALLAST,
+      ...(namesGateway ? ["--client-urls", this.#clientUrl(at)] : []),
+      ...brokerLogin(this.options),
       ...flags,
       ...(this.options.nodeFlags ?? []),
     ];
@@ -277,16 +295,20 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   async #startFanout(name: string): Promise<void> {
     const urls = await this.#allUrls(name);
-    const flags = ["--name", name, "--cluster", NAME, "--nats-url", urls];
+    const flags = ["--name", name, "--cluster", NAME, "--nats-url", urls, ...brokerLogin(this.options)];
     this.#serve({ service: "watch-fanout", name }, [nodeExecutable, serviceMain("watch-fanout"), ...flags]);
   }
 
-  async #startGateway(name: string, at: number, port: number): Promise<void> {
-    const clientUrl = `http://127.0.0.1:${port}`;
+  async #startGateway(name: string, at: number): Promise<void> {
+    const clientUrl = this.#clientUrl(at);
+    const tls = tlsFiles(this.options, "server");
     const home = this.#founders[at % this.#founders.length]!.memberId;
     const flags = [
       ...["--name", name, "--cluster", NAME, "--nats-url", await this.#allUrls(name)],
       ...["--listen-client-url", clientUrl, "--advertise-client-url", clientUrl, "--home-member", home],
+      ...(tls === undefined ? [] : [...tlsFlags("", tls), "--client-cert-auth"]),
+      ...brokerLogin(this.options),
+      ...(this.options.gatewayFlags ?? []),
     ];
     const command = [nodeExecutable, serviceMain("kv-gateway"), ...flags];
     this.#serve({ service: "kv-gateway", name, clientUrl }, command);
@@ -322,6 +344,21 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     }
     return `nats://127.0.0.1:${found.link.port}`;
   }
+}
+
+function tlsFiles({ certificates }: LinkedClusterOptions, name: "peer" | "server"): BrokerTls | undefined {
+  if (certificates === undefined) return undefined;
+  const path = (file: string): string => join(certificates, file);
+  return { cert: path(`${name}.crt`), key: path(`${name}.key`), trustedCa: path("ca.crt") };
+}
+
+function tlsFlags(prefix: string, { cert, key, trustedCa }: BrokerTls): string[] {
+  return [`--${prefix}cert-file`, cert, `--${prefix}key-file`, key, `--${prefix}trusted-ca-file`, trustedCa];
+}
+
+function brokerLogin(options: LinkedClusterOptions): string[] {
+  const tls = tlsFiles(options, "peer");
+  return tls === undefined ? [] : tlsFlags("broker-", tls);
 }
 
 function running(kept: KeptProcess): Pick<ClusterProcess, "pid" | "command"> {

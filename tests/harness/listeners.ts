@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { succeed } from "./child-process";
@@ -18,11 +19,7 @@ const UNIX_LISTEN = "00010000";
 
 /** Returns the sockets at which a process and its descendants listen. Only for Linux. */
 export function listenersOf(pid: number): readonly Listener[] {
-  const rows = (table: string): string[][] =>
-    readFileSync(`/proc/${pid}/net/${table}`, "utf8")
-      .split("\n")
-      .slice(1, -1)
-      .map((line) => line.trim().split(/\s+/));
+  const rows = (table: string): string[][] => rowsOf(pid, table);
   const tables = readdirSync(`/proc/${pid}/net`);
   const ofProtocol = (kind: "tcp" | "udp") =>
     tables
@@ -43,6 +40,23 @@ export function listenersOf(pid: number): readonly Listener[] {
 }
 
 /**
+ * Returns a test of whether a process, or one of its present descendants, has a TCP socket with a local port. Only for Linux and IPv4.
+ * The kernel needs many milliseconds to list all sockets, so the test doesn't block: links in this process must go on meanwhile.
+ */
+export function portUseOf(pid: number): (port: number) => Promise<boolean> {
+  const owners = processTree(pid);
+  return async (port) => {
+    const ending = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
+    const lines = (await readFile("/proc/net/tcp", "utf8"))
+      .split("\n")
+      .filter((line) => line.includes(ending));
+    const sockets = lines.map(cellsOf).filter((row) => row[1]!.endsWith(ending));
+    const files = owners.flatMap(openFiles);
+    return sockets.some((row) => files.includes(`socket:[${row[9]}]`));
+  };
+}
+
+/**
  * Asks for a key at each TCP address from a process without credentials, which belongs to another user if the tests run as root.
  *
  * @returns For each address what it gave: `key by PROTOCOL`, `metrics`, and `broker` if a broker took the connection.
@@ -53,6 +67,14 @@ export async function gainsOfOutsider(
 ): Promise<readonly (readonly string[])[]> {
   const script = join(__dirname, "outsider.mjs");
   return JSON.parse(await succeed(nodeExecutable, [script, cluster, key, value, ...addresses])) as string[][];
+}
+
+function rowsOf(pid: number, table: string): string[][] {
+  return readFileSync(`/proc/${pid}/net/${table}`, "utf8").split("\n").slice(1, -1).map(cellsOf);
+}
+
+function cellsOf(line: string): string[] {
+  return line.trim().split(/\s+/);
 }
 
 function openFiles(pid: number): string[] {

@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { freeze } from "@quorate/testing";
 import type { AdvertisedHost } from "./advertised-host";
 import { CapturedOutput, killAndWait, run, type Finished } from "./child-process";
 import { EtcdClient } from "./etcd-client";
@@ -52,7 +53,9 @@ const ALL_SERVE_MS = 60_000;
  * at first.
  */
 export class MemberCluster implements AsyncDisposable {
-  readonly #commands: ChildProcess[] = [];
+  /** All processes, also those of a member that was started again while they still ran. */
+  readonly #children: ChildProcess[] = [];
+  readonly #programs = new Map<string, string>();
   readonly #earlierLogs = new Map<string, string>();
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
@@ -127,6 +130,11 @@ export class MemberCluster implements AsyncDisposable {
     Object.assign(this.planOf(name), changes);
   }
 
+  /** Lets the member run another build from its next start on. @param program The path of its `quorate`. */
+  install(name: string, program: string): void {
+    this.#programs.set(name, program);
+  }
+
   /** The cluster's name, as its native clients use it. */
   get name(): string {
     return TOKEN;
@@ -150,9 +158,10 @@ export class MemberCluster implements AsyncDisposable {
   /** @param more Flags that override those of the plan. */
   start(name: string, ...more: readonly string[]): void {
     const { flags, environment } = this.planOf(name);
-    const args = [this.#program, "member", ...SMALL_BALLAST, ...flags, ...more];
+    const args = [this.#programOf(name), "member", ...SMALL_BALLAST, ...flags, ...more];
     const env = { ...process.env, ...this.options.environment, ...environment };
     const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"], env });
+    this.#children.push(child);
     this.#earlierLogs.set(name, `${this.earlierLogOf(name)}${this.logOf(name)}`);
     this.#running.set(name, { child, output: new CapturedOutput(child) });
   }
@@ -173,7 +182,9 @@ export class MemberCluster implements AsyncDisposable {
   }
 
   signal(name: string, signal: NodeJS.Signals): void {
-    this.#running.get(name)?.child.kill(signal);
+    const child = this.#running.get(name)?.child;
+    if (signal === "SIGSTOP" && !this.hasEnded(name)) freeze(child!.pid!);
+    else child?.kill(signal);
   }
 
   hasEnded(name: string): boolean {
@@ -223,10 +234,10 @@ export class MemberCluster implements AsyncDisposable {
     ...words: readonly string[]
   ): { readonly child: ChildProcess; readonly output: CapturedOutput; readonly ended: Promise<Finished> } {
     const [command = "", ...more] = words;
-    const args = [this.#program, "takeover", command, ...this.planOf(name).flags, ...more];
+    const args = [this.#programOf(name), "takeover", command, ...this.planOf(name).flags, ...more];
     const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"] });
     const output = new CapturedOutput(child);
-    this.#commands.push(child);
+    this.#children.push(child);
     const ended = new Promise<Finished>((resolve) => {
       child.once("close", (exitCode, signal) =>
         resolve({ exitCode, signal, stdout: output.stdout, stderr: output.stderr }),
@@ -235,13 +246,16 @@ export class MemberCluster implements AsyncDisposable {
     return { child, output, ended };
   }
 
+  #programOf(name: string): string {
+    return this.#programs.get(name) ?? this.#program;
+  }
+
   get #program(): string {
     return this.options.program ?? serviceMain("quorate");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#running.values()].map(({ child }) => killAndWait(child)));
-    await Promise.all(this.#commands.map((child) => killAndWait(child)));
+    await Promise.all(this.#children.map((child) => killAndWait(child)));
     await this.folder[Symbol.asyncDispose]();
   }
 }

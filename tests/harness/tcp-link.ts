@@ -13,6 +13,8 @@ export type LinkDirection = "forth" | "back";
 
 /** The maximum amount of delayed data in each direction of a connection. Beyond it, the link stops reading. */
 const WAITING_BYTES_MAX = 1024 * 1024;
+/** A side names itself within this many bytes. */
+const GREETING_BYTES = 4096;
 const OPEN: LinkShape = {};
 
 /**
@@ -22,13 +24,15 @@ const OPEN: LinkShape = {};
 export class TcpLink implements AsyncDisposable {
   readonly #connections = new Set<Connection>();
   readonly #shapes: Record<LinkDirection, LinkShape> = { forth: OPEN, back: OPEN };
+  #refused: RegExp | undefined;
   #isCut = false;
+  #isRefused: ((port: number) => Promise<boolean>) | undefined;
 
   private constructor(
     private readonly server: Server,
     private readonly targetPort: number,
   ) {
-    server.on("connection", (near) => this.#accept(near));
+    server.on("connection", (near) => void this.#accept(near));
   }
 
   /** @param at Default: any free port of 127.0.0.1. */
@@ -56,6 +60,19 @@ export class TcpLink implements AsyncDisposable {
     for (const connection of this.#connections) connection.destroy();
   }
 
+  /** Closes the connections that come from certain ports, also new ones. A new connection waits until `isFrom` has answered. */
+  async cutPorts(isFrom: (port: number) => Promise<boolean>): Promise<void> {
+    this.#isRefused = isFrom;
+    for (const connection of [...this.#connections])
+      if (await isFrom(connection.nearPort)) connection.destroy();
+  }
+
+  /** Closes the connections whose first bytes match `greeting`, also new ones. This cuts one of several sides that connect here. */
+  cutFrom(greeting: RegExp): void {
+    this.#refused = greeting;
+    for (const connection of this.#connections) this.#screen(connection);
+  }
+
   /** Closes all connections only on the accepting side. The connecting side is not told. New connections work. */
   halfOpen(): void {
     for (const connection of this.#connections) connection.abandonNear();
@@ -68,7 +85,9 @@ export class TcpLink implements AsyncDisposable {
 
   /** Restores the link. Closed connections stay closed, and delayed data arrive. */
   heal(): void {
+    this.#refused = undefined;
     this.#isCut = false;
+    this.#isRefused = undefined;
     this.shape("forth", OPEN);
     this.shape("back", OPEN);
     for (const connection of this.#connections) connection.endAbandoned();
@@ -79,20 +98,31 @@ export class TcpLink implements AsyncDisposable {
     await new Promise((closed) => this.server.close(closed));
   }
 
-  #accept(near: Socket): void {
-    if (this.#isCut) {
-      near.on("error", () => undefined);
-      near.destroy();
-      return;
-    }
+  async #accept(near: Socket): Promise<void> {
+    near.on("error", () => undefined);
+    const isRefused =
+      this.#isRefused !== undefined && (await this.#isRefused(near.remotePort ?? 0).catch(() => true));
+    if (isRefused || this.#isCut || near.destroyed) return void near.destroy();
     const connection = new Connection(near, connect(this.targetPort, "127.0.0.1"), { ...this.#shapes }, () =>
       this.#connections.delete(connection),
     );
     this.#connections.add(connection);
+    near.prependListener("data", (bytes: Buffer) => {
+      if (connection.greeting.length >= GREETING_BYTES) return;
+      connection.greeting += bytes.toString("latin1", 0, GREETING_BYTES);
+      this.#screen(connection);
+    });
+  }
+
+  #screen(connection: Connection): void {
+    if (this.#refused?.test(connection.greeting) === true) connection.destroy();
   }
 }
 
 class Connection {
+  /** The first bytes of the side that has connected. */
+  greeting = "";
+  readonly nearPort: number;
   readonly #pipes: Record<LinkDirection, Pipe>;
   #isAbandoned = false;
 
@@ -102,6 +132,7 @@ class Connection {
     shapes: Record<LinkDirection, LinkShape>,
     over: () => void,
   ) {
+    this.nearPort = near.remotePort ?? 0;
     for (const socket of [near, far]) socket.setNoDelay(true).on("error", () => undefined);
     this.#pipes = { forth: new Pipe(near, far, shapes.forth), back: new Pipe(far, near, shapes.back) };
     near.once("close", () => {

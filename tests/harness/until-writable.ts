@@ -1,9 +1,13 @@
-import { EtcdClient } from "./etcd-client";
+import { EtcdClient, type EtcdClientOptions } from "./etcd-client";
 import { eventually } from "./eventually";
 
 /** Waits until a gateway at `host:port` acknowledges a write. @returns The milliseconds that this took. */
-export async function untilWritable(address: string, withinMs: number): Promise<number> {
-  const client = new EtcdClient({ address });
+export async function untilWritable(
+  address: string,
+  withinMs: number,
+  options: Pick<EtcdClientOptions, "tls"> = {},
+): Promise<number> {
+  const client = new EtcdClient({ address, ...options });
   const from = performance.now();
   try {
     await eventually("a write to be acknowledged", { withinMs }, () =>

@@ -3,6 +3,7 @@ import { GATEWAY_MUTANTS } from "./gateway.mutants";
 import { HEALING_MUTANTS } from "./healing.mutants";
 import { LEASE_MUTANTS } from "./lease.mutants";
 import type { Mutant } from "./mutant";
+import { LIFECYCLE_MUTANTS } from "./lifecycle.mutants";
 import { MVCC_MUTANTS } from "./mvcc.mutants";
 import { RAFT_MUTANTS } from "./raft.mutants";
 import { STORAGE_MUTANTS } from "./storage.mutants";
@@ -18,4 +19,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...GATEWAY_MUTANTS,
   ...BACKUP_MUTANTS,
   ...HEALING_MUTANTS,
+  ...LIFECYCLE_MUTANTS,
 ];

@@ -109,6 +109,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("raft", "random-cluster");
     case "healing":
       return specs("tests/simulation", "healing");
+    case "lives":
+      return specs("tests/simulation", "life/");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

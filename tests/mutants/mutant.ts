@@ -3,11 +3,12 @@ import { join } from "node:path";
 
 /**
  * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs: of the Raft
- * core by its transcripts, by the rules of the paper, or by random clusters of cores; scenes or healings on simulated time; or the
+ * core by its transcripts, by the rules of the paper, or by random clusters of cores; scenes, healings or lives on simulated time; or the
  * specs of one project. A path behind the slash selects some of its files.
  */
 export type Suite = "simulation" | SpecSuite;
-export type SpecSuite = "transcripts" | "paper" | "core-random" | "scenes" | "healing" | `unit:${string}`;
+export type SpecSuite =
+  "transcripts" | "paper" | "core-random" | "scenes" | "healing" | "lives" | `unit:${string}`;
 
 /** A planted bug, as data. Production code doesn't know it. */
 export interface Mutant {

@@ -8,8 +8,10 @@ import { watchCopies } from "../harness/copies";
 const file = openSync(join(process.env["STEPS_FOLDER"]!, `${process.pid}`), "a");
 const valueBytes = Number(process.env["STEPS_VALUE_BYTES"]);
 
+type Call = (...parameters: unknown[]) => unknown;
+
 function countCalls(owner: object, name: string, step: string): void {
-  const original = Reflect.get(owner, name) as (...parameters: unknown[]) => unknown;
+  const original = Reflect.get(owner, name) as Call;
   Reflect.set(owner, name, function (this: unknown, ...parameters: unknown[]) {
     const result = original.apply(this, parameters);
     writeSync(file, `${step}\n`);
@@ -17,10 +19,34 @@ function countCalls(owner: object, name: string, step: string): void {
   });
 }
 
+/** Leaves out the turns that timers cause. Their number grows with the time that a call takes, and so with the load. */
+function countTurns(): void {
+  let isTimed = false;
+  const timed =
+    (task: Call): Call =>
+    (...parameters) => {
+      isTimed = true;
+      // Runs after all ticks and microtasks of the task, and before the next event.
+      queueMicrotask(() => process.nextTick(() => (isTimed = false)));
+      return task(...parameters);
+    };
+  const wrapTasks = (name: string, wrap: (task: Call) => Call): void => {
+    const apply = (original: Call, _self: unknown, [task, ...more]: unknown[]): unknown =>
+      original(wrap(task as Call), ...more);
+    Reflect.set(globalThis, name, new Proxy(Reflect.get(globalThis, name) as Call, { apply }));
+  };
+  wrapTasks("setTimeout", timed);
+  wrapTasks("setImmediate", (task) => {
+    if (isTimed) return timed(task);
+    writeSync(file, "turns\n");
+    return task;
+  });
+}
+
 countCalls(Atomics, "notify", "messages");
 countCalls(MessagePort.prototype, "postMessage", "clones");
 // Another thread takes a further turn whenever the system interrupts it until its next message has come.
-if (isMainThread) countCalls(globalThis, "setImmediate", "turns");
+if (isMainThread) countTurns();
 watchCopies((parts) => {
   if (parts.reduce((sum, { byteLength }) => sum + byteLength, 0) >= valueBytes) writeSync(file, "copies\n");
 });

@@ -1,9 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Overview } from "@quorate/inspection";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
+import { HttpCaller } from "../harness/http-caller";
 import { MemberCluster } from "../harness/member-cluster";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
@@ -15,7 +18,7 @@ const CALLS = 60;
 /**
  * - messages: a thread is woken with bytes in shared memory.
  * - clones: an object or a buffer goes through a port.
- * - turns: work of the main thread waits for a further turn of the event loop.
+ * - turns: work of the main thread waits for a further turn of the event loop. What a timer has begun doesn't count.
  * - copies: JavaScript copies the value, or moves it within a buffer. Sockets and RocksDB copy it as well.
  */
 const STEPS = ["messages", "clones", "turns", "copies"] as const;
@@ -42,7 +45,13 @@ describe("the steps in all threads of the leader of three members", () => {
     address = cluster.planOf(leader).address;
     file = join(folder.path, `${cluster.pidOf(leader)}`);
     client = cleanUp.adopt(new EtcdClient({ address }), (opened) => opened.close());
-  }, 90_000);
+    // A cluster begins with the first version, under which a value is stored twice.
+    await eventually("the newest cluster version", { withinMs: 30_000 }, async () => {
+      const { json } = await new HttpCaller(address).post("/v3/inspection/overview", {});
+      const { members } = JSON.parse((json as { json: string }).json) as Overview;
+      return members.every(({ state }) => state?.clusterVersion === CLUSTER_VERSION_MAX);
+    });
+  }, 120_000);
   afterAll(() => cleanUp.disposeAsync());
 
   /** Heartbeats and timers add steps to some calls, and a late step moves to the next one. So the first quartile counts. */

@@ -211,7 +211,7 @@ async function main(): Promise<void> {
     for (const { name, dataDir } of members.plans) {
       await members.kill(name);
       if (values.logs) console.log(members.logOf(name));
-      await rm(join(dataDir, "quorate"), { recursive: true });
+      for (const own of ["quorate", "proxy"]) await rm(join(dataDir, own), { recursive: true });
       for (const mark of await readdir(join(dataDir, "member")))
         if (mark.startsWith("taken-over-")) await rm(join(dataDir, "member", mark), { recursive: true });
     }

@@ -1,9 +1,9 @@
+import type { Wish } from "@quorate/lifecycle";
 import { seededPrng, textOf, utf8, VirtualTime, type Prng } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import { etcdserverpb, parseClusterName, Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import type { Wish } from "../../services/raft-node/src/healing/heal-messages";
 import { HistoryViolation } from "../checkers/violation";
 import { ClusterObserver } from "./cluster-observer";
 import { CommitChecker } from "./commit-checker";
@@ -36,6 +36,8 @@ export class HealingCluster {
   readonly prng: Prng;
   readonly network: MemoryNetwork;
   readonly hosts: HealingHost[] = [];
+  /** The names of the hosts whose next sync of the log takes hours. */
+  readonly hangingDisks = new Set<string>();
   /** The newest one that a member has applied. */
   membership: Membership | undefined;
   /** The number of voters that it must have. */
@@ -175,9 +177,17 @@ export class HealingCluster {
 
   #newMember(name: string, memberId: MemberId, configuration: Configuration): SimulatedMember {
     const { seed, perHourMax = 100 } = this.options;
+    const { hangingDisks } = this;
+    const logSpeed = {
+      ...SPEED,
+      stallMsMax: 36_000_000,
+      get stallChance(): number {
+        return Number(hangingDisks.has(name));
+      },
+    };
     const member = new SimulatedMember(
       {
-        ...{ name, memberId, configuration, clusterId: 0xc1n, logSpeed: SPEED, applySpeed: SPEED },
+        ...{ name, memberId, configuration, clusterId: 0xc1n, logSpeed, applySpeed: SPEED },
         ...{ cacheBytesMax: 300, autoCompaction: undefined, mixesBuilds: false, strictAnchor: false },
         logKeepEntries: seed % 2 === 0 ? 5 : 5000, // so a new member gets a snapshot, or the whole log
         logKeepBytesMax: 1024 * 1024,

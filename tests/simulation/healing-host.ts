@@ -1,10 +1,10 @@
+import type { Verdict, Wish } from "@quorate/lifecycle";
 import { pause, type VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import type { Subjects } from "@quorate/wire";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { askLeader } from "../../services/raft-node/src/healing/ask-leader";
-import type { Verdict, Wish } from "../../services/raft-node/src/healing/heal-messages";
 import type { SimulatedMember } from "./simulated-member";
 
 /** What a host's data directory holds: an id that has asked to join, and the member once that was granted. */
@@ -24,7 +24,7 @@ export interface HealingHostDependencies {
 
 const RETRY_MS = 200;
 
-/** A machine that runs a member with --auto-heal. It takes the steps of `OwnHealing`, without files. */
+/** A machine that runs a member with --auto-heal. It imitates the start, so that real Raft nodes heal. `life/` runs the real start. */
 export class HealingHost {
   /** The leader's last answer. */
   verdict: Verdict | undefined;

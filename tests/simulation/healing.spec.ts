@@ -1,4 +1,7 @@
 import { randomInteger } from "@quorate/base";
+import { parseClusterName, Subjects } from "@quorate/wire";
+import { askMember } from "../../services/raft-node/src/healing/ask-leader";
+import { encodeHealMessage } from "../../services/raft-node/src/healing/heal-messages";
 import { HealingCluster, SPARE_AFTER_MS, type HealingClusterOptions } from "./healing-cluster";
 import type { HealingHost, Volume } from "./healing-host";
 
@@ -104,6 +107,61 @@ describe("a simulated cluster that heals", () => {
       { name: silent.name },
     ]);
     await cluster.expectNothingLost();
+  });
+
+  it("lets a spare take the place of a voter whose disk hangs", async () => {
+    const cluster = await started({ seed: 2, voters: 3 });
+    const spare = cluster.addHost("spare", "spare");
+    await cluster.healed();
+    const [hanging] = followers(cluster) as [HealingHost];
+    cluster.hangingDisks.add(hanging.name);
+    await cluster.until("the spare votes", () => cluster.voters.includes(spare));
+
+    expect(cluster.voters).not.toContain(hanging);
+  });
+
+  it("lets a machine with a new name replace a dead voter, although another cluster answers under that id", async () => {
+    const cluster = await started({ seed: 2, voters: 3 });
+    const [dead] = followers(cluster) as [HealingHost];
+    dead.crash();
+    const transport = cluster.network.connect("other");
+    const subjects = new Subjects(parseClusterName("sim"));
+    const history = { clusterId: 0xc2n };
+    const report = {
+      kind: "report",
+      history,
+      incarnation: 1,
+      applied: 1,
+      isServing: true,
+      answering: [],
+    } as const;
+    transport.subscribe(subjects.founding(dead.member!.id), ({ reply }) =>
+      transport.publish(reply!, encodeHealMessage(report)),
+    );
+    // Only the witness hears the other cluster, and would keep the dead voter.
+    cluster.network.faults.cut(cluster.leader!.name, "other");
+    const asked = askMember(followers(cluster)[1]!.member!.id, { kind: "survey", history, about: [] }, 1000, {
+      transport,
+      subjects,
+    });
+    const fresh = cluster.addHost("n4", "voter");
+    await cluster.until("the new machine votes", () => cluster.voters.includes(fresh));
+
+    expect(cluster.voters).not.toContain(dead);
+    expect(await asked).toBeUndefined();
+  });
+
+  it("grows by a machine that joins while a voter restarts", async () => {
+    const cluster = await started({ seed: 2, voters: 3 });
+    const [restarting] = followers(cluster) as [HealingHost];
+    restarting.crash();
+    cluster.size = 4;
+    cluster.addHost("n4", "voter");
+    await cluster.pass(SPARE_AFTER_MS - 1000);
+    restarting.start();
+    await cluster.healed();
+
+    expect(cluster.voters).toHaveLength(4);
   });
 
   it("grows by members that join at once", async () => {

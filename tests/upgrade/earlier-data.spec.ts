@@ -13,23 +13,12 @@ import { eventually } from "../harness/eventually";
 import { settledMemberStates } from "../harness/member-states";
 import { NatsCaller } from "../harness/nats-caller";
 import { QuorateCluster } from "../harness/quorate-cluster";
-import { repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import type { TemporaryFolder } from "../harness/temporary-folder";
+import { packed, unpacked } from "./archives";
 import { errorOfPast, observe, type Observation } from "./data-scene";
 
-const packed = join(repositoryRoot, "tests/upgrade/data");
 const unsupportedVersion = 78;
 const NEWER_VERSION = CLUSTER_VERSION_MAX + 1;
-
-/** Unpacks an archive of `make-data.ts`: the data directories of all members, and the expected answers. */
-async function unpacked(name: string): Promise<TemporaryFolder> {
-  const folder = await temporaryFolder(`data-${name}`);
-  const { exitCode, stderr } = await run("tar", ["-xzf", join(packed, name), "-C", folder.path], {
-    timeoutMs: 30_000,
-  });
-  expect([exitCode, stderr]).toEqual([0, ""]);
-  return folder;
-}
 
 function expectedOf(folder: TemporaryFolder): Observation {
   return JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as Observation;
@@ -93,7 +82,7 @@ describe.each(scenes)("data of an earlier build: %s", (name) => {
   }, 60_000);
 
   // Of the builds that were never released, one member is enough here.
-  if (members > 1 && !/^(?:c5cd317|4edbb2b)/.test(name)) return;
+  if (members > 1 && !/^(?:c5cd317|4edbb2b|10c51d1)/.test(name)) return;
 
   it("survives a kill and restart of all members", async () => {
     for (const member of cluster.members) await cluster.tell("kill", member);

@@ -1,17 +1,18 @@
-import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { buildEarlier } from "../harness/earlier-build";
 import { EtcdClient } from "../harness/etcd-client";
 import { settledMemberStates } from "../harness/member-states";
-import { QuorateCluster } from "../harness/quorate-cluster";
-import { repositoryRoot } from "../harness/repository";
+import type { QuorateCluster } from "../harness/quorate-cluster";
 import { temporaryFolder } from "../harness/temporary-folder";
+import { pack } from "./archives";
 import { addUsers, observe, playScene } from "./data-scene";
+import { writeRecords } from "./records-scene";
+import { startRelease } from "./start-release";
 
 /**
- * Makes the archives for `earlier-data.spec.ts`: builds a commit, writes data with it, and packs the data directories with the expected
+ * Makes the archives in `data/`: builds a commit, writes data with it, and packs the data directories with the expected
  * answers. Run it for each release, as the README here says, and commit the result.
  *
  * @param built A workspace in which that commit is built already.
@@ -19,43 +20,35 @@ import { addUsers, observe, playScene } from "./data-scene";
 async function makeData(commit: string, built: string | undefined): Promise<void> {
   await using folder = await temporaryFolder("make-data");
   const build = built ?? (await buildEarlier(commit, join(folder.path, "build")));
-  for (const members of [1, 3]) {
-    const name = `${commit.slice(0, 7)}-${members}`;
+  const archive = async (name: string, members: number, scene: Scene): Promise<void> => {
     const kept = join(folder.path, name);
-    const running = join(folder.path, `${name}-running`);
-    mkdirSync(running);
-    const owned = { path: running, [Symbol.asyncDispose]: () => Promise.resolve() };
-    {
-      await using cluster = await QuorateCluster.start({ members, build, folder: owned });
-      const client = new EtcdClient({ address: cluster.address() });
-      await addUsers(cluster.address());
-      await playScene(client);
-      const expected = await observe(client, cluster.address());
-      client.close();
-      await settledMemberStates(cluster, 20_000);
-      // Some data is only in the write-ahead log then, as after a crash.
-      for (const member of cluster.members) await cluster.tell("kill", member);
-      mkdirSync(kept);
-      writeFileSync(join(kept, "expected.json"), JSON.stringify(expected, null, 1));
-      mkdirSync(join(kept, "data"));
-      cpSync(join(running, "data/topology.json"), join(kept, "data/topology.json"));
-      for (const member of cluster.members)
-        cpSync(join(running, "data", member), join(kept, "data", member), { recursive: true });
-    }
+    mkdirSync(join(kept, "data"), { recursive: true });
+    await using cluster = await startRelease(build, members);
+    writeFileSync(join(kept, "expected.json"), JSON.stringify(await scene(cluster, kept), null, 1));
+    await settledMemberStates(cluster, 20_000);
+    // Some data is only in the write-ahead log then, as after a crash.
+    for (const member of cluster.members) await cluster.tell("kill", member);
+    for (const part of ["topology.json", ...cluster.members])
+      cpSync(join(cluster.dataDir, part), join(kept, "data", part), { recursive: true });
     dropReports(join(kept, "data"));
-    const target = join(repositoryRoot, "tests/upgrade/data", `${name}.tar.gz`);
-    execFileSync("tar", [
-      "--sort=name",
-      "--owner=0",
-      "--group=0",
-      "--mtime=@0",
-      "-C",
-      kept,
-      "-czf",
-      target,
-      ".",
-    ]);
-    process.stdout.write(`${target}\n`);
+    dropPath(kept);
+    process.stdout.write(`${await pack(kept, `${commit.slice(0, 7)}-${name}.tar.gz`)}\n`);
+  };
+  for (const members of [1, 3]) await archive(`${members}`, members, writeKeys);
+  await archive("records", 1, (cluster, kept) => writeRecords(cluster, build, kept));
+}
+
+/** Writes to a cluster, and may put files into the folder `kept`. @returns What a later build must answer. */
+type Scene = (cluster: QuorateCluster, kept: string) => Promise<object>;
+
+async function writeKeys(cluster: QuorateCluster): Promise<object> {
+  const client = new EtcdClient({ address: cluster.address() });
+  try {
+    await addUsers(cluster.address());
+    await playScene(client);
+    return await observe(client, cluster.address());
+  } finally {
+    client.close();
   }
 }
 
@@ -63,6 +56,15 @@ async function makeData(commit: string, built: string | undefined): Promise<void
 function dropReports(folder: string): void {
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
     if (/^(LOG(\.old.*)?|LOCK|ballast)$/.test(entry.name)) rmSync(join(entry.parentPath, entry.name));
+  }
+}
+
+/** The timeline names the store of each backup. Its path becomes relative, so that the archive has no path of this machine. */
+function dropPath(folder: string): void {
+  for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
+    const path = join(folder, name);
+    if (/(?:timeline|expected)\.json$/.test(name))
+      writeFileSync(path, readFileSync(path, "utf8").replaceAll(`${folder}/`, ""));
   }
 }
 

@@ -42,7 +42,7 @@ async function startEarlier(): Promise<QuorateCluster> {
 
 const leaseId = 4711;
 
-// Members of the last release and of this build must work as one cluster with any leader, and each member must be able to go back
+// Members of an earlier release and of this build must work as one cluster with any leader, and each member must be able to go back
 // until all have the new build. The test replaces one process at a time in a cluster of the earlier build. Meanwhile clients write
 // and keep a list of acknowledged writes, and a watcher reads all keys. After each step all members must have the same state.
 describe.each(DIRECT_MODES)(

@@ -1,0 +1,281 @@
+import { readFileSync } from "node:fs";
+import { get } from "node:https";
+import { join } from "node:path";
+
+import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
+import type { ClusterEvent } from "@quorate/inspection";
+import { wireId } from "@quorate/wire";
+
+import { run, type Finished } from "./child-process";
+import { authMethods, EtcdClient, etcdMethods } from "./etcd-client";
+import { eventually } from "./eventually";
+import { writeCertificates } from "./kubeadm-members";
+import { nodeExecutable, serviceMain } from "./repository";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { TestAuthority } from "./test-authority";
+
+/** A cluster as its operator sees it. A member's name also stands for its gateway. */
+export interface OperatedCluster {
+  readonly names: readonly string[];
+  /** The `host:port` at which clients reach this member. */
+  addressOf(name: string): string;
+  /** The logs of all processes by their names, for the message of a failure. */
+  logs(): ReadonlyMap<string, string>;
+}
+
+/** The result of `quorate doctor`. */
+export interface Diagnosis {
+  readonly exitCode: number | null;
+  /** The warnings and errors with their advice, one in a line. Those about security are left out. */
+  readonly problems: string;
+  /** The number of further members whose loss the cluster survives, if the command tells it. */
+  readonly reserve: number | undefined;
+}
+
+export interface Write {
+  readonly key: string;
+  readonly revision: number;
+}
+
+export const ROOT_LOGIN = "root:secret";
+export const WRITTEN = "written/";
+
+const WAIT = { withinMs: 90_000, everyMs: 100 };
+const CALL_MS = 3000;
+const LOG_LINES = 25;
+
+/** Makes a folder with the files of `writeCertificates`. Their CA is a root, because Node's clients trust no other. */
+export async function certificatesFolder(): Promise<TemporaryFolder> {
+  const folder = await temporaryFolder("certificates");
+  writeCertificates(folder.path, new TestAuthority("etcd-ca"));
+  return folder;
+}
+
+/** The TLS settings of a client with the certificates in this folder. */
+export function clientTls(certificates: string): ChannelCredentials {
+  const { ca, key, cert } = clientFiles(certificates);
+  return credentials.createSsl(ca, key, cert);
+}
+
+function clientFiles(certificates: string): Record<"ca" | "key" | "cert", Buffer> {
+  const read = (name: string): Buffer => readFileSync(join(certificates, name));
+  return { ca: read("ca.crt"), key: read("client.key"), cert: read("client.crt") };
+}
+
+/** Leaves out the brokers' attempts to connect, which would fill all lines. */
+function endOf(log: string): string {
+  const lines = log.split("\n").filter((line) => !line.includes('"service":"nats-server"'));
+  return lines.slice(-LOG_LINES).join("\n");
+}
+
+/** Runs a cluster that has TLS and users: writes to it, remembers what was acknowledged, and asks the product's own tools. */
+export class Operator implements Disposable {
+  readonly #clients = new Map<string, EtcdClient>();
+  readonly #acknowledged = new Set<string>();
+  #writes = 0;
+
+  /** @param certificates The path of `certificatesFolder`. */
+  constructor(
+    private readonly cluster: OperatedCluster,
+    private readonly certificates: string,
+  ) {}
+
+  /** The flags by which a command logs in with the operator's certificate. */
+  get login(): readonly string[] {
+    const files = { cacert: "ca.crt", cert: "client.crt", key: "client.key" };
+    return Object.entries(files).map(([flag, file]) => `--${flag}=${join(this.certificates, file)}`);
+  }
+
+  client(name: string): EtcdClient {
+    const address = this.cluster.addressOf(name);
+    if (!this.#clients.has(address))
+      this.#clients.set(address, new EtcdClient({ address, tls: clientTls(this.certificates) }));
+    return this.#clients.get(address)!;
+  }
+
+  /** Like `eventually`, but a failure shows the end of each log. */
+  async until<T>(
+    what: string,
+    look: () => Promise<T | undefined | false> | T | undefined | false,
+    everyMs = WAIT.everyMs,
+  ): Promise<T> {
+    try {
+      return await eventually(what, { ...WAIT, everyMs }, look);
+    } catch (error) {
+      const { message, cause } = error as Error;
+      const ends = [...this.cluster.logs()].map(([name, log]) => `-- ${name}\n${endOf(log)}`);
+      throw new Error([message, cause instanceof Error ? cause.message : "", ...ends].join("\n"), {
+        cause: error,
+      });
+    }
+  }
+
+  /** Turns users on. The operator's certificate then counts as a user with the role root. */
+  async enableUsers(name: string): Promise<void> {
+    const client = this.client(name);
+    const [root = "", password = ""] = ROOT_LOGIN.split(":");
+    // An election may leave the outcome of a call unknown.
+    const done = (call: () => Promise<unknown>): Promise<unknown> =>
+      this.until("users to be turned on", () =>
+        call().catch((error: Error) => error.message.includes("already exists") || Promise.reject(error)),
+      );
+    for (const user of [root, "client"]) {
+      await done(() => client.call(authMethods.userAdd, { name: user, password }));
+      await done(() => client.call(authMethods.grantRole, { user, role: "root" }));
+    }
+    await done(() => client.call(authMethods.enable, {}));
+  }
+
+  /** Writes a new key as soon as this member takes writes. From then on `untilHealthy` demands the key. */
+  write(name: string): Promise<Write> {
+    return this.until(`${name} to acknowledge a write`, async () => {
+      const key = `${WRITTEN}${(this.#writes += 1)}.`;
+      const { header } = await this.client(name).put({ key: Buffer.from(key) }, CALL_MS);
+      this.#acknowledged.add(key);
+      return { key, revision: Number(header?.revision) };
+    });
+  }
+
+  /** Stops demanding these writes, after the product has said that the cluster lacks them. */
+  giveUp(writes: readonly Write[]): void {
+    for (const { key } of writes) this.#acknowledged.delete(key);
+  }
+
+  /** Lists the keys of `write` with a linearizable read. */
+  async list(name: string): Promise<{ readonly clusterId: string; readonly keys: readonly string[] }> {
+    const range = { key: Buffer.from(WRITTEN), rangeEnd: Buffer.from(`${WRITTEN}~`) };
+    const { header, kvs } = await this.client(name).range(range, CALL_MS);
+    return {
+      clusterId: `${header?.clusterId}`,
+      keys: kvs.map(({ key }) => Buffer.from(key ?? []).toString()),
+    };
+  }
+
+  /** Like `list`, as soon as the member answers. */
+  untilListed(name: string): ReturnType<Operator["list"]> {
+    return this.until(`${name} to list its keys`, () => this.list(name));
+  }
+
+  /** Returns the member's id in hexadecimal, as commands and logs show it. */
+  idOf(name: string): Promise<string> {
+    return this.until(`${name} to tell its id`, async () => {
+      const { header } = await this.client(name).status(CALL_MS);
+      return BigInt(`${header?.memberId}`).toString(16);
+    });
+  }
+
+  /** Moves the leadership to this member. */
+  async lead(name: string): Promise<void> {
+    const id = BigInt(`0x${await this.idOf(name)}`);
+    await this.until(`${name} to lead`, async () => {
+      if (`${(await this.client(name).status(CALL_MS)).leader}` === `${id}`) return true;
+      // Only the leader takes this call.
+      const move = (at: string): Promise<unknown> =>
+        this.client(at).call(etcdMethods.moveLeader, { targetID: wireId(id) }, CALL_MS);
+      await Promise.allSettled(this.cluster.names.map(move));
+      return false;
+    });
+  }
+
+  /** Runs a command of `quorate` at the client address of a member. */
+  quorate(name: string, ...words: readonly string[]): Promise<Finished> {
+    const endpoints = `--endpoints=https://${this.cluster.addressOf(name)}`;
+    return run(nodeExecutable, [serviceMain("quorate"), ...words, endpoints, ...this.login], {
+      timeoutMs: 60_000,
+    });
+  }
+
+  /** @throws {Error} The command could not examine the cluster. */
+  async doctor(name: string): Promise<Diagnosis> {
+    const { exitCode, stdout, stderr } = await this.quorate(name, "doctor", "-w", "json");
+    if (stdout === "") throw new Error(`quorate doctor has no findings at ${name}: ${stderr}`);
+    const { findings } = JSON.parse(stdout) as {
+      readonly findings: readonly Partial<Record<"subject" | "state" | "text" | "remedy", string>>[];
+    };
+    const reserve = /survives the loss of (no|\d+)/.exec(stdout)?.[1];
+    return {
+      exitCode,
+      problems: findings
+        // The certificates of a test last one day.
+        .filter(
+          ({ state, subject, text }) =>
+            state !== "ok" && subject !== "security" && !text?.includes("expires in"),
+        )
+        .map(({ subject, text, remedy }) => `${subject}: ${text}. ${remedy}`)
+        .join("\n"),
+      reserve: reserve === undefined ? undefined : reserve === "no" ? 0 : Number(reserve),
+    };
+  }
+
+  /** Waits until `quorate doctor` at this member gives a result that `isExpected` accepts. */
+  untilDoctor(name: string, what: string, isExpected: (found: Diagnosis) => boolean): Promise<Diagnosis> {
+    const look = async (): Promise<Diagnosis> => {
+      const found = await this.doctor(name);
+      if (!isExpected(found)) throw new Error(JSON.stringify(found));
+      return found;
+    };
+    // Each look starts a process.
+    return this.until(`doctor at ${name} to ${what}`, look, 1000);
+  }
+
+  async events(name: string): Promise<readonly ClusterEvent[]> {
+    const { stdout } = await this.quorate(name, "events", "-w", "json");
+    return (JSON.parse(stdout) as { readonly events: readonly ClusterEvent[] }).events;
+  }
+
+  /** Whether `/readyz` answers with 200. @throws Nothing listens at the member's client address. */
+  isReady(name: string): Promise<boolean> {
+    const options = { ...clientFiles(this.certificates), agent: false, signal: AbortSignal.timeout(15_000) };
+    return new Promise((resolve, reject) => {
+      get(`https://${this.cluster.addressOf(name)}/readyz`, options, (response) =>
+        resolve(response.resume().statusCode === 200),
+      ).on("error", reject);
+    });
+  }
+
+  /** Waits until exactly these members are the voters of one cluster, and each is ready and has all acknowledged writes. */
+  async untilWhole(names: readonly string[]): Promise<void> {
+    await this.until(
+      `${names.join(", ")} to be one cluster with all writes`,
+      async () => {
+        const { header, members } = await this.client(names[0]!).call(
+          etcdMethods.memberList,
+          { linearizable: true },
+          CALL_MS,
+        );
+        const listed = members.map(({ name, isLearner }) => (isLearner === true ? `learner ${name}` : name));
+        if (listed.toSorted().join() !== names.toSorted().join())
+          throw new Error(`The members are ${listed.join(", ")}`);
+        for (const name of names)
+          await this.#checkMember(name, `${header?.clusterId}`, members.find((one) => one.name === name)?.ID);
+        return true;
+      },
+      250,
+    );
+  }
+
+  /** Like `untilWhole`. Then `quorate doctor` must find no error, and count each member. */
+  async untilHealthy(names: readonly string[]): Promise<Diagnosis> {
+    await this.untilWhole(names);
+    const expected = Math.floor((names.length - 1) / 2);
+    return this.untilDoctor(
+      names[0]!,
+      "find full health",
+      ({ exitCode, reserve }) => exitCode === 0 && reserve === expected,
+    );
+  }
+
+  [Symbol.dispose](): void {
+    for (const client of this.#clients.values()) client.close();
+  }
+
+  async #checkMember(name: string, clusterId: string, listedId: unknown): Promise<void> {
+    const { header } = await this.client(name).status(CALL_MS);
+    if (`${header?.memberId}` !== String(listedId)) throw new Error(`${name} is listed under another id`);
+    const found = await this.list(name);
+    if (found.clusterId !== clusterId) throw new Error(`${name} serves another cluster`);
+    const missing = [...this.#acknowledged].filter((key) => !found.keys.includes(key));
+    if (missing.length > 0) throw new Error(`${name} lacks the acknowledged writes ${missing.join(" ")}`);
+    if (!(await this.isReady(name))) throw new Error(`${name} is not ready`);
+  }
+}

@@ -1,0 +1,87 @@
+import { join } from "node:path";
+
+import { run, type Finished } from "./child-process";
+import { MemberCluster, type MemberClusterOptions } from "./member-cluster";
+import { certificatesFolder, Operator, type OperatedCluster } from "./operator";
+import { nodeExecutable, serviceMain } from "./repository";
+import type { TemporaryFolder } from "./temporary-folder";
+
+export interface SecuredOptions extends Omit<MemberClusterOptions, "isEncrypted"> {
+  /** The number of additional members that may join later. */
+  readonly spare?: number;
+}
+
+/** Members that demand certificates from clients and peers, and their operator. etcd takes the same command lines. */
+export class SecuredMembers implements OperatedCluster, AsyncDisposable {
+  readonly operator: Operator;
+
+  private constructor(
+    readonly members: MemberCluster,
+    private readonly certificates: TemporaryFolder,
+  ) {
+    this.operator = new Operator(this, certificates.path);
+  }
+
+  /** The members are not started. */
+  static async plan(options: SecuredOptions): Promise<SecuredMembers> {
+    const certificates = await certificatesFolder();
+    const tls = (prefix: string, name: string): string[] => [
+      `--${prefix}cert-file=${join(certificates.path, `${name}.crt`)}`,
+      `--${prefix}key-file=${join(certificates.path, `${name}.key`)}`,
+      `--${prefix}trusted-ca-file=${join(certificates.path, "ca.crt")}`,
+      `--${prefix}client-cert-auth`,
+    ];
+    const flags = [
+      ...[...tls("", "server"), ...tls("peer-", "peer")],
+      ...["--election-timeout=500", "--bcrypt-cost=4", ...(options.flags ?? [])],
+    ];
+    const members = await MemberCluster.plan({ ...options, flags, isEncrypted: true }, options.spare);
+    return new SecuredMembers(members, certificates);
+  }
+
+  /** Starts the founders, turns users on, and writes a first key. */
+  async found(): Promise<void> {
+    this.members.startFounders();
+    await this.operator.enableUsers("m1");
+    await this.operator.write("m1");
+    await this.operator.untilWhole(this.members.founders);
+  }
+
+  get names(): readonly string[] {
+    return this.members.plans.map(({ name }) => name);
+  }
+
+  addressOf(name: string): string {
+    return this.members.planOf(name).address;
+  }
+
+  logs(): ReadonlyMap<string, string> {
+    return new Map(this.names.map((name) => [name, this.members.logOf(name)]));
+  }
+
+  /** Returns a path in the member's data directory. */
+  pathOf(name: string, ...parts: readonly string[]): string {
+    return join(this.members.planOf(name).dataDir, ...parts);
+  }
+
+  async kill(...names: readonly string[]): Promise<void> {
+    await Promise.all(names.map((name) => this.members.kill(name)));
+  }
+
+  /** Waits until the member has logged this text since its last start. */
+  async untilLogged(name: string, text: string): Promise<void> {
+    await this.operator.until(`${name} to log "${text}"`, () => this.members.logOf(name).includes(text), 10);
+  }
+
+  /** Runs `quorate recover --yes` on the machine of a member. */
+  recover(name: string, program = serviceMain("quorate")): Promise<Finished> {
+    const words = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login];
+    return run(nodeExecutable, [program, ...words], { timeoutMs: 90_000 });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.operator[Symbol.dispose]();
+    await this.members[Symbol.asyncDispose]();
+    await this.certificates[Symbol.asyncDispose]();
+  }
+}

@@ -1,0 +1,83 @@
+import { spawn } from "node:child_process";
+import { rmSync } from "node:fs";
+import { delimiter, join } from "node:path";
+
+import { CapturedOutput, killAndWait, succeed } from "../harness/child-process";
+import { ROOT_LOGIN, WRITTEN, type Operator, type Write } from "../harness/operator";
+import { freePorts } from "../harness/ports";
+import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
+
+/** Returns the commands that an advice quotes and that begin with these words. */
+export function commandsIn(advice: string, start: string): string[] {
+  return [...advice.matchAll(/`([^`]+)`/g)]
+    .map(([, command]) => command!)
+    .filter((one) => one.startsWith(start));
+}
+
+/** Runs a quoted command with `quorate`, which has the commands of etcdctl, at a member until the cluster accepts it. @returns Its output. */
+export function follow(operator: Operator, name: string, command: string): Promise<string> {
+  const attempt = async (): Promise<string> => {
+    const { exitCode, stdout, stderr } = await operator.quorate(name, ...command.split(" ").slice(1));
+    if (exitCode !== 0) throw new Error(stderr);
+    return stdout;
+  };
+  return operator.until(`\`${command}\` to succeed`, attempt, 1000);
+}
+
+/**
+ * Checks that the timeline and `quorate doctor` report these writes as kept in `path`, and that the command in the report shows them.
+ * Then removes the directory, as the report advises.
+ *
+ * @param name The member at which the tools ask.
+ */
+export async function readKeptWrites(
+  operator: Operator,
+  name: string,
+  { path, writes }: { readonly path: string; readonly writes: readonly Write[] },
+): Promise<void> {
+  const revisions = `revisions ${writes[0]!.revision} to ${writes.at(-1)!.revision}`;
+  const { text } = await operator.until(
+    "the timeline to tell of kept writes",
+    async () =>
+      (await operator.events(name)).find(({ kind, text }) => kind === "writes-kept" && text.includes(path)),
+    1000,
+  );
+  const { problems } = await operator.untilDoctor(name, "tell of kept writes", (found) =>
+    found.problems.includes(path),
+  );
+  for (const report of [text, problems]) expect(report).toContain(revisions);
+  const [command = "the advice has no command"] = commandsIn(problems, "mkdir");
+  expect(await keysBehind(operator, command)).toEqual(expect.arrayContaining(writes.map(({ key }) => key)));
+  rmSync(path, { recursive: true });
+  await operator.untilDoctor(name, "forget the removed directory", (found) => !found.problems.includes(path));
+}
+
+/** Runs a command that serves kept data, on free ports. @returns The keys there. */
+async function keysBehind(operator: Operator, command: string): Promise<string[]> {
+  await using folder = await temporaryFolder("kept");
+  await using cleanUp = new AsyncDisposableStack();
+  const [clientPort, peerPort] = await freePorts(2);
+  const script = command
+    .replace(":12379", `:${clientPort}`)
+    .replace(":12380", `:${peerPort}`)
+    // The member takes the place of the shell, so that the kill reaches it.
+    .replace("&& quorate ", "&& exec quorate ");
+  const programs = ["services/quorate/bin", "node_modules/.bin"].map((path) => join(repositoryRoot, path));
+  const env = { ...process.env, PATH: [...programs, process.env.PATH].join(delimiter) };
+  const child = cleanUp.adopt(spawn("sh", ["-c", script], { cwd: folder.path, env }), killAndWait);
+  const output = new CapturedOutput(child);
+  const get = [
+    "get",
+    WRITTEN,
+    "--prefix",
+    "--keys-only",
+    `--endpoints=127.0.0.1:${clientPort}`,
+    `--user=${ROOT_LOGIN}`,
+  ];
+  const read = (): Promise<string> =>
+    succeed(nodeExecutable, [serviceMain("quorate"), ...get]).catch((error: Error) => {
+      throw new Error(`${error.message}\n${script}\n${output.stdout}${output.stderr}`);
+    });
+  return (await operator.until("the kept data to be served", read, 500)).split("\n");
+}

@@ -1,0 +1,238 @@
+import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { doctor, hasCopy, mayUpdate, recover } from "./commands";
+import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
+import { addedFlags, CLUSTER, FLAGS_CLUSTER_ID, forcingFlags, nodeFlags } from "./flags";
+import type { Machine } from "./machine";
+import type { World } from "./world";
+
+const MACHINES_MAX = 7;
+/** These pairs of accidents are harmful, and would be rare by chance alone. */
+const SEQUELS = { cutOffLeader: "panic", wipe: "lose" } as const;
+
+/** An operator who has accidents. Each seed has its own few kinds, so that rare ones meet often. */
+export class Accidents {
+  readonly #kinds: readonly (keyof Accidents["all"])[];
+  readonly #snapshots = new Map<Machine, Disk>();
+  readonly #unmounted = new Map<Machine, Disk>();
+  readonly #clones = new Set<Machine>();
+  #sequel: keyof Accidents["all"] | undefined;
+
+  constructor(private readonly world: World) {
+    const { prng } = world;
+    const kinds = Object.keys(this.all) as (keyof Accidents["all"])[];
+    this.#kinds = ["start", "start", "kill", "repair", ...kinds.filter(() => randomChance(prng, 0.35))];
+    // Such a cluster was taken over from etcd, and a restore brings its id back.
+    if (randomChance(prng, 0.3)) this.#restore(world.machines);
+  }
+
+  happen(): void {
+    const { world } = this;
+    const kind = this.#sequel ?? randomPick(world.prng, this.#kinds);
+    const machine = randomPick(world.prng, world.machines);
+    const hasSequel = (kind === "cutOffLeader" || kind === "wipe") && randomChance(world.prng, 0.5);
+    this.#sequel = hasSequel ? SEQUELS[kind] : undefined;
+    world.note(`ACCIDENT ${kind} at ${machine.name}`);
+    if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
+      this.#snapshots.set(machine, copyOf(machine.disk));
+    world.nodes.forEach(mayUpdate);
+    this.all[kind](machine);
+    for (const node of world.nodes) if (node.isStalled && node.leader) doctor(node.leader);
+  }
+
+  /** The network and the volumes come back, hanging disks go on, and clones are thrown away. */
+  end(): void {
+    const { world } = this;
+    world.network.repair();
+    for (const machine of this.#unmounted.keys()) this.#mount(machine);
+    for (const clone of this.#clones) world.lose(clone);
+    for (const node of world.nodes) node.isStalled = false;
+    for (const { host } of world.machines) if (host !== undefined) host.changesLeft = Infinity;
+    for (const machine of world.machines) machine.start();
+  }
+
+  private readonly all = {
+    start: () => {
+      for (const machine of this.world.machines) if (randomChance(this.world.prng, 0.7)) machine.start();
+    },
+    kill: (machine: Machine) => machine.end(),
+    restart: (machine: Machine) => machine.restart(),
+    killBetweenSteps: (machine: Machine) => {
+      if (machine.node !== undefined || machine.host === undefined) machine.restart();
+      machine.host!.changesLeft = randomInteger(this.world.prng, 1, 6);
+    },
+    killAll: () => {
+      for (const machine of this.world.machines) machine.end();
+    },
+    lose: (machine: Machine) => {
+      if (this.world.machines.length > 1) this.world.lose(machine);
+    },
+    wipe: (machine: Machine) => this.#swap(machine, emptyDisk()),
+    wipeNewest: () => this.#swap(this.world.machines.at(-1)!, emptyDisk()),
+    unmount: (machine: Machine) => {
+      if (this.#unmounted.has(machine)) return this.#mount(machine);
+      this.#unmounted.set(machine, machine.disk);
+      this.#swap(machine, emptyDisk());
+    },
+    rollBack: (machine: Machine) => this.#swap(machine, this.#unsound(this.#snapshots.get(machine)!)),
+    clone: (machine: Machine) => {
+      if (machine.disk.data === undefined || this.#clones.size > 0) return;
+      const clone = this.world.addMachine(machine.flags);
+      this.#clones.add(clone);
+      this.#swap(clone, this.#unsound(machine.disk));
+    },
+    damage: (machine: Machine) => {
+      const { disk, node } = machine;
+      if (node === undefined || node.membership.configuration.incoming.length < 2) return;
+      const part = randomPick(this.world.prng, ["log", "state"] as const);
+      const explanation = "its data are damaged, and must be replaced; --auto-heal does that by itself.";
+      disk.fence = { part, why: "damage", explanation, isOnlyCopy: false, memberId: node.id };
+      machine.restart();
+    },
+    stall: ({ node }: Machine) => void (node && (node.isStalled = !node.isStalled)),
+    cutOff: (machine: Machine) => {
+      const { network, machines, prng } = this.world;
+      const isOneWay = randomChance(prng, 0.3);
+      const side = machines.filter((other) => other === machine || randomChance(prng, 0.2));
+      for (const inside of side)
+        for (const outside of machines.filter((other) => !side.includes(other))) {
+          network.block(outside, inside);
+          if (!isOneWay) network.block(inside, outside);
+        }
+    },
+    // The others elect a leader, while this one still appends entries.
+    cutOffLeader: () => {
+      const { network, machines, leaders } = this.world;
+      for (const { machine } of leaders.slice(0, 1))
+        for (const other of machines) {
+          network.block(machine, other);
+          network.block(other, machine);
+        }
+    },
+    cutBroker: (machine: Machine) => this.world.network.cutBroker(machine, this.world.now),
+    cutDirect: (machine: Machine) => this.world.network.cutDirect(machine),
+    update: (machine: Machine) => {
+      if (machine.node !== undefined && mayUpdate(machine.node)) machine.restart();
+    },
+    restartGateway: () => void (this.world.isApart && this.world.gateways.restart()),
+    // As the manual says, a raft-node that has run gets `--initial-cluster-state existing`.
+    sayExisting: (machine: Machine) => {
+      if (this.world.isApart && machine.node) machine.flags = { ...machine.flags, whenEmpty: "lost" };
+    },
+    // The operator stops a member that has no leader, loses the leader, and recovers the stopped one.
+    panic: (machine: Machine) => {
+      const { world } = this;
+      const stopped = world.machines.find(({ node }) => node && !node.leader) ?? machine;
+      stopped.end();
+      for (const leader of world.leaders) world.lose(leader.machine);
+      world.network.repair();
+      this.all.recover(stopped);
+    },
+    repair: () => this.world.network.repair(),
+    join: (machine: Machine) => this.#join(machine),
+    joinOnAddress: (machine: Machine) => {
+      const other = this.world.machines.find((one) => one !== machine);
+      if (other === undefined || this.world.isApart) return;
+      this.world.lose(machine);
+      this.#join(other, machine.url);
+    },
+    add: ({ node }: Machine) => {
+      const { world } = this;
+      if (node?.leader === undefined || world.machines.length >= MACHINES_MAX) return;
+      const id = world.nextId();
+      const machine = world.addMachine(addedFlags(id, node));
+      const member = { id, name: "", peerUrls: [machine.url], clientUrls: [] };
+      if (node.leader.command({ kind: "add", member, learner: false, learnersMax: 1 })) machine.start();
+      else world.lose(machine);
+    },
+    remove: (machine: Machine) => {
+      const { node } = machine;
+      if (node?.leader?.command({ kind: "remove", id: node.id }) === true) this.all.lose(machine);
+    },
+    recover: (machine: Machine) => {
+      if (this.world.isApart) this.all.force(machine);
+      else if (hasCopy(machine)) recover(machine, randomChance(this.world.prng, 0.3));
+    },
+    force: (machine: Machine) => {
+      if (!hasCopy(machine)) return;
+      const { flags } = machine;
+      machine.flags = {
+        ...flags,
+        ...(flags.forceNewCluster ? { forceNewCluster: false } : forcingFlags(machine)),
+      };
+      machine.restart();
+    },
+    // The operator recovers one member, thinks again, and restores a snapshot on the others.
+    recoverAndRestore: (machine: Machine) => {
+      this.all.killAll();
+      this.all.recover(machine);
+      this.#restore(this.world.machines.filter((other) => other !== machine));
+    },
+    restore: () => {
+      const { world } = this;
+      this.#restore(world.machines.filter(() => randomChance(world.prng, 0.8)));
+    },
+  };
+
+  #swap(machine: Machine, disk: Disk): void {
+    machine.end();
+    machine.disk = disk;
+    machine.start();
+  }
+
+  /** A process that still waits notices the volume by itself. */
+  #mount(machine: Machine): void {
+    const disk = this.#unmounted.get(machine)!;
+    this.#unmounted.delete(machine);
+    // Two disks have run under one id, which is as bad as one that goes back in time.
+    const { origin, memberId } = machine.disk.data ?? {};
+    if (origin !== undefined && memberId === disk.data?.memberId) origin.isSound = false;
+    const restored = disk.etcd?.data;
+    if (restored?.origin!.voters.has(restored.memberId)) restored.origin!.isSound = false;
+    if (machine.node === undefined && machine.disk.etcd === undefined) machine.disk = disk;
+    else this.#swap(machine, disk);
+  }
+
+  #unsound(disk: Disk): Disk {
+    for (const origin of this.world.origins) origin.isSound = false;
+    this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
+    return copyOf({ ...disk, order: undefined });
+  }
+
+  #join(contact: Machine, address?: string): void {
+    const { world } = this;
+    if (!world.autoHeal || world.isApart || world.machines.length >= MACHINES_MAX) return;
+    const wish = randomPick(world.prng, ["voter", "voter", "spare"] as const);
+    world.addMachine({ mustJoin: true, wish, givenPeers: [contact.url] }, address).start();
+  }
+
+  /** `etcdutl snapshot restore` on these founders, or `quorate restore` for raft-nodes. It needs a majority of them. */
+  #restore(machines: readonly Machine[]): void {
+    const { world } = this;
+    const members = world.membersOf(world.founders);
+    const restored = members.flatMap((member) => {
+      const machine = machines.find(({ name, url }) => name === member.name && url === member.peerUrls[0]);
+      return machine === undefined ? [] : [{ member, machine }];
+    });
+    if (restored.length * 2 <= members.length) return;
+    const clusterId = FLAGS_CLUSTER_ID;
+    const founding = { origin: world.newOrigin("restored"), log: [firstEntry(clusterId, members)] };
+    const mark = Number(world.nextId());
+    for (const { member, machine } of restored) {
+      const ids = { memberId: member.id, clusterId };
+      const peers = members.filter((other) => other !== member).flatMap(({ peerUrls }) => peerUrls);
+      const data = { ...ids, ...founding, term: 1, commit: 1, starts: 0 };
+      this.#unmounted.delete(machine);
+      machine.flags = {
+        ...machine.flags,
+        ...(world.isApart && nodeFlags(member.id)),
+        forceNewCluster: false,
+      };
+      this.#swap(
+        machine,
+        world.isApart
+          ? { record: { hasBegun: true, lineage: { clusterId, mark, ancestors: [] } }, data }
+          : { ...emptyDisk(), etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark, data } },
+      );
+    }
+  }
+}

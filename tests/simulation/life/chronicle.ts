@@ -1,0 +1,87 @@
+import { randomChance, seededPrng } from "@quorate/base";
+import type { Flags, History } from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
+import { firstEntry, type Data, type Origin } from "./data";
+
+/** The time, the random values and the past of one seed. */
+export class Chronicle {
+  readonly prng;
+  /** True: the machines run raft-nodes on shared brokers. Otherwise they run `quorate member`. */
+  readonly isApart: boolean;
+  now = 0;
+  /** When a process or a leader last did something that lasts. */
+  changedAt = 0;
+  /** A founder whose disk goes back to before its first start begins the same cluster again. */
+  hasCopiedEmptyDisk = false;
+  readonly origins: Origin[] = [];
+  /** The recovered clusters, each with the writes that it began with. */
+  readonly recoveries: { readonly origin: Origin; readonly writes: bigint }[] = [];
+  readonly #foundings = new Map<string, Pick<Data, "origin" | "log">>();
+  #ids = 100n;
+  #terms = 1;
+  #writes = 0n;
+
+  /** @param trace Gets a line for everything that happens. */
+  constructor(
+    seed: number,
+    private readonly trace?: (line: string, details?: object) => void,
+  ) {
+    this.prng = seededPrng(seed);
+    this.isApart = randomChance(this.prng, 0.25);
+  }
+
+  note(text: string, details?: object): void {
+    this.changedAt = this.now;
+    this.trace?.(`${this.now / 1000} s: ${text}`, details);
+  }
+
+  nextId(): MemberId {
+    return (this.#ids += 1n) as MemberId;
+  }
+
+  /** No two leaders have the same term, although a disk that went back in time could vote twice. */
+  nextTerm(): number {
+    return (this.#terms += 1);
+  }
+
+  nextWrite(): bigint {
+    return 1n << (this.#writes += 1n);
+  }
+
+  newOrigin(kind: string, replaces: readonly Origin[] = []): Origin {
+    const name = `${kind}-${this.origins.length + 1}`;
+    this.origins.push({
+      name,
+      replaces,
+      acknowledged: 0n,
+      isSound: !this.hasCopiedEmptyDisk,
+      voters: new Set(),
+    });
+    return this.origins.at(-1)!;
+  }
+
+  /** Returns what each founder of this cluster creates. */
+  foundingOf({ clusterId, mark }: History, { founders }: Flags): Pick<Data, "origin" | "log"> {
+    const key = `${clusterId} ${mark}`;
+    const founding = this.#foundings.get(key) ?? {
+      origin: this.newOrigin("founded"),
+      log: [firstEntry(clusterId, this.membersOf(founders))],
+    };
+    this.#foundings.set(key, founding);
+    return founding;
+  }
+
+  /** A raft-node has no peer URL, and shows that of its broker. */
+  urlOf(name: string): string {
+    return `${this.isApart ? "nats" : "http"}://${name}`;
+  }
+
+  membersOf(founders: Flags["founders"]) {
+    return founders.map(({ id, name }) => ({
+      id: id as MemberId,
+      name,
+      peerUrls: [this.urlOf(name)],
+      clientUrls: [],
+    }));
+  }
+}

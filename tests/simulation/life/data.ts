@@ -1,0 +1,91 @@
+import { NO_RECORD, type Fence, type Folder, type LogEnd, type MemberRecord } from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
+import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
+
+/** A log entry, with the state after it. */
+export interface Entry {
+  readonly term: number;
+  readonly membership: Membership;
+  readonly revision: number;
+  /** Each put of a seed is one bit. */
+  readonly writes: bigint;
+}
+
+/** The log and the state of a raft-node. */
+export interface Data {
+  readonly memberId: MemberId;
+  readonly clusterId: bigint;
+  /** Which history these data really belong to. Only the checks read it. `undefined`: the log is empty. */
+  origin: Origin | undefined;
+  term: number;
+  log: readonly Entry[];
+  commit: number;
+  starts: number;
+}
+
+/** One founding, restore, forcing or recovery. */
+export interface Origin {
+  readonly name: string;
+  /** The histories that the operator has replaced by this one with `quorate recover`. */
+  readonly replaces: readonly Origin[];
+  acknowledged: bigint;
+  /** The members that have voted or acknowledged an entry. */
+  readonly voters: Set<MemberId>;
+  /** False once a member has forgotten that, and nobody could know. Raft then promises nothing. */
+  isSound: boolean;
+}
+
+/** A data folder. */
+export interface Disk {
+  record: MemberRecord;
+  data?: Data | undefined;
+  fence?: Fence | undefined;
+  hasSetAside?: boolean;
+  /** What `quorate recover` has staged. */
+  order?: Disk | undefined;
+  /** What etcd's restore has left. The members of one restore share `data.origin`. */
+  etcd?:
+    { readonly member: NonNullable<Folder["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
+}
+
+export function emptyDisk(): Disk {
+  return { record: NO_RECORD };
+}
+
+export function copyOf(disk: Disk): Disk {
+  return { ...disk, data: disk.data && { ...disk.data } };
+}
+
+const BEFORE_ALL: Entry = { term: 0, membership: UNFOUNDED, revision: 1, writes: 0n };
+
+export function appliedOf({ log, commit }: Data): Entry {
+  return log[commit - 1] ?? BEFORE_ALL;
+}
+
+export function lastOf({ log }: Data): Entry {
+  return log.at(-1) ?? BEFORE_ALL;
+}
+
+export function endOf(data: Data): LogEnd {
+  return { term: lastOf(data).term, index: data.log.length };
+}
+
+/** Returns the first entry of a cluster with these members, which inherits the keys of `from`. */
+export function firstEntry(
+  clusterId: bigint,
+  members: Extract<MembershipChange, { kind: "found" }>["members"],
+  from: Entry = BEFORE_ALL,
+): Entry {
+  const founded = changed(UNFOUNDED, { kind: "found", clusterId, members })!;
+  return { ...from, term: 1, membership: changed(founded, { kind: "raise-version", version: 9 })! };
+}
+
+/** @returns `undefined` if the state machine refuses the change. */
+export function changed(membership: Membership, change: MembershipChange): Membership | undefined {
+  const result = changeMembership(membership, { changeId: 0n, change });
+  return result.ok ? result.membership : undefined;
+}
+
+export function includes(all: bigint, some: bigint): boolean {
+  return (all & some) === some;
+}

@@ -1,0 +1,29 @@
+import type { Flags } from "@quorate/lifecycle";
+import type { Node, Place } from "./node";
+
+export const CLUSTER = "c";
+/** The id of a cluster that gets it from its flags: raft-nodes are given one, and etcd's restore derives one. */
+export const FLAGS_CLUSTER_ID = 2n;
+
+/** Returns the flags in which a raft-node differs from `quorate member`. */
+export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID): Partial<Flags> {
+  const cluster = clusterId === FLAGS_CLUSTER_ID ? CLUSTER : `c${clusterId}`;
+  return {
+    ...{ cluster, givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },
+    ...{ hasOwnBroker: false, loneWaitMs: 0, clusterIdOf: () => clusterId, brokersOf: () => cluster },
+  };
+}
+
+/** Returns the flags that make a machine the only member of a new cluster. A raft-node needs a new id and a new name for that. */
+export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Flags> {
+  const own =
+    givenIds && ({ ...nodeFlags(givenIds.memberId, 2n * world.nextId()), whenEmpty: "lost" } as const);
+  return { ...own, forceNewCluster: true };
+}
+
+/** Returns the flags that `member add` prints for a new member beside `member`. */
+export function addedFlags(id: bigint, { membership, data, machine }: Node): Partial<Flags> {
+  const givenPeers = membership.members.flatMap(({ peerUrls }) => peerUrls);
+  const own = machine.world.isApart ? nodeFlags(id, data.clusterId) : { givenPeers };
+  return { ...own, whenEmpty: "added", mustJoin: false, wish: "return" };
+}

@@ -1,0 +1,242 @@
+import { hexId, randomPick } from "@quorate/base";
+import type { Remedy } from "@quorate/lifecycle";
+import { doctor, hasCopy, recover } from "./commands";
+import { emptyDisk } from "./data";
+import { addedFlags, forcingFlags, nodeFlags } from "./flags";
+import { OTHER_MEMBER, type Machine } from "./machine";
+import type { Node, Place } from "./node";
+import { check } from "./violation";
+import type { World } from "./world";
+
+/** Longer than any wait of healing, of `--join`, or before a report. */
+const QUIET_MS = 14_000;
+const SETTLE_MS_MAX = 300_000;
+/** A start with other flags or on an emptied directory counts as a command, as does each `member` command and `recover`. */
+const COMMANDS_PER_MEMBER = 3;
+/** Adding a member by hand takes three commands, so one member may take more if others take fewer. But its advice must not go on and on. */
+const ADVICE_MAX = 3;
+
+/** What the log of a machine, or `doctor` there, tells the operator. */
+interface Advice {
+  readonly machine: Machine;
+  /** A text stands for a refusal that has its advice in its own words. */
+  readonly remedy: Remedy | string;
+}
+
+/** What the operator has done for one member. */
+interface Done {
+  readonly member: string;
+  readonly commands: number;
+}
+
+/** The operator does what the product says, and nothing else, until every machine serves and no problem is left. */
+export async function followAdvice(world: World): Promise<void> {
+  const all: Done[] = [];
+  const commandsMax = COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length);
+  for (;;) {
+    await settle(world);
+    // A supervisor starts a process again that has ended, and its refusal may be out of date.
+    if (world.machines.some(({ host }) => host === undefined)) {
+      for (const machine of world.machines) machine.start();
+      await settle(world);
+    }
+    if (!world.machines.some(hasCopy)) return;
+    const advice = world.machines.flatMap(adviceAt);
+    if (advice.length === 0 && world.machines.every(({ node }) => node?.leader)) return checkGateway(world);
+    const first = randomPick(world.prng, [...advice.keys(), 0]);
+    let done: Done | undefined;
+    // Doctor names two clusters first, because all work on the one that doesn't stay is in vain.
+    const choices = advice.filter(
+      ({ remedy }) => typeof remedy !== "string" && remedy.kind === "choose-cluster",
+    );
+    for (const one of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
+      if ((done = follow(one, world)) === undefined) continue;
+      world.note(`ADVICE at ${one.machine.name}, followed for ${done.member}:`, { remedy: one.remedy });
+      break;
+    }
+    check(done !== undefined, () => `no advice helps: ${world.machines.map(stateOf).join("; ")}`);
+    const { member } = done;
+    all.push(done);
+    const commands = all.reduce((sum, one) => sum + one.commands, 0);
+    check(commands <= commandsMax, () => `the operator needs more than ${commandsMax} commands`);
+    check(
+      all.filter((one) => one.member === member).length <= ADVICE_MAX,
+      () => `${member} needs too much advice`,
+    );
+  }
+}
+
+/** A gateway that runs apart serves the cluster that is left, at the latest after the restart that its log advises. */
+async function checkGateway(world: World): Promise<void> {
+  if (world.gateways.areServing) return;
+  world.gateways.restart(world.machines[0]!.flags.cluster);
+  await settle(world);
+  check(world.gateways.areServing, () => "the gateway serves no cluster");
+}
+
+async function settle(world: World): Promise<void> {
+  const { now: since } = world;
+  while (world.now - Math.max(since, world.changedAt) < QUIET_MS) {
+    check(world.now - since < SETTLE_MS_MAX, () => "the members never come to rest");
+    await world.tick();
+  }
+}
+
+function adviceAt(machine: Machine): Advice[] {
+  const { node, wait, ending } = machine;
+  const remedies = node
+    ? doctor(node).map(({ action }) => action)
+    : [ending === "removed" ? ending : (ending?.remedy ?? ending?.text ?? wait?.remedy)];
+  // A member without a leader says so in its log, also before it knows the members.
+  if (node && !node.leader) remedies.push({ kind: "restore-majority" });
+  if (machine.otherCluster) remedies.push({ kind: "choose-cluster" });
+  return remedies.flatMap((remedy) => (remedy === undefined ? [] : [{ machine, remedy }]));
+}
+
+/** @returns `undefined`: by its own words, the advice doesn't apply now. */
+function follow({ machine, remedy }: Advice, world: World): Done | undefined {
+  if (typeof remedy === "string") return followText(machine, remedy, world);
+  switch (remedy.kind) {
+    case "start":
+      return removeLost(machine.node!, remedy.members);
+    case "restore-majority":
+      return restoreMajority(machine, world);
+    case "replace-member":
+      return startWith(machine, { autoHeal: true });
+    case "add-member":
+      return addMember(machine, world.leaders[0]);
+    case "choose-cluster":
+      return chooseCluster(world);
+    case "choose-data":
+      return startAnew(machine, world.leaders[0] ?? world.nodes[0]);
+    // Data of the cluster live, so it must not begin empty.
+    case "start-founders":
+      return joinAt(machine, world.leaders[0]);
+    case "read-kept-writes":
+      return undefined;
+  }
+}
+
+/** All machines that exist have been started. So "if it won't come, remove it" is what is left. */
+function removeLost({ leader, membership, machine }: Node, names: readonly string[]): Done | undefined {
+  const lost = membership.members.find(
+    ({ id, name, peerUrls }) =>
+      names.includes(name || `member ${hexId(id)}`) &&
+      !machine.world.machines.some(({ url, node }) => url === peerUrls[0] && node === undefined),
+  );
+  return lost && leader?.command({ kind: "remove", id: lost.id })
+    ? { member: `member ${lost.id}`, commands: 1 }
+    : undefined;
+}
+
+function restoreMajority(machine: Machine, world: World): Done | undefined {
+  // If no copy of its own cluster lives, the other members are whichever run.
+  const origin = world.machines
+    .filter(hasCopy)
+    .map(({ disk }) => disk.data!.origin)
+    .find((one) => one === machine.disk.data?.origin);
+  const isOwn = (other: Place): boolean => origin === undefined || other.disk.data?.origin === origin;
+  // The operator knows of a cluster that was forced under a new name.
+  const leader = world.leaders.find(
+    (one) => isOwn(one.machine) || one.machine.flags.cluster !== machine.flags.cluster,
+  );
+  if (leader !== undefined) return startAnew(machine, leader);
+  const left = world.machines.filter((other) => hasCopy(other) && isOwn(other));
+  if (left.length === 0) return undefined;
+  // "Members that hang must be stopped first": a removed one waits for a voter that has forgotten the removal.
+  for (const other of left) if (other.node?.membership.removed.includes(other.node.id)) other.end();
+  const first = randomPick(world.prng, left);
+  const sound = [first, ...left].find(({ disk }) => disk.fence === undefined);
+  if (world.isApart) return sound && startWith(sound, forcingFlags(sound));
+  const chosen = [first, ...left].find((other) => recover(other) === undefined);
+  check(chosen !== undefined, () => `recover is advised, and refuses: ${recover(first)}`);
+  for (const other of world.machines) other.start();
+  return { member: chosen.name, commands: 1 };
+}
+
+function followText(machine: Machine, text: string, world: World): Done | undefined {
+  const { flags } = machine;
+  const [leader] = world.leaders;
+  if (text === "removed" && world.nodes.length === 0) return startWith(machine, forcingFlags(machine));
+  if (/^removed$|start it with an empty directory and --join/.test(text)) return startAnew(machine, leader);
+  if (text === OTHER_MEMBER) {
+    const { memberId, clusterId } = machine.disk.data!;
+    return startWith(machine, nodeFlags(memberId, clusterId));
+  }
+  if (text.includes("Give --join the peer URL")) return joinAt(machine, leader);
+  if (text.includes("or use `member add`")) return addMember(machine, leader);
+  if (/--auto-heal (?:does that|it replaces itself)|add --auto-heal/.test(text))
+    return startWith(machine, { autoHeal: true, forceNewCluster: false });
+  if (text.includes("Leave the flag out")) return startWith(machine, { forceNewCluster: false });
+  if (text.includes("Choose another --name")) return startWith(machine, { name: `${flags.name}-b` });
+  if (!text.includes("has the same peer URL. Give each member its own")) return undefined;
+  machine.url += "-b";
+  return startWith(machine, { peerUrls: [machine.url] });
+}
+
+function joinAt(machine: Machine, member: Node | undefined, isAlone = true): Done | undefined {
+  if (machine.world.isApart) return member && joinAsNode(machine, member, isAlone);
+  const wish = machine.flags.wish === "spare" ? "spare" : "voter";
+  return (
+    member && startWith(machine, { mustJoin: true, wish, autoHeal: true, givenPeers: [member.machine.url] })
+  );
+}
+
+function joinAsNode(machine: Machine, member: Node, isAlone: boolean): Done | undefined {
+  const listed = member.membership.members.find(
+    ({ name, peerUrls }) => name === machine.name || peerUrls[0] === machine.url,
+  );
+  if (listed === undefined) return addMember(machine, member.leader, isAlone);
+  return startWith(machine, { ...addedFlags(listed.id, member), autoHeal: true });
+}
+
+/**
+ * `member add`, a start with the flags that it prints, and `member promote`, all in one.
+ *
+ * @param mayVote A single new member of a whole cluster may be added as a voter, which needs no promotion.
+ */
+function addMember(machine: Machine, leader: Node | undefined, mayVote = false): Done | undefined {
+  const { world, url } = machine;
+  if (leader === undefined) return undefined;
+  const learner = !mayVote || leader.acknowledging().length < leader.membership.members.length;
+  const member = { id: world.nextId(), name: "", peerUrls: [url], clientUrls: [] };
+  const standing = learner && ({ standing: "joining" } as const);
+  if (!leader.command({ kind: "add", member: { ...member, ...standing }, learner, learnersMax: 8 }))
+    return undefined;
+  return { ...startWith(machine, addedFlags(member.id, leader)), commands: learner ? 3 : 2 };
+}
+
+function chooseCluster(world: World): Done | undefined {
+  const { leaders, nodes, machines, prng } = world;
+  const candidates = leaders.length > 0 ? leaders : nodes.filter(({ data }) => data.origin);
+  if (candidates.length === 0) return undefined;
+  const staying = randomPick(prng, candidates);
+  const others = machines.filter(
+    ({ disk }) => (disk.record.identity ?? disk.data) && disk.data?.origin !== staying.data.origin,
+  );
+  const all = others.flatMap((machine) => startAnew(machine, staying, others.length === 1) ?? []);
+  return all[0] && { ...all[0], commands: all.reduce((sum, { commands }) => sum + commands, 0) };
+}
+
+/** Moves the data directory away, and starts the machine as a new member beside `member`. */
+function startAnew(machine: Machine, member: Node | undefined, isAlone = true): Done | undefined {
+  if (member === undefined) return undefined;
+  machine.end();
+  machine.disk = emptyDisk();
+  machine.flags = { ...machine.flags, forceNewCluster: false };
+  const mayJoin = machine.world.isApart || member.machine.flags.autoHeal || !member.leader;
+  return (
+    (mayJoin ? undefined : addMember(machine, member.leader, isAlone)) ?? joinAt(machine, member, isAlone)
+  );
+}
+
+function startWith(machine: Machine, flags: Partial<Machine["flags"]>): Done {
+  machine.flags = { ...machine.flags, ...flags };
+  machine.restart();
+  return { member: machine.name, commands: 1 };
+}
+
+function stateOf({ name, node, wait, ending }: Machine): string {
+  if (node) return `${name} runs in ${node.data.origin?.name} ${node.leader ? "with" : "without"} a leader`;
+  return `${name}: ${ending === "removed" ? ending : ((ending ?? wait)?.text ?? "says nothing")}`;
+}

@@ -1,0 +1,147 @@
+import { EMPTY_BYTES, type Clock } from "@quorate/base";
+import type { History } from "@quorate/lifecycle";
+import type { BrokerLink, LinkMessage, LinkReceiver, Transport } from "@quorate/transport";
+import {
+  decodeLeaderNotice,
+  encodeLeaderNotice,
+  parseClusterName,
+  Subjects,
+  type LeaderNotice,
+} from "@quorate/wire";
+import { HistoryBinding } from "../../../libs/service/src/history/history-binding";
+import { withinHistory, type HistoryScope } from "../../../libs/service/src/history/history-link";
+import { LeaderView } from "../../../services/kv-gateway/src/routing/leader-view";
+import type { Origin } from "./data";
+import { CLUSTER } from "./flags";
+import type { Node, Place } from "./node";
+import { check } from "./violation";
+
+const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
+const NO_LOG = { info: (): void => undefined, error: (): void => undefined };
+
+/** The gateways of all members, or one that runs apart. None may send puts to two clusters. */
+export class Gateways {
+  #apart: GatewayApart | undefined;
+
+  constructor(private readonly world: Place["world"]) {
+    if (world.isApart) this.restart(CLUSTER);
+  }
+
+  /** Starts the gateway that runs apart again. */
+  restart(cluster = this.#apart!.cluster): void {
+    this.#apart = new GatewayApart(this.world, cluster);
+  }
+
+  /** Whether a gateway that runs apart has served a put in the last second. */
+  get areServing(): boolean {
+    return this.#apart?.isServing ?? true;
+  }
+
+  tick(): void {
+    if (this.#apart !== undefined) return this.#apart.tick();
+    for (const { node, name } of this.world.machines) {
+      const origin = node?.data.origin;
+      const others = origin === undefined ? [] : node!.machine.linkedNodes();
+      if (others.every(({ data }) => (data.origin ?? origin) === origin)) continue;
+      for (const taker of takersOfPut({ history: node!.lineage }, [node!, ...others]))
+        check(taker === origin, () => `the gateway of ${name} in ${origin!.name} writes to ${taker.name}`);
+    }
+  }
+}
+
+/** A gateway at the broker of the first machine. It chooses its history with the real `HistoryBinding`. */
+class GatewayApart {
+  isServing = false;
+  #binding!: HistoryBinding;
+  #served: Origin | undefined;
+  #timer: { readonly at: number; readonly run: () => void } | undefined;
+  #next: History | undefined;
+
+  constructor(
+    private readonly world: Place["world"],
+    readonly cluster: string,
+  ) {
+    this.#bind(undefined);
+  }
+
+  tick(): void {
+    if (this.#timer !== undefined && this.world.now >= this.#timer.at) this.#timer.run();
+    if (this.#next !== undefined) this.#bind(this.#next);
+    const takers = takersOfPut(this.#binding, this.#nodes());
+    this.isServing = takers.length > 0;
+    for (const taker of takers)
+      check(
+        (this.#served ??= taker) === taker,
+        () => `a gateway goes from ${this.#served!.name} to ${taker.name}`,
+      );
+  }
+
+  #nodes(): Node[] {
+    const { machines, network } = this.world;
+    return machines
+      .filter((other) => other.flags.cluster === this.cluster)
+      .filter((other) => network.reach(machines[0]!, other.url) ?? network.reach(other, machines[0]!.url))
+      .flatMap(({ node }) => node ?? []);
+  }
+
+  #bind(history: History | undefined): void {
+    const setTimer = (ms: number, run: () => void): object =>
+      (this.#timer = { at: this.world.now + ms, run });
+    const replaced = (next: History): void => void (this.#next = next);
+    let inbox: (message: Pick<LinkMessage, "payload">) => void;
+    const transport = {
+      openInbox: (receive: typeof inbox) => ({ subject: "inbox", receive: (inbox = receive) }),
+      publish: (): boolean => {
+        for (const node of this.#nodes()) inbox({ payload: noticeOf(node) });
+        return true;
+      },
+    };
+    this.#next = undefined;
+    this.#binding = new HistoryBinding(
+      { history },
+      { clock: { setTimer } as Clock, logger: NO_LOG, replaced },
+    );
+    void this.#binding.watch(transport as unknown as Transport, SUBJECTS);
+  }
+}
+
+/** Finds the leader as a gateway does, and sends it a put. @returns The clusters whose leaders take it. */
+function takersOfPut(scope: HistoryScope, nodes: readonly Node[]): Origin[] {
+  const view = new LeaderView();
+  const takers: Origin[] = [];
+  const broker = new Broker();
+  const gateway = broker.link(scope, false);
+  gateway.subscribe(SUBJECTS.leader, undefined, ({ payload }) => view.learn(decodeLeaderNotice(payload)));
+  for (const node of nodes) broker.send(SUBJECTS.leader, noticeOf(node), undefined, undefined);
+  for (const { lineage, data, id } of nodes.filter(({ leads }) => leads))
+    broker
+      .link({ history: lineage }, true)
+      .subscribe(SUBJECTS.node(id, "propose"), undefined, () => takers.push(data.origin!));
+  if (view.leader !== undefined)
+    gateway.send(SUBJECTS.node(view.leader.member, "propose"), EMPTY_BYTES, undefined, undefined);
+  return takers;
+}
+
+/** Delivers each message at once. */
+class Broker implements Pick<BrokerLink, "send" | "subscribe"> {
+  readonly #receivers: (readonly [string, LinkReceiver])[] = [];
+
+  link(scope: HistoryScope, isNode: boolean): BrokerLink {
+    return withinHistory(scope, isNode).join(this as unknown as BrokerLink);
+  }
+
+  subscribe: BrokerLink["subscribe"] = (subject, _queue, receive) => {
+    this.#receivers.push([subject, receive]);
+    return { unsubscribe: () => undefined };
+  };
+
+  send: BrokerLink["send"] = (subject, payload, reply, headers) => {
+    for (const [wanted, receive] of this.#receivers)
+      if (wanted === subject) receive({ subject, payload, reply, headers, noResponders: false });
+    return true;
+  };
+}
+
+function noticeOf({ notice }: Node): Uint8Array {
+  return encodeLeaderNotice({ ...notice, member: undefined } as unknown as LeaderNotice);
+}

@@ -1,0 +1,24 @@
+import { runLife } from "./run-life";
+
+const SEEDS_PER_TEST = 250;
+const FIRST_SEEDS = Array.from({ length: 4 }, (_, at) => 1 + at * SEEDS_PER_TEST);
+
+describe("members whose operator has accidents, and then follows the advice", () => {
+  it.each(FIRST_SEEDS)(
+    "keep all rules and reach full health, from seed %i on",
+    async (first) => {
+      const failures: string[] = [];
+      for (let seed = first; seed < first + SEEDS_PER_TEST; seed += 1)
+        await runLife(seed).catch((error: Error) => failures.push(`seed ${seed}: ${error.message}`));
+      expect(failures).toEqual([]);
+    },
+    120_000,
+  );
+
+  it("do the same in each run of a seed", async () => {
+    const traces: string[][] = [[], []];
+    for (const trace of traces) await runLife(7, (line) => trace.push(line));
+    expect(traces[0]!.length).toBeGreaterThan(20);
+    expect(traces[1]).toEqual(traces[0]);
+  });
+});

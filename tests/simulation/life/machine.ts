@@ -1,0 +1,240 @@
+import {
+  founderAnswer,
+  review,
+  type Answers,
+  type AskedFounder,
+  type CopyStatus,
+  type Flags,
+  type OtherCluster,
+  type Refusal,
+  type Run,
+  type Wait,
+} from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
+import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
+import type { Chronicle } from "./chronicle";
+import { appliedOf, changed, emptyDisk, firstEntry, lastOf, type Data, type Disk } from "./data";
+import type { Network } from "./network";
+import { Node } from "./node";
+import { checkFirstStart } from "./rules";
+import { Killed, StartHost } from "./start-host";
+import { check } from "./violation";
+
+const NO_LOG = { warn: (): void => undefined };
+/** What opening a log says if the flags name another member. */
+export const OTHER_MEMBER = "Check which data directory belongs to this member";
+/** A member with a leader looks around this rarely. */
+const LED_REVIEW_MS = 4000;
+
+/** A machine with a disk, on which `quorate member` or a raft-node starts, runs or has ended. */
+export class Machine {
+  disk: Disk = emptyDisk();
+  /** Set from the start of the process to its end. */
+  host: StartHost | undefined;
+  node: Node | undefined;
+  /** What the starting process waits for. */
+  wait: Wait | undefined;
+  /** Why the last process has ended by itself. */
+  ending: Refusal | "removed" | undefined;
+  otherCluster: OtherCluster | undefined;
+  #idle: (failure?: unknown) => void = () => undefined;
+  #metSince: number | undefined;
+
+  constructor(
+    readonly world: Chronicle & { readonly network: Network<Machine>; readonly machines: readonly Machine[] },
+    public url: string,
+    public flags: Flags,
+  ) {}
+
+  get name(): string {
+    return this.flags.name;
+  }
+
+  calls(): readonly string[] {
+    const network = this.host?.network;
+    if (network === undefined) return [];
+    if (this.world.isApart) return this.world.machines.map(({ url }) => url);
+    const { identity, formerPeers = [] } = this.disk.record;
+    const known = this.node?.data.commit ? [...identity!.peers, ...formerPeers] : network.peers;
+    return [...this.flags.givenPeers, ...known];
+  }
+
+  start(): void {
+    if (this.host !== undefined) return;
+    this.ending = undefined;
+    const host = new StartHost(this, () => this.#idle());
+    host.resume = () => void this.#run(host);
+    this.host = host;
+  }
+
+  end(why?: Machine["ending"]): void {
+    if (why !== undefined) this.world.note(`${this.name} ends: ${why === "removed" ? why : why.text}`);
+    if (this.node !== undefined) this.node.leader = undefined;
+    this.host = this.node = this.wait = this.otherCluster = this.#metSince = undefined;
+    this.ending = why;
+    this.world.network.changed();
+  }
+
+  restart(): void {
+    this.end();
+    this.start();
+  }
+
+  /** Lets the starting process take its steps, until it waits, runs or ends. */
+  advance(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#idle = (failure) => (failure === undefined ? resolve() : reject(failure as Error));
+      this.host!.resume!();
+    });
+  }
+
+  /** Does what `LifeWatch` and `PeerKeeper` do every second. */
+  watch(): void {
+    const { disk, world } = this;
+    const node = this.node!;
+    const { members } = node.membership;
+    const { identity, formerPeers = [], rejoin = [] } = disk.record;
+    const peerUrls = members.flatMap((member) => member.peerUrls);
+    const peers = members.flatMap((member) => (member.id === node.id ? [] : member.peerUrls));
+    if (!world.isApart && members.length > 0 && peers.join() !== identity!.peers.join()) {
+      disk.record = { ...disk.record, identity: { ...identity!, peers } };
+      world.network.changed();
+    }
+    const isCalm = node.leader && !this.otherCluster && this.#metSince === undefined && !disk.order;
+    if (isCalm && world.now % LED_REVIEW_MS !== 0) return;
+    const known = members.length > 0 ? peerUrls : [...(identity?.peers ?? []), ...rejoin];
+    const voters = members.filter(
+      ({ id }) => id !== node.id && node.membership.configuration.incoming.includes(id),
+    );
+    const { step, otherCluster, meetsOtherBrokers } = review({
+      ...{ flags: this.flags, record: disk.record, hasOrder: disk.order !== undefined, peerUrls },
+      ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: copyStatusOf(node) },
+      metMs: world.now - (this.#metSince ?? world.now),
+      heard: {
+        notices: this.linkedNodes().map(({ notice }) => notice),
+        ...(!world.isApart && {
+          greetings: this.greetings([...known, ...formerPeers, ...this.flags.givenPeers]),
+          callers: this.callers(),
+        }),
+        ...(!node.leader && { founders: this.askFounders(voters) }),
+      },
+    });
+    this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? world.now) : undefined;
+    this.otherCluster = otherCluster;
+    if (step?.kind === "change") disk.record = { ...disk.record, ...step.changes };
+    else if (step?.kind === "restart") this.restart();
+    else if (step !== undefined) this.end(step);
+  }
+
+  linkedNodes(): readonly Node[] {
+    return this.world.network.linkedNodes(this);
+  }
+
+  greetings(urls: readonly string[]): Answers["greetings"] {
+    return [...new Set(urls)]
+      .filter((url) => url !== this.url)
+      .map((url) => {
+        const other = this.world.network.reach(this, url);
+        const network = other?.host?.network;
+        if (network === undefined) return { url, problem: "no answer", isFinal: false };
+        return { ...network, url, name: other!.name };
+      });
+  }
+
+  callers(): Answers["callers"] {
+    const { network, isListening, connectedAt } = this.host!;
+    if ((network === undefined && !isListening) || connectedAt === this.world.now) return [];
+    return this.world.network
+      .callersOf(this)
+      .map(({ host }) => ({ cluster: host!.network!.cluster, brokerCluster: host!.network!.brokerCluster }))
+      .filter(({ brokerCluster }) => brokerCluster !== network?.brokerCluster);
+  }
+
+  askFounders(founders: readonly Pick<AskedFounder, "id" | "name">[]): AskedFounder[] {
+    const linked = this.world.network.linked(this);
+    return founders.map(({ id, name }) => {
+      const other = linked.find(({ node, host }) => (node?.id ?? host!.founderId) === id);
+      return { id, name, answer: other && other.#founderAnswer() };
+    });
+  }
+
+  #founderAnswer(): AskedFounder["answer"] {
+    const { record } = this.disk;
+    return this.node === undefined
+      ? founderAnswer(record, this.flags.without)
+      : { kind: "begun", agreement: record.agreement, copy: copyStatusOf(this.node) };
+  }
+
+  async #run(host: StartHost): Promise<void> {
+    try {
+      this.#open(await runLifecycle(host, { clock: { now: () => this.world.now }, logger: NO_LOG }));
+    } catch (error) {
+      if (error instanceof StartRefusedError) this.end(error.refusal);
+      else if (error instanceof Killed) this.end();
+      else return this.#idle(error);
+    }
+    this.#idle();
+  }
+
+  #open({ identity, lineage, data: how }: Run): void {
+    const { disk, world } = this;
+    const memberId = identity.memberId as MemberId;
+    const { clusterId } = identity;
+    world.note(`${this.name} runs (${how}) as ${memberId} in cluster ${clusterId}`);
+    check(
+      how !== "open" || disk.record.retirement?.clusterId !== clusterId,
+      () => `${this.name} votes again with data that it has retired`,
+    );
+    const stored = how === "create" ? undefined : disk.data!;
+    if (stored && (stored.memberId !== memberId || (how === "open" && stored.clusterId !== clusterId)))
+      return this.end({ kind: "refuse", code: "member-identity", text: OTHER_MEMBER });
+    const blank = { memberId, clusterId, origin: undefined, term: 0, log: [], commit: 0, starts: 0 };
+    const data: Data =
+      how === "force" ? this.#forced(disk.data!, clusterId) : how === "create" ? blank : disk.data!;
+    if (how === "create") checkFirstStart(this, memberId, lineage);
+    if (how === "create" && identity.origin === "founder")
+      Object.assign(data, { ...world.foundingOf(lineage, this.flags), commit: 1, term: 1 });
+    data.starts += 1;
+    disk.data = data;
+    disk.record = { ...disk.record, hasBegun: true, ...(how === "force" && { lineage }) };
+    const running = { identity: { ...identity, hasRun: true }, peerUrls: [this.url], rejoin: undefined };
+    if (!world.isApart) disk.record = { ...disk.record, ...running };
+    this.wait = undefined;
+    // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
+    const isTaken = this.linkedNodes().some(
+      ({ id, data }) => id === memberId && data.clusterId === clusterId,
+    );
+    if (isTaken && world.isApart) return this.end();
+    // A raft-node with data connects only now.
+    this.host!.network ??= {
+      cluster: identity.cluster,
+      brokerCluster: identity.cluster,
+      ancestors: [],
+      peers: [],
+    };
+    this.node = new Node(this, data, lineage);
+    world.network.changed();
+  }
+
+  #forced(data: Data, clusterId: bigint): Data {
+    if (data.clusterId === clusterId) return data;
+    const last = lastOf(data);
+    const member = { id: data.memberId, name: this.name, peerUrls: [this.url], clientUrls: [] };
+    const membership = changed(last.membership, { kind: "refound", clusterId, member })!;
+    const entry = data.log.length === 0 ? firstEntry(clusterId, [member]) : { ...last, membership };
+    const log = [...data.log, { ...entry, term: this.world.nextTerm() }];
+    return { ...data, clusterId, origin: this.world.newOrigin("forced"), log, commit: log.length };
+  }
+}
+
+function copyStatusOf({ data, lineage: { clusterId, mark }, leader }: Node): CopyStatus {
+  const { revision } = appliedOf(data);
+  return {
+    clusterId,
+    mark,
+    revision,
+    lastIndex: data.log.length,
+    appliedIndex: data.commit,
+    hasLeader: !!leader,
+  };
+}

@@ -1,0 +1,280 @@
+import { randomChance } from "@quorate/base";
+import {
+  isSameHistory,
+  type Application,
+  type Flags,
+  type Lineage,
+  type Notice,
+  type OtherCluster,
+  type Retirement,
+  type Verdict,
+} from "@quorate/lifecycle";
+import { isJoint, type MemberId } from "@quorate/raft";
+import type { Membership, MembershipChange } from "@quorate/state-machine";
+import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
+import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
+import { applicantOf } from "../../../services/raft-node/src/lifecycle/base-host";
+import type { Chronicle } from "./chronicle";
+import { appliedOf, changed, endOf, includes, lastOf, type Data, type Disk } from "./data";
+import type { Endpoint, Network } from "./network";
+import { check } from "./violation";
+
+/** The machine of a node. */
+export interface Place extends Endpoint {
+  readonly name: string;
+  readonly flags: Flags;
+  readonly node: Node | undefined;
+  readonly otherCluster: OtherCluster | undefined;
+  readonly world: Chronicle & { readonly network: Network<Place>; readonly machines: readonly Place[] };
+  disk: Disk;
+  linkedNodes(): readonly Node[];
+  end(why?: "removed"): void;
+  restart(): void;
+}
+
+const LIMITS = { lostAfterMs: 2000, stableAfterMs: 2000, spareAfterMs: 6000, perHourMax: 1000 };
+/** A leader appends entries for this many seconds after it has lost its majority. */
+const LONELY_TICKS = 3;
+
+/**
+ * A running raft-node. Raft itself is only modelled, in whole rounds of replication and whole elections, because the simulation beside
+ * this one proves it. The rules of healing and of the membership are the real ones.
+ */
+export class Node {
+  /** The leader that this node has heard in the last round. */
+  leader: Node | undefined;
+  /** Its disk hangs: it answers, but stores nothing. */
+  isStalled = false;
+  readonly #health = new HealthRecord(2000);
+  /** The latest start of each peer. */
+  readonly #starts = new Map<MemberId, number>();
+  #lonelyTicks = 0;
+
+  constructor(
+    readonly machine: Place,
+    readonly data: Data,
+    readonly lineage: Lineage,
+  ) {}
+
+  get id(): MemberId {
+    return this.data.memberId;
+  }
+
+  get leads(): boolean {
+    return this.leader === this;
+  }
+
+  get membership(): Membership {
+    return appliedOf(this.data).membership;
+  }
+
+  get notice(): Notice {
+    const { id: sender, lineage, machine, data, leader } = this;
+    return { sender, name: machine.name, term: data.term, leader: leader?.id, lineage };
+  }
+
+  /** The nodes whose messages this one accepts. */
+  peers(): Node[] {
+    return this.machine.world.network
+      .raftPeers(this.machine)
+      .filter((other) => other.id !== this.id && isSameHistory(other.lineage, this.lineage));
+  }
+
+  /** The members that would acknowledge a write of this leader now. */
+  acknowledging(): Node[] {
+    return [this, ...this.#followers()].filter(({ isStalled }) => !isStalled);
+  }
+
+  /** Hears the peers, which may know a later start of this member, or its removal. */
+  greet(): void {
+    const peers = this.peers();
+    // A removed member goes on voting while the others haven't applied its removal.
+    let isRemoved = peers.length === 0 && this.membership.removed.includes(this.id);
+    for (const peer of peers) {
+      const [own, other] = [this.data.origin, peer.data.origin];
+      check(!own || !other || own === other, () => `${own!.name} takes messages of ${other!.name}`);
+      if ((peer.#starts.get(this.id) ?? 0) > this.data.starts) return this.#retire({ cause: "rolled-back" });
+      peer.#starts.set(this.id, this.data.starts);
+      isRemoved ||= peer.membership.removed.includes(this.id);
+    }
+    if (isRemoved) this.#leave();
+  }
+
+  campaign(): void {
+    const { data } = this;
+    const { incoming, outgoing } = this.membership.configuration;
+    if (this.isStalled || ![...incoming, ...outgoing].includes(this.id)) return;
+    const voters = this.peers().filter((peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data));
+    if (!this.#isQuorum([this, ...voters])) return;
+    const term = this.machine.world.nextTerm();
+    const { origin } = data;
+    for (const voter of [this, ...voters]) {
+      voter.data.term = term;
+      origin!.voters.add(voter.id);
+    }
+    check(
+      !origin!.isSound || includes(lastOf(data).writes, origin!.acknowledged),
+      () => `${this.machine.name} leads without an acknowledged write`,
+    );
+    this.leader = this;
+    this.#lonelyTicks = 0;
+    this.#health.forget();
+    data.log = [...data.log, { ...lastOf(data), term }];
+    this.machine.world.note(`${this.machine.name} leads ${origin!.name} in term ${term}`);
+    this.lead();
+  }
+
+  /** One round of replication and of healing. */
+  lead(): void {
+    const { data } = this;
+    const { world } = this.machine;
+    const heard = this.#followers();
+    this.#lonelyTicks = this.#isQuorum([this, ...heard]) ? 0 : this.#lonelyTicks + 1;
+    const isDeposed = heard.some((peer) => peer.data.term > data.term);
+    if (isDeposed || this.#lonelyTicks > LONELY_TICKS || this.isStalled)
+      return void (this.leader = undefined);
+    this.#survey(heard);
+    const own = nextStep(this.#situation());
+    const unpublished = [this, ...heard].find(({ id }) => this.#member(id)?.clientUrls.length === 0);
+    if (isJoint(this.membership.configuration)) this.propose({ kind: "leave-joint" });
+    else if (unpublished !== undefined) this.propose(unpublished.#publication());
+    else if (own?.kind === "step") this.propose(own.change);
+    // Clients repeat what a leader without a majority doesn't answer.
+    for (let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25)); puts > 0; puts -= 1) {
+      const last = lastOf(data);
+      const put = { term: data.term, revision: last.revision + 1, writes: last.writes | world.nextWrite() };
+      data.log = [...data.log, { ...last, ...put }];
+    }
+    if (!this.#isQuorum([this, ...heard.filter((peer) => peer.#follow(this))])) return;
+    data.commit = data.log.length;
+    data.origin!.acknowledged |= lastOf(data).writes;
+    if (this.#member(this.id) !== undefined) return;
+    // A leader that has removed itself tells the others, and steps down.
+    for (const peer of heard) if (peer.machine.node === peer) peer.#follow(this);
+    this.leader = undefined;
+  }
+
+  /** @returns Whether the change is in the log now. */
+  propose(change: MembershipChange): boolean {
+    const { data, machine } = this;
+    const isSettled = lastOf(data).membership === this.membership && appliedOf(data).term === data.term;
+    const membership = isSettled ? changed(this.membership, change) : undefined;
+    if (membership === undefined) return false;
+    data.log = [...data.log, { ...lastOf(data), term: data.term, membership }];
+    machine.world.note(`${machine.name} proposes`, change);
+    return true;
+  }
+
+  /** A command of an operator. @returns Whether it has succeeded. */
+  command(change: MembershipChange): boolean {
+    if (!this.leads || !this.propose(change)) return false;
+    this.lead();
+    return this.data.commit === this.data.log.length;
+  }
+
+  /** Answers an applicant as the leader. */
+  judge({ name, url }: Place, application: Application, isTrial: boolean): Verdict {
+    if (!this.leads) return { kind: "wait", why: "the leader has changed" };
+    const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url] }, application);
+    const outcome = judgeRequest({ kind: "admit", applicant, isTrial }, this.#situation());
+    if (outcome.kind !== "step") return outcome;
+    this.propose(outcome.change);
+    return { kind: "wait", why: outcome.text };
+  }
+
+  /** @returns Whether this node has stored the leader's log. */
+  #follow(leader: Node): boolean {
+    const { data } = this;
+    const { log, commit, term, origin } = leader.data;
+    this.leader = leader;
+    if (this.isStalled) return false;
+    data.term = term;
+    if (data.commit > 0 && log[data.commit - 1]?.term !== data.log[data.commit - 1]!.term) {
+      const fromIndex = data.log.findIndex((entry, at) => entry.term !== log[at]?.term) + 1;
+      this.#retire({ cause: "diverged", fromIndex });
+      return false;
+    }
+    origin!.voters.add(this.id);
+    Object.assign(data, { log, origin, commit: Math.max(data.commit, commit) });
+    return true;
+  }
+
+  #followers(): Node[] {
+    return this.peers().filter(({ id }) => this.#member(id) !== undefined);
+  }
+
+  #member(id: MemberId) {
+    return this.membership.members.find((member) => member.id === id);
+  }
+
+  #isAheadOf(other: Data): boolean {
+    return (lastOf(this.data).term - lastOf(other).term || this.data.log.length - other.log.length) > 0;
+  }
+
+  #isQuorum(nodes: readonly Node[]): boolean {
+    const { incoming, outgoing } = this.membership.configuration;
+    const hasMajority = (voters: readonly MemberId[]): boolean =>
+      voters.filter((voter) => nodes.some(({ id }) => id === voter)).length * 2 > voters.length;
+    return hasMajority(incoming) && (outgoing.length === 0 || hasMajority(outgoing));
+  }
+
+  #publication(): MembershipChange {
+    const { name, url } = this.machine;
+    return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax: 9 };
+  }
+
+  #survey(heard: readonly Node[]): void {
+    const { members } = this.membership;
+    const present = [this, ...heard];
+    const isWhole = present.length === members.length;
+    const answering = isWhole ? [] : heard.flatMap((node) => node.peers().map(({ id }) => id));
+    const sightings = members.map(({ id: member }) => {
+      const node = present.find(({ id }) => id === member);
+      const report = node && {
+        ...({ kind: "report", isServing: true, answering } as const),
+        ...{ incarnation: node.data.starts, applied: node.data.log.length },
+      };
+      const isActive = node !== undefined;
+      return {
+        member,
+        report,
+        isActive,
+        isStalled: node?.isStalled,
+        isSound: isActive,
+        clusterVersionMax: 9,
+      };
+    });
+    const { now } = this.machine.world;
+    this.#health.note({ sightings, beganAt: now, endedAt: now, applied: this.data.commit });
+  }
+
+  #situation(): Situation {
+    const { machine, membership, lineage, data } = this;
+    const admitsNoOthers = !machine.flags.autoHeal && lineage.ancestors.length === 0;
+    return {
+      ...{ membership, isDisputed: false, now: machine.world.now, limits: { ...LIMITS, admitsNoOthers } },
+      copy: { lineage, last: endOf(data), lacks: ({ term, index }) => data.log[index - 1]?.term !== term },
+      healthOf: (member) => this.#health.healthOf(member),
+    };
+  }
+
+  /** A member that healing has replaced comes back under a new id. One that a person has removed ends. */
+  #leave(): void {
+    const { machine } = this;
+    this.leader = undefined;
+    if (!machine.flags.autoHeal) return machine.end("removed");
+    const application = { id: machine.world.nextId(), formerId: this.id, wish: machine.flags.wish };
+    const verdict = this.peers()
+      .find(({ leads }) => leads)
+      ?.judge(machine, application, true);
+    if (verdict?.kind === "granted") this.#retire({ cause: "removed" });
+    else if (verdict?.kind === "refused") machine.end("removed");
+  }
+
+  #retire(found: Omit<Retirement, "clusterId">): void {
+    const { machine, data } = this;
+    machine.world.note(`${machine.name} retires: ${found.cause}`);
+    machine.disk.record = { ...machine.disk.record, retirement: { ...found, clusterId: data.clusterId } };
+    machine.restart();
+  }
+}

@@ -1,0 +1,33 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { MemberRecord } from "@quorate/lifecycle";
+import { readMemberRecord, writeMemberRecord } from "../../../services/member/src/recovery/member-record";
+import { jsonWithIds, readRecord, writeRecord } from "../../../services/raft-node/src/log/record-file";
+import { check } from "./violation";
+
+/** Files are slow, so a process tries only one record of each shape. */
+const shapes = new Set<string>();
+
+/** A record comes back from its files as it was written, also on a machine that has no data folder yet. */
+export async function checkRecordFiles(record: MemberRecord, isApart: boolean): Promise<void> {
+  const shape = `${isApart} ${jsonWithIds(record).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
+  if (shapes.has(shape)) return;
+  shapes.add(shape);
+  const root = await mkdtemp(join(tmpdir(), "quorate-life-"));
+  try {
+    const folder = join(root, "data");
+    if (isApart) writeRecord(folder, record);
+    else await writeMemberRecord(folder, record);
+    const [written, read] = [record, (isApart ? readRecord : readMemberRecord)(folder)].map((one) =>
+      jsonWithIds(one),
+    );
+    check(
+      isDeepStrictEqual(JSON.parse(written!), JSON.parse(read!)),
+      () => `the record ${written} comes back as ${read}`,
+    );
+  } finally {
+    await rm(root, { recursive: true });
+  }
+}

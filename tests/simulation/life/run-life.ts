@@ -1,0 +1,27 @@
+import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { Accidents } from "./accidents";
+import { followAdvice } from "./follow-advice";
+import type { Node } from "./node";
+import { World } from "./world";
+
+const isLearner = ({ id, membership }: Node): boolean => membership.configuration.learners.includes(id);
+
+/**
+ * Runs one seed: accidents first, and then only advice.
+ *
+ * @throws {Violation}
+ */
+export async function runLife(seed: number, trace?: (line: string, details?: object) => void): Promise<void> {
+  const world = new World(seed, trace);
+  const accidents = new Accidents(world);
+  for (let left = randomInteger(world.prng, 3, 24); left > 0; left -= 1) {
+    // Some accidents wait for a healing, and strike in the middle of it.
+    const awaitsLearner = randomChance(world.prng, 0.3);
+    let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);
+    for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await world.tick();
+    accidents.happen();
+  }
+  world.note("THE ACCIDENTS STOP");
+  accidents.end();
+  await followAdvice(world);
+}

@@ -1,0 +1,256 @@
+import {
+  isSameHistory,
+  NO_RECORD,
+  type Answers,
+  type Drawn,
+  type Flags,
+  type Folder,
+  type MemberList,
+  type MemberRecord,
+  type Network,
+  type Question,
+  type Step,
+  type TakeoverOutcome,
+  type UnfinishedWork,
+  type Wait,
+} from "@quorate/lifecycle";
+import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
+import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
+import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
+import { appliedOf, emptyDisk, endOf, lastOf } from "./data";
+import type { Node, Place } from "./node";
+import { checkRecordFiles } from "./record-files";
+import { checkFounding, checkSetAside } from "./rules";
+import { check } from "./violation";
+
+/** The machine of a starting member. */
+export interface HostMachine extends Place {
+  wait: Wait | undefined;
+  greetings(urls: readonly string[]): Answers["greetings"];
+  callers(): Answers["callers"];
+  askFounders(founders: Flags["founders"]): Answers["founders"];
+}
+
+/** Ends `runLifecycle` in the middle, as a kill does. */
+export class Killed extends Error {}
+
+/** A decision that needs more steps without a wait goes round in circles. */
+const STEPS_MAX = 100;
+const ONLY_FOR_MEMBERS: readonly Question["about"][] = ["greetings", "callers", "members", "reports"];
+
+/** The disk and the network of one starting process, for the real executor. */
+export class StartHost implements LifecycleHost {
+  network: Network | undefined;
+  /** A new broker has heard no calls yet. */
+  connectedAt: number | undefined;
+  /** The founder as which this process answers, once it has asked the others. */
+  founderId: bigint | undefined;
+  /** It listens for calls at its peer URL, although it has no broker yet. */
+  isListening = false;
+  /** The process is killed after this many more changes. */
+  changesLeft = Infinity;
+  /** The machines whose members it has heard. */
+  readonly met = new Set<Place>();
+  /** Goes on after a wait. */
+  resume: (() => void) | undefined;
+  /** The last leader that was asked for admission. */
+  #asked: Node | undefined;
+  #disk;
+  #steps = 0;
+
+  /** @param paused Called when the process waits for time to pass. */
+  constructor(
+    private readonly machine: HostMachine,
+    private readonly paused: () => void,
+  ) {
+    this.#disk = machine.disk;
+  }
+
+  flags() {
+    return this.machine.flags;
+  }
+
+  folder(): Folder {
+    const { disk, name: path } = this.machine;
+    check((this.#steps += 1) < STEPS_MAX, () => `${path} decides without end`);
+    const unfinished = disk.order ? "recovery" : disk === this.#disk ? undefined : "settling";
+    const { record, fence, hasSetAside, data } = disk;
+    const [etcd, clusterId] = [disk.etcd?.member, data?.clusterId];
+    return {
+      path,
+      unfinished,
+      record,
+      fence,
+      hasSetAside,
+      etcd,
+      clusterId,
+      contents: data ? "member" : "empty",
+    };
+  }
+
+  draw(): Drawn {
+    const id = this.machine.world.nextId();
+    return { directoryId: `d${id}`, memberId: id, clusterId: { renamed: 2n * id, separated: 2n * id + 1n } };
+  }
+
+  ask(question: Question): Promise<Partial<Answers>> {
+    return Promise.resolve(this.#answer(question));
+  }
+
+  finish(work: UnfinishedWork): Promise<void> {
+    if (work === "recovery") this.machine.disk = this.machine.disk.order!;
+    this.#disconnect();
+    return this.#changed(`finishes ${work}`);
+  }
+
+  connect(network: Network): Promise<void> {
+    this.#disconnect();
+    this.network = network;
+    this.connectedAt = this.machine.world.now;
+    return this.#changed(`connects to ${network.brokerCluster}`);
+  }
+
+  async write(record: MemberRecord): Promise<void> {
+    const { disk, world } = this.machine;
+    await checkRecordFiles(record, world.isApart);
+    if (record.agreement !== disk.record.agreement)
+      checkFounding(this.machine, record, [...this.met], this.connectedAt);
+    disk.record = record;
+    await this.#changed("writes", record);
+  }
+
+  async setAside(part: "state" | "data" | "member"): Promise<undefined> {
+    const { machine } = this;
+    const { identity, rejoin, rivalId } = machine.disk.record;
+    if (part === "state") machine.disk.fence = undefined;
+    else {
+      checkSetAside(machine, part === "data" ? this.#asked : undefined);
+      // `member.json` and `recovered.json` lie beside the data.
+      const hasIdentity = part === "data" && !machine.world.isApart;
+      const record = { ...NO_RECORD, rejoin, rivalId, identity: hasIdentity ? identity : undefined };
+      Object.assign(machine.disk, { ...emptyDisk(), record, data: undefined, fence: undefined });
+      machine.disk.hasSetAside = part === "data";
+    }
+    if (part === "member") this.#disconnect();
+    await this.#changed(`sets its ${part} aside`);
+  }
+
+  /** The choice of the source has specs of its own. Here it only needs a majority of the restored members. */
+  async takeOver({ identity }: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome> {
+    const { machine } = this;
+    const { disk, world } = machine;
+    const { data, mark } = disk.etcd!;
+    const isOfRestore = (other: Place): boolean =>
+      (other.disk.etcd?.data ?? other.disk.data)?.origin === data.origin;
+    const others = (): number => world.network.linked(machine).filter(isOfRestore).length;
+    while (identity.forced === undefined && (1 + others()) * 2 <= appliedOf(data).membership.members.length)
+      await this.pause({
+        kind: "wait",
+        text: "waiting for a takeover",
+        remedy: { kind: "restore-majority" },
+      });
+    const lineage = { clusterId: data.clusterId, mark, ancestors: [] };
+    Object.assign(disk, {
+      etcd: undefined,
+      data: { ...data },
+      record: { hasBegun: true, identity, lineage },
+    });
+    await this.#changed("takes over");
+    return { kind: "done" };
+  }
+
+  pause(wait: Wait): Promise<void> {
+    this.machine.wait = wait;
+    this.#steps = 0;
+    return new Promise((resolve) => {
+      this.resume = resolve;
+      this.paused();
+    });
+  }
+
+  #answer(question: Question): Partial<Answers> {
+    const { machine } = this;
+    check(
+      !machine.world.isApart || !ONLY_FOR_MEMBERS.includes(question.about),
+      () => `the raft-node ${machine.name} asks for ${question.about}`,
+    );
+    switch (question.about) {
+      case "greetings":
+        this.isListening ||= question.purpose === "join";
+        return { greetings: machine.greetings(question.urls) };
+      case "callers":
+        return { callers: machine.callers() };
+      case "founders":
+        this.founderId = question.self;
+        return {
+          founders: machine.askFounders(machine.flags.founders.filter(({ id }) => id !== question.self)),
+        };
+      case "notices":
+        for (const node of machine.linkedNodes()) this.met.add(node.machine);
+        return { notices: machine.linkedNodes().map(({ notice }) => notice) };
+      case "members": {
+        const led = machine.linkedNodes().find(({ leader }) => leader?.leads);
+        return { members: led === undefined ? "unconfirmed" : listOf(led.leader!) };
+      }
+      case "reports":
+        return {
+          reports: machine
+            .linkedNodes()
+            .map((node) => ({ ...listOf(node), memberId: node.id, appliedIndex: node.data.commit })),
+        };
+      case "past": {
+        const asked = machine.linkedNodes().filter(({ lineage }) => isSameHistory(lineage, question.history));
+        return {
+          past: pastOf(
+            question.self,
+            asked.map(({ membership }) => whoHasRun(membership)),
+          ),
+        };
+      }
+      case "trial":
+      case "verdict": {
+        const { about, leader, application } = question;
+        this.#asked = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
+        const verdict = this.#asked?.judge(machine, application, about === "trial") ?? NO_ANSWER;
+        return about === "trial" ? { trial: verdict } : { verdict: { ...verdict, askedId: application.id } };
+      }
+      case "copy":
+        return { copy: this.#measure(question.fromIndex) };
+      case "room":
+        return { room: { hindrance: undefined } };
+    }
+  }
+
+  #measure(fromIndex: number | undefined): Answers["copy"] {
+    const { data, fence } = this.machine.disk;
+    if (data === undefined || fence !== undefined) return "unreadable";
+    return {
+      last: endOf(data),
+      committed: { term: appliedOf(data).term, index: data.commit },
+      revision: lastOf(data).revision,
+      fromRevision: fromIndex && (data.log[fromIndex - 2]?.revision ?? 0) + 1,
+    };
+  }
+
+  #disconnect(): void {
+    this.network = this.founderId = undefined;
+    this.isListening = false;
+    this.#disk = this.machine.disk;
+  }
+
+  #changed(text: string, details?: object): Promise<void> {
+    const { world, name } = this.machine;
+    world.note(`${name} ${text}`, details);
+    world.network.changed();
+    return (this.changesLeft -= 1) > 0 ? Promise.resolve() : Promise.reject(new Killed());
+  }
+}
+
+const NO_ANSWER = { kind: "wait", why: "the leader doesn't answer" } as const;
+
+function listOf({ data, membership: { members, configuration } }: Node): MemberList {
+  return {
+    clusterId: data.clusterId,
+    members: members.map((member) => ({ ...member, learner: configuration.learners.includes(member.id) })),
+  };
+}

@@ -1,0 +1,84 @@
+import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { markOf, type Flags } from "@quorate/lifecycle";
+import { Chronicle } from "./chronicle";
+import { CLUSTER, nodeFlags } from "./flags";
+import { Gateways } from "./gateways";
+import { Machine } from "./machine";
+import { Network } from "./network";
+import type { Node, Place } from "./node";
+import { MeetingCheck, ReachCheck } from "./rules";
+
+const TICK_MS = 1000;
+
+/** The machines of one seed, in steps of one second. */
+export class World extends Chronicle {
+  /** Those that are lost for good are no longer here. */
+  machines: Machine[] = [];
+  readonly network: Network<Machine> = new Network(() => this.machines);
+  readonly founders: Flags["founders"];
+  readonly autoHeal: boolean;
+  readonly gateways: Gateways;
+  readonly #meetings = new MeetingCheck();
+  readonly #reach = new ReachCheck();
+  #addresses = 0;
+
+  constructor(...given: ConstructorParameters<typeof Chronicle>) {
+    super(...given);
+    this.autoHeal = randomChance(this.prng, 0.7);
+    const count = randomPick(this.prng, [1, 1, 3, 3, 3, 5]);
+    this.founders = Array.from({ length: count }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` }));
+    const givenPeers = this.founders.map(({ name }) => this.urlOf(name));
+    for (const { id } of this.founders)
+      this.addMachine(this.isApart ? nodeFlags(id) : { givenPeers }).start();
+    this.gateways = new Gateways(this);
+  }
+
+  get nodes(): Node[] {
+    return this.machines.flatMap(({ node }) => node ?? []);
+  }
+
+  get leaders(): Node[] {
+    return this.nodes.filter(({ leads }) => leads);
+  }
+
+  /** Adds a machine with a new name. Its name is also its peer URL, unless it takes over an address. */
+  addMachine(flags: Partial<Flags>, address?: string): Machine {
+    const name = `m${(this.#addresses += 1)}`;
+    const url = address ?? this.urlOf(name);
+    const { founders, autoHeal } = this;
+    const machine = new Machine(this, url, {
+      ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, founders, without: [] },
+      ...{ whenEmpty: "found", mustJoin: false, wish: "return", autoHeal, forceNewCluster: false },
+      ...{ hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
+      clusterIdOf: (directories) => 2n * BigInt(markOf(directories)),
+      brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${clusterId}` : cluster),
+      ...flags,
+      peerUrls: this.isApart ? [] : [url],
+      givenPeers: (flags.givenPeers ?? []).filter((peer) => peer !== url),
+    });
+    this.machines.push(machine);
+    return machine;
+  }
+
+  lose(machine: Place): void {
+    machine.end();
+    this.machines = this.machines.filter((other) => other !== machine);
+  }
+
+  async tick(): Promise<void> {
+    this.now += TICK_MS;
+    const first = randomInteger(this.prng, 0, 100);
+    const machines = this.machines.map((_, at, all) => all[(first + at) % all.length]!);
+    for (const machine of machines) if (machine.host && !machine.node) await machine.advance();
+    this.network.probe(this.now);
+    for (const machine of machines) machine.node?.greet();
+    for (const { node } of machines) if (node && !node.leads) node.leader = undefined;
+    for (const machine of machines) if (machine.node?.leads) machine.node.lead();
+    for (const machine of machines) if (machine.node && !machine.node.leader) machine.node.campaign();
+    for (const machine of machines) if (machine.node) machine.watch();
+    const { nodes } = this;
+    this.#meetings.check(nodes, this);
+    this.#reach.check(nodes, this);
+    this.gateways.tick();
+  }
+}

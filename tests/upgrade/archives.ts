@@ -1,0 +1,23 @@
+import { join } from "node:path";
+
+import { succeed } from "../harness/child-process";
+import { repositoryRoot } from "../harness/repository";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+
+/** The folder with the archives of `make-data.ts`. */
+export const packed = join(repositoryRoot, "tests/upgrade/data");
+
+/** Packs a folder without its owners and times. @returns The path of the archive. */
+export async function pack(folder: string, name: string): Promise<string> {
+  const target = join(packed, name);
+  const neutral = ["--sort=name", "--owner=0", "--group=0", "--mtime=@0"];
+  await succeed("tar", [...neutral, "-C", folder, "-czf", target, "."]);
+  return target;
+}
+
+/** Unpacks an archive: the data directories of all members, and the expected answers. */
+export async function unpacked(name: string): Promise<TemporaryFolder> {
+  const folder = await temporaryFolder(`data-${name}`);
+  await succeed("tar", ["-xzf", join(packed, name), "-C", folder.path]);
+  return folder;
+}

@@ -1,0 +1,351 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
+import { damage } from "../e2e/disk-damage";
+import { WriteLoad } from "../e2e/write-load";
+import { killAndWait } from "../harness/child-process";
+import { buildEarlier, hasCommit, lastCommit } from "../harness/earlier-build";
+import { EtcdClient } from "../harness/etcd-client";
+import { EtcdMembers } from "../harness/etcd-members";
+import { EtcdWatch } from "../harness/etcd-watch";
+import { eventually } from "../harness/eventually";
+import { settledMemberStates } from "../harness/member-states";
+import { OtherBuild } from "../harness/other-build";
+import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
+import { SecuredMembers } from "../harness/secured-members";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { twoAtOnce } from "../harness/two-at-once";
+import { startRelease } from "./start-release";
+
+// The folders of members hold their addresses, so the last release writes them during the test. One file has all tests that need its
+// build, which takes several seconds.
+
+const ALL = ["m1", "m2", "m3"];
+const WITHIN_MS = 60_000;
+const present = serviceMain("quorate");
+let folder: TemporaryFolder | undefined;
+let build: string;
+let released: string;
+
+beforeAll(async () => {
+  if (!(await hasCommit(lastCommit))) {
+    process.stderr.write(`skipped: the history here does not go back to ${lastCommit}\n`);
+    return;
+  }
+  folder = await temporaryFolder("last-release");
+  build = await buildEarlier(lastCommit, join(folder.path, "build"));
+  released = serviceMain("quorate", build);
+}, 180_000);
+
+afterAll(() => folder?.[Symbol.asyncDispose](), 60_000);
+
+function scenario(title: string, test: () => Promise<void>): void {
+  twoAtOnce(title, async () => folder && (await test()));
+}
+
+function planRelease(members: number, ...flags: readonly string[]): Promise<SecuredMembers> {
+  return SecuredMembers.plan({ members, flags, program: released });
+}
+
+function start(
+  { members }: SecuredMembers,
+  name: string,
+  program: string,
+  ...flags: readonly string[]
+): void {
+  members.install(name, program);
+  members.start(name, ...flags);
+}
+
+describe("a cluster of the last release", () => {
+  scenario(
+    "is upgraded one member at a time, goes back, and heals a wiped member of either build",
+    async () => {
+      await using cluster = await planRelease(3, "--auto-heal");
+      const { members, operator } = cluster;
+      await cluster.found();
+      const ids = (): Promise<string[]> => Promise.all(ALL.map((name) => operator.idOf(name)));
+      const replace = async (name: string, program: string): Promise<void> => {
+        const before = await ids();
+        const client = operator.client(name === "m1" ? "m2" : "m1");
+        const prefix = `${(await operator.write(name)).revision}/`;
+        const load = new WriteLoad({ prefix, writers: 2, pace: "calm" }, client);
+        try {
+          await members.stop(name);
+          start(cluster, name, program);
+          await operator.untilWhole(ALL);
+          await operator.lead(name);
+          await operator.write(name);
+        } finally {
+          await load.stop();
+        }
+        expect(await load.violations(operator.client(name))).toEqual([]);
+        expect(await ids()).toEqual(before);
+      };
+      const heal = async (name: string, leader: string): Promise<void> => {
+        const before = await operator.idOf(name);
+        await operator.lead(leader);
+        await members.kill(name);
+        await members.wipe(name);
+        members.start(name);
+        await operator.untilWhole(ALL);
+        expect(await operator.idOf(name)).not.toBe(before);
+      };
+
+      await replace("m1", present);
+      await heal("m1", "m3");
+      await replace("m2", present);
+      await heal("m3", "m2");
+      await replace("m3", present);
+      await operator.untilHealthy(ALL);
+      for (const name of ALL) await replace(name, released);
+    },
+  );
+
+  scenario("is upgraded one service at a time, and goes back, with services apart", async () => {
+    await using cluster = await startRelease(build, 3);
+    await using upgraded = new OtherBuild(repositoryRoot, cluster);
+    using cleanUp = new DisposableStack();
+    const client = cleanUp.adopt(new EtcdClient({ address: cluster.address() }), (one) => one.close());
+    const load = new WriteLoad({ prefix: "load/", writers: 2, pace: "calm" }, client);
+    const serves = async (): Promise<void> => {
+      await load.untilAcknowledged(10, WITHIN_MS);
+      const watch = cleanUp.adopt(new EtcdWatch(cluster.address()), (one) => one.close());
+      watch.create({ key: Buffer.from("load/"), rangeEnd: Buffer.from("load0") });
+      await eventually("an event", { withinMs: WITHIN_MS }, () => watch.events.length > 0);
+      watch.close();
+      const states = await settledMemberStates(cluster, WITHIN_MS);
+      expect(new Set(states.map(({ effectHash }) => effectHash)).size).toBe(1);
+    };
+    const order = [...cluster.members, "fanout1", "gateway1"];
+    try {
+      for (const name of order) {
+        await cluster.tell("kill", name);
+        upgraded.start(name);
+        await serves();
+      }
+      for (const name of order.toReversed()) {
+        await upgraded.end(name, "SIGKILL");
+        await cluster.tell("start", name);
+        await serves();
+      }
+    } finally {
+      await load.stop();
+    }
+    expect(await load.violations()).toEqual([]);
+  });
+
+  for (const [survivorBuild, formerBuild] of [
+    ["the last release", "this build"],
+    ["this build", "the last release"],
+  ])
+    scenario(
+      `is recovered on a member of ${survivorBuild}, and members of ${formerBuild} join it`,
+      async () => {
+        const [survivor, former] = survivorBuild === "this build" ? [present, released] : [released, present];
+        await using cluster = await planRelease(3);
+        const { members, operator } = cluster;
+        for (const name of ALL) members.install(name, name === "m1" ? survivor : former);
+        await cluster.found();
+        await cluster.kill("m2", "m3");
+        await operator.until("m1 to lose its leader", async () => !(await operator.isReady("m1")));
+        expect(await cluster.recover("m1", survivor)).toMatchObject({ exitCode: 0 });
+        await operator.write("m1");
+        members.start("m2");
+        await operator.untilWhole(["m1", "m2"]);
+        expect(existsSync(cluster.pathOf("m2", "former-1/member/raft"))).toBe(true);
+
+        // Each build must also read what the other one has noted about the recovery, or m3 finds nobody to give way to.
+        await cluster.kill("m1", "m2");
+        start(cluster, "m1", former);
+        start(cluster, "m2", survivor);
+        await operator.write("m2");
+        members.start("m3");
+        await operator.untilHealthy(ALL);
+      },
+    );
+});
+
+describe("this build opens folders of the last release", () => {
+  scenario(
+    "after a recovery: the survivor, a former member, and one that has set its data aside",
+    async () => {
+      await using cluster = await planRelease(3);
+      const { members, operator } = cluster;
+      await cluster.found();
+      await cluster.kill(...ALL);
+      expect(await cluster.recover("m1", released)).toMatchObject({ exitCode: 0 });
+      members.start("m1");
+      await operator.write("m1");
+      // The broker of a frozen member still tells of the recovery, but nobody admits m3.
+      members.signal("m1", "SIGSTOP");
+      members.start("m3");
+      await cluster.untilLogged("m3", "sets its data aside");
+      await cluster.kill("m1", "m3");
+      expect(readFileSync(cluster.pathOf("m3", "recovered.json"), "utf8")).toContain("rejoin");
+
+      for (const name of ALL) start(cluster, name, present);
+      await operator.untilHealthy(ALL);
+      for (const name of ALL)
+        expect(readdirSync(cluster.pathOf(name)).filter((entry) => entry.startsWith("former-"))).toEqual([
+          "former-1",
+        ]);
+    },
+  );
+
+  for (const moment of ["before it has changed anything", "between moving the former and the new data"])
+    scenario(`after a recovery was killed ${moment}`, async () => {
+      await using cluster = await planRelease(2);
+      const { operator } = cluster;
+      const path = (name: string): string => cluster.pathOf("m1", name);
+      await cluster.found();
+      await cluster.kill("m1", "m2");
+      await leaveOrder(cluster, "m1");
+      const order = JSON.parse(readFileSync(path("recovery.json"), "utf8")) as { readonly revision: number };
+      if (moment.startsWith("between")) {
+        // No kill can be aimed between two renames, so the last steps of a whole run are undone.
+        expect(await cluster.recover("m1", released)).toMatchObject({ exitCode: 0 });
+        renameSync(path("member"), path("recovery.new"));
+        cpSync(path("former-1/member.json"), path("member.json"));
+        rmSync(path("recovered.json"));
+        writeFileSync(path("recovery.json"), JSON.stringify({ ...order, isStaged: true }));
+      }
+
+      start(cluster, "m1", present);
+      expect((await operator.write("m1")).revision).toBeGreaterThan(order.revision);
+      start(cluster, "m2", present);
+      await operator.untilWhole(["m1", "m2"]);
+      expect(existsSync(path("former-1/member/raft"))).toBe(true);
+    });
+
+  scenario(
+    "during a healing: admission asked, data set aside, also half-way, and admission granted",
+    async () => {
+      await using cluster = await planRelease(3, "--auto-heal");
+      const { members, operator } = cluster;
+      const path = (name: string, ...parts: readonly string[]): string =>
+        cluster.pathOf(name, "member", ...parts);
+      const admission = (name: string): { readonly memberId: string; readonly isGranted: boolean } =>
+        JSON.parse(readFileSync(path(name, "admission.json"), "utf8")) as ReturnType<typeof admission>;
+      const healed = async (name: string): Promise<string> => {
+        start(cluster, name, present);
+        await operator.untilWhole(ALL);
+        await operator.write(name);
+        return operator.idOf(name);
+      };
+      /** Leaves the folder as it is right after the old data were moved. @returns The member's old id. */
+      const setAside = async (name: string): Promise<string> => {
+        const id = await operator.idOf(name);
+        await members.kill(name);
+        damage.logManifest(path(name));
+        members.start(name);
+        await operator.until("data to be set aside", () => existsSync(path(name, "set-aside-1")), 10);
+        await members.kill(name);
+        for (const entry of readdirSync(path(name)))
+          if (entry !== "set-aside-1") rmSync(path(name, entry), { recursive: true });
+        return id;
+      };
+      await cluster.found();
+
+      await setAside("m3");
+      for (const name of ["m1", "m2"]) members.signal(name, "SIGSTOP");
+      members.start("m3");
+      const asked = await operator.until("m3 to ask", () => admission("m3"));
+      await members.kill("m3");
+      for (const name of ["m1", "m2"]) members.signal(name, "SIGCONT");
+      expect(asked.isGranted).toBe(false);
+      expect(await healed("m3")).toBe(asked.memberId);
+
+      const firstId = await setAside("m1");
+      expect(await healed("m1")).not.toBe(firstId);
+
+      const secondId = await setAside("m2");
+      renameSync(path("m2", "set-aside-1"), path("m2", "setting-aside"));
+      renameSync(path("m2", "setting-aside/state"), path("m2", "state"));
+      expect(await healed("m2")).not.toBe(secondId);
+      for (const name of ["m1", "m2"])
+        expect(readdirSync(path(name, "set-aside-1"))).toEqual(expect.arrayContaining(["raft", "state"]));
+
+      await members.kill("m3");
+      await members.wipe("m3");
+      start(cluster, "m3", released);
+      await operator.until("m3 to be admitted", () => admission("m3").isGranted, 5);
+      await members.kill("m3");
+      const granted = admission("m3");
+      expect(await healed("m3")).toBe(granted.memberId);
+    },
+  );
+
+  scenario("after --force-new-cluster, and doesn't force again while the flag is left in place", async () => {
+    await using cluster = await planRelease(2);
+    const { members, operator } = cluster;
+    await cluster.found();
+    await cluster.kill("m1", "m2");
+    members.start("m1", "--force-new-cluster");
+    await operator.write("m1");
+    const forced = await operator.untilListed("m1");
+
+    for (const flags of [["--force-new-cluster"], []]) {
+      await members.kill("m1");
+      start(cluster, "m1", present, ...flags);
+      await operator.untilWhole(["m1"]);
+      expect(await operator.untilListed("m1")).toEqual(forced);
+    }
+  });
+});
+
+whereEtcdIsInstalled("this build opens a folder of etcd", () => {
+  /** Runs etcd with users and a key. */
+  async function runEtcd({ members, operator }: SecuredMembers, etcd: EtcdMembers): Promise<string> {
+    etcd.start(members.founders[0]!);
+    await operator.write("m1");
+    await operator.enableUsers("m1");
+    return (await operator.untilListed("m1")).clusterId;
+  }
+
+  scenario("that the last release has prepared, and uses the prepared data", async () => {
+    await using cluster = await planRelease(1);
+    await using etcd = new EtcdMembers(cluster.members);
+    const { members, operator } = cluster;
+    const clusterId = await runEtcd(cluster, etcd);
+    expect(await members.takeover("m1", "prepare").ended).toMatchObject({ exitCode: 0 });
+    await operator.write("m1");
+    await etcd.end("m1", "SIGKILL");
+
+    start(cluster, "m1", present);
+    await operator.untilWhole(["m1"]);
+    expect((await operator.untilListed("m1")).clusterId).toBe(clusterId);
+    expect(members.logOf("m1")).toContain("going on from the prepared data");
+    expect(members.logOf("m1")).not.toContain("the prepared data are not used");
+  });
+
+  scenario("that the last release has taken over, and that release can open it again", async () => {
+    await using cluster = await planRelease(1);
+    await using etcd = new EtcdMembers(cluster.members);
+    const { members, operator } = cluster;
+    const clusterId = await runEtcd(cluster, etcd);
+    await etcd.end("m1", "SIGKILL");
+
+    for (const program of [released, present, released]) {
+      start(cluster, "m1", program);
+      await operator.write("m1");
+      await operator.untilWhole(["m1"]);
+      expect((await operator.untilListed("m1")).clusterId).toBe(clusterId);
+      await members.kill("m1");
+    }
+  });
+});
+
+/** Kills `quorate recover` of the last release after it has written its order. The folder's lock keeps it from going further. */
+async function leaveOrder(cluster: SecuredMembers, name: string): Promise<void> {
+  await using cleanUp = new AsyncDisposableStack();
+  const holder = spawn("flock", ["--no-fork", cluster.pathOf(name, "recovery.lock"), "cat"]);
+  cleanUp.adopt(holder, killAndWait).stdin.write("cat repeats this once it has the lock\n");
+  await once(holder.stdout, "data");
+  const words = [released, "recover", "--yes", "--data-dir", cluster.pathOf(name)];
+  cleanUp.adopt(spawn(nodeExecutable, words, { stdio: "ignore" }), killAndWait);
+  await cluster.operator.until("the order", () => existsSync(cluster.pathOf(name, "recovery.json")));
+}
