@@ -36,7 +36,10 @@ export async function readKeptWrites(
   name: string,
   { path, writes }: { readonly path: string; readonly writes: readonly Write[] },
 ): Promise<void> {
-  const revisions = `revisions ${writes[0]!.revision} to ${writes.at(-1)!.revision}`;
+  // After several elections, the member may learn only that a later entry differs, and not where the logs part.
+  const revisions = new RegExp(
+    `(?:revisions ${writes[0]!.revision}|the last revisions up) to ${writes.at(-1)!.revision}\\b`,
+  );
   const { text } = await operator.until(
     "the timeline to tell of kept writes",
     async () =>
@@ -46,7 +49,7 @@ export async function readKeptWrites(
   const { problems } = await operator.untilDoctor(name, "tell of kept writes", (found) =>
     found.problems.includes(path),
   );
-  for (const report of [text, problems]) expect(report).toContain(revisions);
+  for (const report of [text, problems]) expect(report).toMatch(revisions);
   const [command = "the advice has no command"] = commandsIn(problems, "mkdir");
   expect(await keysBehind(operator, command)).toEqual(expect.arrayContaining(writes.map(({ key }) => key)));
   rmSync(path, { recursive: true });
