@@ -176,6 +176,37 @@ describe("a bucket in another region", () => {
   });
 });
 
+describe("a user who may list only the prefix", () => {
+  /** As Amazon does, it answers 403 for the bucket and for a missing object. This user may not read `secret`. */
+  const keys = new Set(["mine/ab", "mine/secret"]);
+  const bucket = createHttpServer((request, response) => {
+    const { pathname, searchParams } = new URL(request.url!, "http://localhost");
+    const [key, prefix] = [pathname.slice("/backups/".length), searchParams.get("prefix")];
+    request.resume();
+    if (request.method === "PUT") keys.add(key);
+    if (prefix?.startsWith("mine/") !== true)
+      return void response.writeHead(keys.has(key) && key !== "mine/secret" ? 200 : 403).end();
+    const found = [...keys].filter((each) => each.startsWith(prefix)).toSorted();
+    const contents = found.map((each) => `<Contents><Key>${each}</Key></Contents>`);
+    response.end(`<ListBucketResult>${contents.join("")}</ListBucketResult>`);
+  });
+  beforeAll(() => new Promise<void>((resolve) => void bucket.listen(0, "127.0.0.1", resolve)));
+  afterAll(() => bucket.close());
+  const openAt = (prefix: string): Promise<BlobStore> =>
+    openBlobStore(
+      `s3://backups/${prefix}?endpoint=http://127.0.0.1:${(bucket.address() as AddressInfo).port}`,
+    );
+
+  it("writes blobs, and can tell a missing one from a forbidden one", async () => {
+    await using store = await openAt("mine");
+    await expect(contentOf(store, "a")).rejects.toThrow(BlobMissingError);
+    await expect(store.write("a", pieces(Buffer.from("a")))).resolves.toMatchObject({ name: "a" });
+    await expect(contentOf(store, "secret")).rejects.toThrow("403 Forbidden");
+    await expect(store.write("secret", pieces(Buffer.from("a")))).rejects.toThrow("403 Forbidden");
+    await expect(openAt("others")).rejects.toThrow("403 Forbidden");
+  });
+});
+
 describe("a server that refuses", () => {
   let answer: readonly [status: number, body: string];
   const requests: string[] = [];

@@ -55,7 +55,7 @@ export const PART_BYTES = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
 const NOT_OFFERED = ["NotImplemented", "MethodNotAllowed"];
-const MISSING = ["NoSuchKey", "NotFound"];
+const MISSING = ["NoSuchKey", "NoSuchBucket", "NotFound"];
 /** Failures that pass, beside those that the SDK knows: statuses of proxies, damaged transfers and broken connections. */
 const TEMPORARY: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
@@ -108,7 +108,7 @@ export class S3BlobStore implements BlobStore {
   static async #openAt(place: S3Place, limits: S3Limits, mayMove = true): Promise<S3BlobStore> {
     const store = new S3BlobStore(place, limits);
     try {
-      await store.#send(new HeadBucketCommand({ Bucket: place.bucket }), OPEN_ATTEMPTS_MAX);
+      await store.#checkBucket();
       return store;
     } catch (error) {
       await store[Symbol.asyncDispose]();
@@ -116,6 +116,17 @@ export class S3BlobStore implements BlobStore {
       const region = ((error as Error).cause as Failure).$response?.headers["x-amz-bucket-region"];
       if (!mayMove || !region || region === place.region) throw error;
       return await S3BlobStore.#openAt({ ...place, region }, limits, false);
+    }
+  }
+
+  /** `HeadBucket` needs the permission to list the whole bucket, and a user may have it only for the prefix. */
+  async #checkBucket(): Promise<void> {
+    const { Bucket, Key: Prefix } = this.#object("");
+    try {
+      await this.#send(new HeadBucketCommand({ Bucket }), OPEN_ATTEMPTS_MAX);
+    } catch (error) {
+      if (!isForbidden(error)) throw error;
+      await this.#send(new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 }), OPEN_ATTEMPTS_MAX);
     }
   }
 
@@ -144,8 +155,8 @@ export class S3BlobStore implements BlobStore {
         ...this.#object(name),
         ...(at > 0 && { Range: `bytes=${at}-` }),
       });
-      const { Body, ContentLength, $metadata } = await this.#send(command).catch((error: unknown) => {
-        throw hasCode(error, MISSING) ? new BlobMissingError(name) : error;
+      const { Body, ContentLength, $metadata } = await this.#send(command).catch(async (error: unknown) => {
+        throw (await this.#meansMissing(error, name)) ? new BlobMissingError(name) : error;
       });
       const stream = Body as Readable;
       if (at === 0) size = ContentLength ?? Infinity;
@@ -255,9 +266,17 @@ export class S3BlobStore implements BlobStore {
       const { ContentLength = 0, LastModified } = await this.#send(new HeadObjectCommand(this.#object(name)));
       return { name, bytes: ContentLength, modifiedAt: LastModified?.getTime() ?? Date.now() };
     } catch (error) {
-      if (hasCode(error, MISSING)) return undefined;
+      if (await this.#meansMissing(error, name)) return undefined;
       throw error;
     }
+  }
+
+  /** For a missing object S3 answers 403, not 404, if the user may not list the whole bucket. A list of its name tells which it is. */
+  async #meansMissing(error: unknown, name: string): Promise<boolean> {
+    if (!isForbidden(error)) return hasCode(error, MISSING);
+    const { Bucket, Key } = this.#object(name);
+    const { Contents } = await this.#send(new ListObjectsV2Command({ Bucket, Prefix: Key, MaxKeys: 1 }));
+    return Contents?.[0]?.Key !== Key;
   }
 
   #object(name: string): { Bucket: string; Key: string } {
@@ -345,6 +364,10 @@ function bodyOf(content: Buffer): { Body: Buffer; ContentMD5: string } {
 /** True if `error` is a `BlobStoreError` for an answer with one of these codes. */
 function hasCode(error: unknown, codes: readonly unknown[]): boolean {
   return codes.includes(((error as Error).cause as Failure | undefined)?.name);
+}
+
+function isForbidden(error: unknown): boolean {
+  return ((error as Error).cause as Failure | undefined)?.$response?.statusCode === 403;
 }
 
 function isTemporary(failure: Failure): boolean {
