@@ -10,6 +10,7 @@ Object.defineProperty(Error, Symbol.hasInstance, {
 
 /** Replaces the variables of the AWS tools in this process. The SDK then reads no file of the user, and never asks the machine's metadata service. */
 export function useAwsEnvironment(variables: Readonly<Record<string, string>>): void {
-  for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) delete process.env[name];
+  for (const name of Object.keys(process.env))
+    if (/^AWS_|^(https?|no)_proxy$/i.test(name)) delete process.env[name];
   Object.assign(process.env, { HOME: "/dev/null" }, variables, { AWS_EC2_METADATA_DISABLED: "true" });
 }

@@ -83,8 +83,10 @@ async function startBound(
   );
   const { encryptionKeyFile, timeZone } = options;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
+  const warn = (reason: string): void => logger.warn("a setting of the target is ignored", { reason });
+  const location = await locateBlobStore(options.target, { create: true, warn });
   // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of its Service.
-  const store = stack.use(new DeferredBlobStore(await locateBlobStore(options.target, { create: true })));
+  const store = stack.use(new DeferredBlobStore(location));
   // A standby agent doesn't use the store, so only this attempt shows its trouble early.
   store
     .open()

@@ -7,6 +7,8 @@ import { BlobStoreError } from "./errors";
 interface OpenOptions {
   /** A missing directory is made. Otherwise it is an error, so that a mistyped address is noticed. */
   readonly create?: boolean;
+  /** Is told of each setting that is ignored. */
+  readonly warn?: (text: string) => void;
 }
 
 /**
@@ -22,7 +24,7 @@ export async function openBlobStore(address: string, options: OpenOptions = {}):
 /** Reads an address for {@link openBlobStore}, without a request to the store. @throws {BlobStoreError} The address is invalid. */
 export async function locateBlobStore(
   address: string,
-  { create = false }: OpenOptions = {},
+  { create = false, warn }: OpenOptions = {},
 ): Promise<BlobStoreLocation> {
   const directory = (path: string): BlobStoreLocation => ({
     place: resolve(path),
@@ -35,5 +37,5 @@ export async function locateBlobStore(
     throw new BlobStoreError(address, "it is none of a path, file:///path and s3://bucket/prefix");
   // eslint-disable-next-line @typescript-eslint/no-require-imports -- only those who use S3 wait for the SDK to load
   const { S3BlobStore } = require("./s3-blob-store") as typeof import("./s3-blob-store");
-  return await S3BlobStore.locate(url);
+  return await S3BlobStore.locate(url, {}, warn);
 }

@@ -22,7 +22,7 @@ import {
   type ServiceInputTypes,
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
-import { startTimer } from "@quorate/base";
+import { messageOf, startTimer } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import {
   checkBlobName,
@@ -59,7 +59,7 @@ const MISSING = ["NoSuchKey", "NoSuchBucket", "NotFound"];
 /** Failures that pass, beside those that the SDK knows: statuses of proxies, damaged transfers and broken connections. */
 const TEMPORARY: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
-  ...["ECONNABORTED", "ENETDOWN", "ERR_STREAM_PREMATURE_CLOSE"],
+  ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
 ];
 
 type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Command<
@@ -99,9 +99,39 @@ export class S3BlobStore implements BlobStore {
   }
 
   /** @throws {BlobStoreError} The address is wrong. */
-  static async locate(address: URL, limits: Partial<S3Limits> = {}): Promise<BlobStoreLocation> {
-    const place = await s3Place(address);
-    return { place: textOf(place), open: () => S3BlobStore.#openAt(place, { ...LIMITS, ...limits }) };
+  static async locate(
+    address: URL,
+    limits: Partial<S3Limits> = {},
+    warn: (text: string) => void = () => undefined,
+  ): Promise<BlobStoreLocation> {
+    const place = await s3Place(address, warn);
+    return {
+      place: textOf(place),
+      open: () => S3BlobStore.#openOrFallBack(place, { ...LIMITS, ...limits }, warn),
+    };
+  }
+
+  /** If both ways fail, the error is that of the way which the settings ask for. */
+  static async #openOrFallBack(
+    place: S3Place,
+    limits: S3Limits,
+    warn: (text: string) => void,
+  ): Promise<S3BlobStore> {
+    try {
+      return await S3BlobStore.#openAt(place, limits);
+    } catch (error) {
+      const { endpoint, connections, fallback } = place;
+      const store = fallback && (await S3BlobStore.#openAt(fallback, limits).catch(() => undefined));
+      if (store === undefined) throw error;
+      const dropped = [
+        ...(connections.httpAgent.proxyEnv === undefined ? [] : ["a proxy (see NO_PROXY)"]),
+        ...(endpoint === fallback?.endpoint ? [] : ["the path of its endpoint"]),
+      ];
+      warn(
+        `S3 is used without ${dropped.join(" and without ")}, because only that works. ${messageOf(error)}`,
+      );
+      return store;
+    }
   }
 
   /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
@@ -334,7 +364,7 @@ function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void>
   });
 }
 
-function clientOf({ endpoint, region, credentials }: S3Place, idleMs: number): S3Client {
+function clientOf({ endpoint, region, credentials, connections }: S3Place, idleMs: number): S3Client {
   return new S3Client({
     region,
     credentials,
@@ -346,7 +376,13 @@ function clientOf({ endpoint, region, credentials }: S3Place, idleMs: number): S
       useDualstackEndpoint: false,
       useFipsEndpoint: false,
     }),
-    requestHandler: { connectionTimeout: idleMs, socketTimeout: idleMs },
+    requestHandler: {
+      connectionTimeout: idleMs,
+      socketTimeout: idleMs,
+      httpAgent: connections.httpAgent,
+      // Only the agent can close a connection on which a proxy never opens the tunnel.
+      httpsAgent: { ...connections.httpsAgent, timeout: idleMs },
+    },
     // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a long outage.
     maxAttempts: 1,
     // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.

@@ -4,6 +4,7 @@ import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
+import { connectionsOf, proxiesIn, trustWith, type Connections } from "./s3-connections";
 
 export interface S3Place {
   readonly bucket: string;
@@ -14,6 +15,12 @@ export interface S3Place {
   readonly region: string;
   /** Returns the current credentials, and renews them in time. */
   readonly credentials: ReturnType<typeof fromTokenFile>;
+  readonly connections: Connections;
+  /**
+   * The same place without a proxy and without the endpoint's path, if there is one of them. Earlier builds ignored both, so settings
+   * that work only this way are in use.
+   */
+  readonly fallback?: S3Place;
 }
 
 /** These names stand for all regions of Amazon. */
@@ -22,7 +29,7 @@ const AMAZON = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn"];
 const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
 
 /** Reads an address. What it leaves open comes from the variables and files of the AWS tools. @throws {BlobStoreError} */
-export async function s3Place(url: URL): Promise<S3Place> {
+export async function s3Place(url: URL, warn: (text: string) => void = () => undefined): Promise<S3Place> {
   const { env } = process;
   const shown = `s3://${url.host}${url.pathname}`;
   // Many tools show addresses, so these must not hold credentials.
@@ -41,13 +48,37 @@ export async function s3Place(url: URL): Promise<S3Place> {
   if (endpoint === null || !/^https?:$/.test(endpoint.protocol))
     throw new BlobStoreError(shown, "its endpoint is no address such as https://host:port");
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
-  return {
+  const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
+  const direct = connectionsOf(trust, undefined);
+  const plain: S3Place = {
     bucket: url.host,
     prefix: path === "" ? "" : `${path}/`,
     endpoint: AMAZON.includes(endpoint.host) ? undefined : endpoint.origin,
     region: url.searchParams.get("region") || region,
-    credentials: credentialsIn(region),
+    credentials: credentialsIn(region, direct),
+    connections: direct,
   };
+  const endpointPath = pathOf(endpoint, url.host, warn);
+  const proxies = proxiesIn(env, warn);
+  if (endpointPath === "" && proxies === undefined) return plain;
+  const connections = connectionsOf(trust, proxies);
+  return {
+    ...plain,
+    endpoint: plain.endpoint && `${plain.endpoint}${endpointPath}`,
+    credentials: credentialsIn(region, connections),
+    connections,
+    fallback: plain,
+  };
+}
+
+/** Returns the path that comes before the bucket in each request. Some providers show an endpoint with the bucket in it. */
+function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): string {
+  const path = endpoint.pathname.replace(/\/+$/, "");
+  if (path === "" || (path.split("/")[1] !== bucket && !AMAZON.includes(endpoint.host))) return path;
+  warn(
+    `the path ${path} of the S3 endpoint is ignored: bucket and prefix come from s3://BUCKET/PREFIX. Use ${endpoint.origin}`,
+  );
+  return "";
 }
 
 /** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
@@ -70,13 +101,14 @@ async function readProfile(shown: string): Promise<Readonly<Record<string, strin
  * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come before `AWS_PROFILE`, and a
  * web identity comes before the profile `default`.
  */
-function credentialsIn(region: string): S3Place["credentials"] {
+function credentialsIn(region: string, connections: Connections): S3Place["credentials"] {
   const { env } = process;
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
   const sessionToken = env["AWS_SESSION_TOKEN"];
   if (accessKeyId && secretAccessKey)
     return async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) });
-  const clientConfig = { region, requestHandler: EXCHANGE_LIMITS };
+  // Only STS and SSO get these options. The SDK asks the container and the machine without a proxy.
+  const clientConfig = { region, requestHandler: { ...EXCHANGE_LIMITS, ...connections } };
   if (!env["AWS_PROFILE"] && env["AWS_WEB_IDENTITY_TOKEN_FILE"] && env["AWS_ROLE_ARN"])
     return fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
   // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for that than this variable.

@@ -14,6 +14,7 @@ import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { printWarning } from "../../output/print-warning";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { clusterAddressOf } from "../../connection/connection";
 import { jsonLine, textLine, type JsonObject } from "../../output/output-format";
@@ -86,7 +87,7 @@ async function backUpHere(
   keyFile: string | undefined,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
-  await using store = await openBlobStore(target, { create: true });
+  await using store = await openBlobStore(target, { create: true, warn: printWarning });
   const abort = new AbortController();
   const stop = (): void => {
     abort.abort();
@@ -191,7 +192,7 @@ async function withRepository<T>(
 ): Promise<T> {
   const { from, encryptionKeyFile } = flags;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)));
+  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)), { warn: printWarning });
   const cluster = await clusterOf(store, flags);
   return await work(new BackupRepository({ cluster, key }, { store }));
 }

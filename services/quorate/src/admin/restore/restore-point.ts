@@ -13,6 +13,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { notesOn } from "./point-notes";
 import { selectionOf, type BackupChoice, type RestoreSelection } from "./restore-flags";
 import { textLine } from "../../output/output-format";
+import { printWarning } from "../../output/print-warning";
 
 export interface OpenRestorePoint extends AsyncDisposable {
   readonly clusterOf: string;
@@ -30,7 +31,7 @@ export async function openRestorePoint(
   const { encryptionKeyFile } = given;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
-  const store = stack.use(await openBlobStore(given.from));
+  const store = stack.use(await openBlobStore(given.from, { warn: printWarning }));
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
   const point = await pointFor(repository, wanted);

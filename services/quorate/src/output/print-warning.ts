@@ -1,0 +1,5 @@
+import { textLine } from "./output-format";
+
+export function printWarning(text: string): void {
+  process.stderr.write(textLine(`warning: ${text}.`));
+}
