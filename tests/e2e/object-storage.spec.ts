@@ -23,7 +23,8 @@ const VALUES = Array.from({ length: 18 }, () => randomBytes(1_000_000));
 function quorate(...args: readonly string[]): Promise<Finished> {
   return run(nodeExecutable, [serviceMain("quorate"), ...args], {
     timeoutMs: WITHIN_MS,
-    environment: S3_CREDENTIALS,
+    // A command that misses the endpoint of its target must not go to Amazon.
+    environment: { ...S3_CREDENTIALS, AWS_ENDPOINT_URL: "http://127.0.0.1:1" },
   });
 }
 
@@ -66,6 +67,9 @@ describe("a backup agent whose object storage is in trouble", () => {
         const { stdout } = await quorate("backup", "list", ...from, "-w", "json");
         return stdout.startsWith("[{");
       });
+
+      const ofAgent = await quorate("backup", "list", "--data-dir", dataDir, "-w", "json");
+      expect(ofAgent).toMatchObject({ stderr: "", stdout: expect.stringMatching(/^\[\{/) as unknown });
 
       proxy.hang();
       const before = proxy.seen.get("hang") ?? 0;

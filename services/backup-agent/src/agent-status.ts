@@ -24,6 +24,8 @@ export interface AgentStatus {
   readonly standby: readonly Agent[];
   /** The store of the backups, without credentials. */
   readonly target: string;
+  /** The same store as a value for `--from`. Missing from earlier builds. */
+  readonly targetAddress?: string | undefined;
   readonly running: string | undefined;
   readonly late: boolean;
   readonly lastSuccessAt: number | undefined;
@@ -38,6 +40,14 @@ export type BackupNotice =
   | { readonly kind: "made"; readonly backup: BackupSummary }
   | { readonly kind: "nothing-new"; readonly since: BackupSummary }
   | { readonly kind: "failed"; readonly reason: string };
+
+/** Returns the address of the agent's store. An earlier build sends only the text for people: `s3://bucket/prefix/ at host`. */
+export function targetAddressOf({
+  target,
+  targetAddress,
+}: Pick<AgentStatus, "target" | "targetAddress">): string {
+  return targetAddress ?? target.replace(/^(s3:\/\/\S*) at \S+$/, "$1");
+}
 
 export function summaryOf(backup: BackupRecord): BackupSummary {
   const { id, kind, parent, revision, createdAt, data, keys, encryption } = backup;

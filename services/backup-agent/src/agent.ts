@@ -28,6 +28,8 @@ export interface AgentOptions {
   readonly cluster: string;
   readonly name: string;
   readonly key: BackupKey | undefined;
+  /** The address by which other programs find the store. */
+  readonly targetAddress?: string;
   /** This process has backed up another cluster before, from which this one was not made. */
   readonly isUnrelated?: boolean;
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
@@ -246,6 +248,7 @@ export class BackupAgent {
       active: this.#self,
       standby: this.#election.others,
       target: this.dependencies.store.place,
+      targetAddress: this.options.targetAddress,
       running,
       late: lateness !== undefined,
       lastSuccessAt: successAt,

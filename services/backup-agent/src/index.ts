@@ -1,4 +1,10 @@
-export { summaryOf, type AgentStatus, type BackupNotice, type BackupSummary } from "./agent-status";
+export {
+  summaryOf,
+  targetAddressOf,
+  type AgentStatus,
+  type BackupNotice,
+  type BackupSummary,
+} from "./agent-status";
 export { cronFault } from "./cron-schedule";
 export { makeBackup } from "./one-backup";
 export { BYTES_PER_SECOND_DEFAULT, parseAgentOptions } from "./options";

@@ -115,6 +115,7 @@ async function startBound(
       cluster,
       name: options.name,
       key,
+      targetAddress: location.address,
       isUnrelated,
       schedules: {
         full: cronSchedule(options.fullSchedule, timeZone),

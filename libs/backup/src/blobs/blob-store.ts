@@ -54,6 +54,8 @@ export interface BlobStore extends AsyncDisposable {
 export interface BlobStoreLocation {
   /** As {@link BlobStore.place}. */
   readonly place: string;
+  /** Names the same store for a process with another working directory or other settings. It holds no credentials. */
+  readonly address: string;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;
 }

@@ -7,7 +7,7 @@ export class DeferredBlobStore implements BlobStore {
   #opening: Promise<BlobStore> | undefined;
   #isClosed = false;
 
-  constructor(private readonly location: BlobStoreLocation) {
+  constructor(private readonly location: Omit<BlobStoreLocation, "address">) {
     this.place = location.place;
   }
 

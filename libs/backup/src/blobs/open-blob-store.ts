@@ -28,6 +28,7 @@ export async function locateBlobStore(
 ): Promise<BlobStoreLocation> {
   const directory = (path: string): BlobStoreLocation => ({
     place: resolve(path),
+    address: resolve(path),
     open: () => (create ? DirectoryBlobStore.open(path) : DirectoryBlobStore.openExisting(path)),
   });
   if (!/^[a-z0-9]+:\/\//i.test(address)) return directory(address);

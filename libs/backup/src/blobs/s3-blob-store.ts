@@ -107,6 +107,7 @@ export class S3BlobStore implements BlobStore {
     const place = await s3Place(address, warn);
     return {
       place: textOf(place),
+      address: addressOf(place),
       open: () => S3BlobStore.#openOrFallBack(place, { ...LIMITS, ...limits }, warn),
     };
   }
@@ -350,6 +351,12 @@ export class S3BlobStore implements BlobStore {
 
 function textOf({ bucket, prefix, endpoint }: S3Place): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
+}
+
+function addressOf({ bucket, prefix, endpoint = "https://s3.amazonaws.com", region }: S3Place): string {
+  // Colons and slashes need no escape in a query, and messages show this address.
+  const query = new URLSearchParams({ endpoint, region }).toString().replace(/%3A|%2F/g, decodeURIComponent);
+  return `s3://${bucket}/${prefix}?${query}`;
 }
 
 function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {

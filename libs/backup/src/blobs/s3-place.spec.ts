@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { BlobStoreError } from "./errors";
-import { openBlobStore } from "./open-blob-store";
+import { locateBlobStore, openBlobStore } from "./open-blob-store";
 import { s3Place, type S3Place } from "./s3-place";
 
 const home = mkdtempSync(join(tmpdir(), "quorate-aws-"));
@@ -158,6 +158,17 @@ describe("an address of S3", () => {
         prefix: "",
         endpoint: undefined,
       });
+  });
+
+  it.each<[Environment, string]>([
+    [{}, "s3://b/a/?endpoint=https://s3.amazonaws.com&region=us-east-1"],
+    [
+      { AWS_ENDPOINT_URL: "http://u:secret@127.0.0.1:9000/s3", AWS_REGION: "r" },
+      "s3://b/a/?endpoint=http://127.0.0.1:9000/s3&region=r",
+    ],
+  ])("is completed from %j for other processes", async (environment, address) => {
+    useAwsEnvironment(environment);
+    expect((await locateBlobStore("s3://b/a")).address).toBe(address);
   });
 
   it.each([

@@ -9,7 +9,13 @@ import {
   type Manifest,
   openBlobStore,
 } from "@quorate/backup";
-import { BYTES_PER_SECOND_DEFAULT, makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
+import {
+  BYTES_PER_SECOND_DEFAULT,
+  makeBackup,
+  summaryOf,
+  targetAddressOf,
+  type BackupNotice,
+} from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
@@ -224,7 +230,7 @@ async function targetOfAgent(flags: OutputFlags): Promise<string> {
     const message = `${cause.message} Without a cluster, name the store of the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`;
     throw new CommandError(message, cause.exitCode, { cause });
   });
-  return (await connection.status("--from")).target;
+  return targetAddressOf(await connection.status("--from"));
 }
 
 function showProgress(notice: BackupNotice): void {

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { targetAddressOf } from "@quorate/backup-agent";
 import { hexId, maxOf, messageOf, parseHexId, pause, printable } from "@quorate/base";
 import {
   BACKUP,
@@ -199,7 +200,7 @@ async function agentTarget(folders: readonly string[]): Promise<string | undefin
   for (const login of folders.flatMap((folder) => memberLogin(folder, "admin", "inner") ?? [])) {
     await using agents = await AgentConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
     const status = await agents?.status().catch(() => undefined);
-    if (status !== undefined) return status.target;
+    if (status !== undefined) return targetAddressOf(status);
   }
   return undefined;
 }
