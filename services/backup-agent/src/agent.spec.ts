@@ -11,7 +11,7 @@ import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store"
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
 import { decodeNodeStatusRequest } from "@quorate/wire";
-import { MetricRegistry, SILENT_LOGGER } from "@quorate/service";
+import { MetricRegistry, SILENT_LOGGER, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";
 import { BackupAgent, type AgentOptions } from "./agent";
@@ -38,6 +38,21 @@ const NOON = Date.UTC(2026, 10, 23, 12);
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
 
+/** Notes each span at its end, as `parent/name`, with `failed` behind it after an error. */
+function tracerInto(ended: string[]): Tracer {
+  const start = (name: string, parent: TraceContext | undefined): Span => {
+    const path = `${parent === undefined ? "" : `${parent}/`}${name.replace("backup-agent ", "")}`;
+    let outcome = "";
+    return {
+      context: path as TraceContext,
+      setAttribute: () => undefined,
+      fail: () => void (outcome = " failed"),
+      end: () => void ended.push(`${path}${outcome}`),
+    };
+  };
+  return { enabled: true, startRequest: start, startSpan: start };
+}
+
 /** One cluster with one store, and agents that a test starts and stops. */
 class TestBed {
   readonly time = new VirtualTime();
@@ -48,6 +63,7 @@ class TestBed {
   readonly wall = { wallNow: () => NOON + this.aheadMs + this.time.now() };
   readonly store = new MemoryBlobStore(() => this.wall.wallNow());
   readonly events: string[] = [];
+  readonly spans: string[] = [];
   readonly registry = new MetricRegistry();
   readonly client = this.network.connect("client");
   readonly #agents: BackupAgent[] = [];
@@ -84,6 +100,7 @@ class TestBed {
           clock: this.time,
           wall: this.wall,
           logger: SILENT_LOGGER,
+          tracer: tracerInto(this.spans),
           store,
         },
         transport: this.network.connect(name),
@@ -193,6 +210,36 @@ describe("BackupAgent", () => {
     expect(bed.events.slice(0, 4)).toEqual(["started", "finished", "started", "finished"]);
     expect(bed.registry.text()).toContain('quorate_backup_runs_total{outcome="made"} 2');
     expect(bed.cluster.opened.every(({ member }) => member !== 1n)).toBe(true);
+  });
+
+  it("traces a backup with its calls to the cluster, a removal, and their errors", async () => {
+    const bed = new TestBed();
+    bed.start("a", { retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } });
+    await bed.pass(10 * SECOND);
+    const backup = ["backup/survey", "backup/open", "backup/hash", "backup/transfer", "backup"];
+    expect(bed.spans.splice(0)).toEqual(backup);
+    bed.requestBackup(true);
+    await bed.pass(5 * SECOND);
+    expect(bed.spans.splice(0)).toEqual([...backup, "remove"]);
+    bed.store.write = () => Promise.reject(new BlobStoreError("share", "it is full"));
+    bed.requestBackup(true);
+    await bed.pass(5 * SECOND);
+    expect(bed.spans.filter((span) => span.endsWith("failed"))).toEqual([
+      "backup/transfer failed",
+      "backup failed",
+    ]);
+  });
+
+  it("traces a verification and its error", async () => {
+    const bed = new TestBed();
+    const [full, incremental, verify] = [
+      cronSchedule("@daily", "UTC"),
+      cronSchedule("off", "UTC"),
+      cronSchedule("@every 20s", "UTC"),
+    ];
+    bed.start("a", { schedules: { full, incremental, verify }, scratchDirectory: "/dev/null/none" });
+    while (!bed.events.includes("failed")) await bed.pass(SECOND);
+    expect(bed.spans.slice(-2)).toEqual(["backup", "verify failed"]);
   });
 
   it("tells the members of a failed backup and of a good one, for the timeline", async () => {

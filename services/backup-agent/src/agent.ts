@@ -7,7 +7,7 @@ import {
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
-import { processFacts, type Logger, type MetricRegistry } from "@quorate/service";
+import { processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeStatusRequest, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
@@ -46,6 +46,7 @@ export interface AgentDependencies {
   readonly clock: Clock;
   readonly wall: WallClock;
   readonly logger: Logger;
+  readonly tracer: Tracer;
   readonly registry: MetricRegistry;
   readonly store: BlobStore;
   /** Returns this many random bytes in hex. */
@@ -82,7 +83,7 @@ export class BackupAgent {
     private readonly options: AgentOptions,
     private readonly dependencies: AgentDependencies,
   ) {
-    const { transport, subjects, clock, wall, logger, registry, store, drawHex } = dependencies;
+    const { transport, subjects, clock, wall, logger, tracer, registry, store, drawHex } = dependencies;
     const { cluster, key, schedules, retention, lateAfterMs, bytesPerSecondMax, scratchDirectory } = options;
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
@@ -96,7 +97,7 @@ export class BackupAgent {
     const run = new BackupRun(
       { cluster, keyId: key?.id, isUnrelated: options.isUnrelated },
       {
-        ...{ repository, catalog, clock, wall, logger, source: this.#source },
+        ...{ repository, catalog, clock, wall, logger, tracer, source: this.#source },
         drawName: () => drawHex(4),
         marksUpTo: (revision) => this.#marks.upTo(revision),
       },
@@ -114,7 +115,7 @@ export class BackupAgent {
     this.#scheduler = new BackupScheduler(
       { retention, lateAfterMs, scratchDirectory, retryMs: STORE_RETRY_MS },
       {
-        ...{ run, repository, catalog, clock, wall, logger, due: this.#due, marks: this.#marks },
+        ...{ run, repository, catalog, clock, wall, logger, tracer, due: this.#due, marks: this.#marks },
         metrics: () => metrics,
         made: (backup) => void this.#source.tell(events.made(backup)),
         failed: (text) => void this.#source.tell(events.failed(text)),

@@ -8,7 +8,7 @@ import {
   type BlobStore,
   type RepositoryProgress,
 } from "@quorate/backup";
-import type { Logger } from "@quorate/service";
+import { NO_TRACER, type Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";
@@ -51,6 +51,7 @@ export async function makeBackup(
       clock: systemClock,
       wall: systemWallClock,
       logger,
+      tracer: NO_TRACER,
       drawName: () => randomBytes(4).toString("hex"),
       marksUpTo: () => [],
     },

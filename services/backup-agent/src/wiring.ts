@@ -61,7 +61,7 @@ async function startBound(
   isUnrelated: boolean,
   signal: AbortSignal,
 ): Promise<RunningService> {
-  const { logger } = environment;
+  const { logger, tracer } = environment;
   await using stack = new AsyncDisposableStack();
   const stopNotice = new StopNotice();
   const registry = new MetricRegistry();
@@ -134,7 +134,7 @@ async function startBound(
       scratchDirectory: options.scratchDirectory ?? tmpdir(),
     },
     {
-      ...{ transport, logger, registry, store, subjects },
+      ...{ transport, logger, tracer, registry, store, subjects },
       clock: systemClock,
       wall: systemWallClock,
       drawHex: (bytes) => randomBytes(bytes).toString("hex"),

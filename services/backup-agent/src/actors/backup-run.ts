@@ -13,11 +13,12 @@ import {
 } from "@quorate/backup";
 import { hexId, type Clock } from "@quorate/base";
 import { stateDigest } from "@quorate/state-source";
-import { type Logger, QUORATE_VERSION } from "@quorate/service";
+import { type Logger, QUORATE_VERSION, type TraceContext, type Tracer } from "@quorate/service";
 import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
 import type { WallClock } from "../wall-clock";
 import { MemberSource } from "../source/member-source";
 import { MemberReading } from "../source/member-reading";
+import { inSpan } from "./in-span";
 
 export interface BackupRunOptions {
   readonly cluster: string;
@@ -38,6 +39,7 @@ export interface BackupRunDependencies {
   readonly clock: Clock;
   readonly wall: WallClock;
   readonly logger: Logger;
+  readonly tracer: Tracer;
   /** Returns 8 random hex digits. */
   readonly drawName: () => string;
   readonly marksUpTo: (revision: number) => readonly RevisionMark[];
@@ -82,6 +84,7 @@ export class BackupRun {
   ) {}
 
   /**
+   * @param trace The parent of the spans for calls to the cluster.
    * @throws {SourceError} No member's state could be read.
    * @throws {OtherClusterError} See `isUnrelated`.
    * @throws {BackupAbortedError} `signal` was aborted.
@@ -91,6 +94,7 @@ export class BackupRun {
     wanted: BackupKind,
     signal: AbortSignal,
     progress: (progress: RepositoryProgress) => void,
+    trace?: TraceContext,
   ): Promise<BackupOutcome> {
     const { catalog, source, logger } = this.dependencies;
     if (!catalog.isLoaded) await catalog.refresh();
@@ -98,14 +102,16 @@ export class BackupRun {
     for (let attempt = 1; ; attempt += 1) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const view = await source.survey();
+        const view = await this.#step("survey", trace, () => source.survey());
         this.#refuseReplacement(view);
         catalog.follow(view.clusterId);
         const last = isFullWanted ? undefined : await this.#parentFor(view);
-        const needed = last === undefined ? "full" : await this.#kindAfter(last, view);
+        const needed = last === undefined ? "full" : await this.#kindAfter(last, view, trace);
         if (last !== undefined && needed === undefined) return { kind: "nothing-new", since: last };
         const parent = needed === "incremental" ? last : undefined;
-        using reading = await source.open(parent?.revision ?? 0, view.appliedIndex);
+        using reading = await this.#step("open", trace, () =>
+          source.open(parent?.revision ?? 0, view.appliedIndex),
+        );
         const usable = parent === undefined || reading.compactRevision <= parent.revision;
         if (!usable) {
           this.#makeFullInstead("what changed has been compacted");
@@ -113,7 +119,7 @@ export class BackupRun {
           continue; // the open state has only the changes
         }
         if (parent !== undefined && reading.revision < parent.revision) throw behind("the last backup");
-        const manifest = await this.#write(view, reading, parent, signal, progress);
+        const manifest = await this.#write(view, reading, parent, signal, progress, trace);
         catalog.add(manifest);
         return { kind: "made", manifest };
       } catch (error) {
@@ -121,6 +127,10 @@ export class BackupRun {
         logger.warn("backup starts again", { attempt, reason: error.message });
       }
     }
+  }
+
+  #step<T>(name: string, trace: TraceContext | undefined, work: () => Promise<T>): Promise<T> {
+    return inSpan(this.dependencies.tracer.startSpan(`backup-agent ${name}`, trace), work);
   }
 
   /** @throws {OtherClusterError} */
@@ -166,7 +176,11 @@ export class BackupRun {
    *
    * @returns `undefined` if nothing has changed.
    */
-  async #kindAfter(last: BackupRecord, view: ClusterView): Promise<BackupKind | undefined> {
+  async #kindAfter(
+    last: BackupRecord,
+    view: ClusterView,
+    trace: TraceContext | undefined,
+  ): Promise<BackupKind | undefined> {
     if (view.revision > last.revision) return "incremental";
     if (view.appliedIndex === last.appliedIndex) return undefined;
     const stored = await this.#digestOf(last);
@@ -174,9 +188,11 @@ export class BackupRun {
       this.#makeFullInstead("the last backup is damaged");
       return "full";
     }
-    using reading = await this.dependencies.source.open(last.revision, view.appliedIndex);
+    using reading = await this.#step("open", trace, () =>
+      this.dependencies.source.open(last.revision, view.appliedIndex),
+    );
     if (reading.revision > last.revision) return "incremental";
-    const digest = await reading.digest();
+    const digest = await this.#step("transfer", trace, () => reading.digest());
     if (reading.total.appliedIndex < view.appliedIndex) throw behind("the others");
     if (digest === stored) return undefined;
     if (view.appliedIndex > last.appliedIndex) return "incremental";
@@ -211,6 +227,7 @@ export class BackupRun {
     parent: BackupRecord | undefined,
     signal: AbortSignal,
     progress: (progress: RepositoryProgress) => void,
+    trace: TraceContext | undefined,
   ): Promise<Manifest> {
     const { repository, source, wall, drawName, marksUpTo } = this.dependencies;
     const { cluster } = this.options;
@@ -218,7 +235,7 @@ export class BackupRun {
     const createdAt = wall.wallNow();
     const id = backupId(kind, createdAt, reading.revision, drawName());
     // The hash is requested now, because the revision may be compacted later.
-    const hash = source.hashKv(reading.member, reading.revision);
+    const hash = this.#step("hash", trace, () => source.hashKv(reading.member, reading.revision));
     const end = async () => {
       const { keys, ...total } = reading.total;
       if (total.revision === parent?.revision && total.appliedIndex <= parent.appliedIndex)
@@ -246,7 +263,9 @@ export class BackupRun {
     };
     try {
       const chunks = unlessAborted(reading.chunks(), signal);
-      return await repository.write(head, chunks, end, progressUnlessAborted);
+      return await this.#step("transfer", trace, () =>
+        repository.write(head, chunks, end, progressUnlessAborted),
+      );
     } catch (error) {
       await this.#discard(id);
       throw error;

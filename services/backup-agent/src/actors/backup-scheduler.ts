@@ -12,12 +12,13 @@ import {
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { scratchHash } from "@quorate/restore";
-import type { Logger } from "@quorate/service";
+import type { Logger, Span, Tracer } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
 import { unlessAborted, type BackupRun } from "./backup-run";
 import type { DueRun, DueRuns } from "./due-runs";
+import { inSpan } from "./in-span";
 import type { MadeBackup } from "../backup-events";
 import type { RevisionMarks } from "./revision-marks";
 
@@ -40,6 +41,7 @@ export interface BackupSchedulerDependencies {
   readonly clock: Clock;
   readonly wall: WallClock;
   readonly logger: Logger;
+  readonly tracer: Tracer;
   readonly metrics: () => AgentMetrics;
   readonly publish: (event: BackupEventName, facts: Readonly<Record<string, unknown>>) => void;
   /** For the cluster's timeline. */
@@ -247,12 +249,15 @@ export class BackupScheduler {
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });
+    const span = this.#startTrace("backup");
+    span?.setAttribute("backup.kind", kind);
     try {
       const progress = ({ phase, bytes }: RepositoryProgress): void => {
         this.#progressAt = clock.now();
         notify({ kind: "progress", phase, bytes });
       };
-      const outcome = await run.run(kind, this.#abort.signal, progress);
+      const outcome = await run.run(kind, this.#abort.signal, progress, span?.context);
+      span?.setAttribute("backup.outcome", outcome.kind);
       this.#successAt = wallStartedAt;
       this.#lastGoodAt = startedAt;
       this.#foundAt = Infinity;
@@ -266,6 +271,9 @@ export class BackupScheduler {
         return notify({ kind: "nothing-new", since: summaryOf(outcome.since) });
       }
       const { manifest } = outcome;
+      span?.setAttribute("backup.kind", manifest.kind);
+      span?.setAttribute("backup.id", manifest.id);
+      span?.setAttribute("backup.bytes", manifest.data.bytes);
       const tookMs = Math.round(clock.now() - startedAt);
       marks.forget(manifest.revision);
       metrics().durations[manifest.kind].observe(tookMs / 1000);
@@ -276,11 +284,14 @@ export class BackupScheduler {
       this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
       notify({ kind: "made", backup: summary });
     } catch (error) {
+      span?.fail(error);
       due.failed(kind, wallStartedAt);
       this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#foundAt);
       metrics().runs.failed.value += 1;
       notify({ kind: "failed", reason: this.#fail(`the ${kind} backup failed`, error) });
       return;
+    } finally {
+      span?.end();
     }
     await this.#removeOld();
   }
@@ -294,7 +305,9 @@ export class BackupScheduler {
       // Another program may have made an incremental backup on one that is about to be removed.
       if (planned().length > 0 || clock.now() - this.#refreshedAt >= REFRESH_MS) await this.#refresh();
       for (const backup of planned().toReversed()) {
-        await catalog.remove(backup);
+        const span = this.#startTrace("remove");
+        span?.setAttribute("backup.id", backup.id);
+        await inSpan(span, () => catalog.remove(backup));
         this.#progressAt = clock.now();
         metrics().removed.value += 1;
         logger.info("removed by retention", { id: backup.id });
@@ -320,8 +333,10 @@ export class BackupScheduler {
     const { repository, catalog, due, clock, wall, logger, metrics, publish } = this.dependencies;
     const now = wall.wallNow();
     const progress = (): void => void (this.#progressAt = clock.now());
+    const span = this.#startTrace("verify");
     try {
       const newest = this.last;
+      if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
       const chain = newest === undefined ? [] : chainOf(catalog.backups, newest.id).chain;
       const last = chain.at(-1);
       if (last !== undefined)
@@ -340,10 +355,17 @@ export class BackupScheduler {
       logger.info("verified", facts);
       publish("verified", facts);
     } catch (error) {
+      span?.fail(error);
       due.failed("verify", now);
       metrics().verifications.failed.value += 1;
       this.#fail("the verification failed", error);
+    } finally {
+      span?.end();
     }
+  }
+
+  #startTrace(name: "backup" | "verify" | "remove"): Span | undefined {
+    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, undefined);
   }
 
   #fail(what: string, error: unknown): string {
