@@ -30,3 +30,6 @@ export {
 } from "./rows/etcd-rows";
 export { EtcdSnapshot } from "./snapshot/etcd-snapshot";
 export { SpoolFile } from "./snapshot/spool-file";
+export { snapshotStatus, type SnapshotStatus } from "./snapshot/snapshot-status";
+export { firstLog } from "./restore/first-log";
+export { writeRestoredDatabase, type RestoreRequest } from "./restore/restored-database";

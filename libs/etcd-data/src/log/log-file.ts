@@ -26,7 +26,8 @@ export interface LogRecord {
   readonly checksum: number;
 }
 
-const KINDS: readonly (LogRecordKind | undefined)[] = [
+/** By their numbers. */
+export const LOG_RECORD_KINDS: readonly (LogRecordKind | undefined)[] = [
   undefined,
   "metadata",
   "entry",
@@ -116,7 +117,7 @@ function recordIn(
 ): { readonly kind: LogRecordKind; readonly data: Uint8Array; readonly checksum: number } | undefined {
   try {
     const { type, checksum, data } = etcdlog.LogRecord.decode(bytes);
-    const kind = KINDS[type];
+    const kind = LOG_RECORD_KINDS[type];
     return kind && { kind, data, checksum };
   } catch {
     return undefined;

@@ -1,5 +1,6 @@
-import { assertNever, copyOf, hexId, utf8, writeUint64 } from "@quorate/base";
+import { assertNever, copyOf } from "@quorate/base";
 import { DatabaseWriter } from "../bbolt/database-writer";
+import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
 import { encodeLeaseRow, leaseKey } from "../rows/lease-row";
 import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
@@ -89,10 +90,7 @@ export class EtcdSnapshot implements AsyncDisposable {
     const { position, membership } = this.#knownState();
     this.#writeMeta(position, membership);
     this.#writer.beginBucket(EtcdBucket.MEMBERS);
-    for (const member of membership.members.toSorted((one, other) =>
-      hexId(one.id) < hexId(other.id) ? -1 : 1,
-    ))
-      this.#writer.put(utf8(hexId(member.id)), utf8(memberText(member)));
+    for (const { key, value } of memberRows(membership.members)) this.#writer.put(key, value);
     const { ALARM, CLUSTER, MEMBERS_REMOVED } = EtcdBucket;
     for (const name of [ALARM, CLUSTER, MEMBERS_REMOVED]) this.#writer.beginBucket(name);
     this.#writeAuth();
@@ -187,8 +185,7 @@ export class EtcdSnapshot implements AsyncDisposable {
     const { CONF_STATE, CONSISTENT_INDEX, TERM, FINISHED_COMPACTION, SCHEDULED_COMPACTION } = EtcdMeta;
     this.#writer.beginBucket(EtcdBucket.META);
     const { index, term, compactRevision } = position;
-    const voters = configuration.incoming.map((id) => String(BigInt.asUintN(64, id))).join(",");
-    this.#writer.put(CONF_STATE, utf8(`{"voters":[${voters}],"auto_leave":false}`));
+    this.#writer.put(CONF_STATE, configurationValue(configuration.incoming));
     this.#writer.put(CONSISTENT_INDEX, bigEndian(index));
     const compacted = revisionKey({ main: compactRevision, sub: 0, isTombstone: false });
     if (compactRevision > 0) {
@@ -234,16 +231,4 @@ export class EtcdSnapshot implements AsyncDisposable {
 
 function changeOf(kv: KeyValue): Uint8Array {
   return storedChange({ kind: "put", kv });
-}
-
-function bigEndian(value: number): Uint8Array {
-  const bytes = new Uint8Array(8);
-  writeUint64(bytes, 0, value);
-  return bytes;
-}
-
-/** Encodes a member as etcd does. The id is written by hand, since a JavaScript number can't hold 64 bits. */
-function memberText({ id, name, peerUrls, clientUrls }: Membership["members"][number]): string {
-  const rest = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
-  return `{"id":${BigInt.asUintN(64, id)},${rest.slice(1)}`;
 }

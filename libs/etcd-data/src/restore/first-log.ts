@@ -1,0 +1,85 @@
+import { crc32c, hexId, utf8 } from "@quorate/base";
+import { memberText } from "../rows/cluster-rows";
+import { encodeFields, fileStem, LogWriter } from "../log/log-writer";
+import type { EtcdEntryId } from "../log/raft-messages";
+
+export interface RestoredMember {
+  readonly id: bigint;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+/** The new cluster that begins with the data of a snapshot. */
+export interface RestoredCluster {
+  readonly clusterId: bigint;
+  /** The member whose folder is written. */
+  readonly memberId: bigint;
+  /** In the order of their ids, so that all members write the same log. */
+  readonly members: readonly RestoredMember[];
+}
+
+export interface NamedFile {
+  readonly name: string;
+  readonly bytes: Uint8Array;
+}
+
+const ENTRY_CONFIGURATION = 1;
+const ADD_VOTER = 0;
+
+/** The log of a restored cluster has one entry for each member. */
+export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
+  return { term: 1, index: members.length };
+}
+
+/** Returns the log and the snapshot file that name the members (etcd: etcdutl/snapshot/v3_snapshot.go). */
+export function firstLog(cluster: RestoredCluster): {
+  readonly log: NamedFile;
+  readonly snapshot: NamedFile;
+} {
+  const { members } = cluster;
+  const { term, index } = restoredPosition(cluster);
+  const voters = encodeFields(...members.map(({ id }) => [1, id] as const));
+  const writer = new LogWriter();
+  const frames = [
+    ...writer.head(cluster),
+    writer.frame("snapshot", encodeFields([1, 0], [2, 0])),
+    ...members.map((member, at) => {
+      const change = encodeFields([2, ADD_VOTER], [3, member.id], [4, utf8(memberText(member))]);
+      return writer.frame(
+        "entry",
+        encodeFields([1, ENTRY_CONFIGURATION], [2, term], [3, at + 1], [4, change]),
+      );
+    }),
+    writer.frame("state", encodeFields([1, term], [2, members[0]!.id], [3, index])),
+    writer.frame("snapshot", encodeFields([1, index], [2, term], [3, voters])),
+  ];
+  const position = encodeFields([1, voters], [2, index], [3, term]);
+  const snapshot = encodeFields([1, utf8(v2StoreText(members))], [2, position]);
+  return {
+    log: { name: `${fileStem(0, 0)}.wal`, bytes: Buffer.concat(frames) },
+    snapshot: {
+      name: `${fileStem(term, index)}.snap`,
+      bytes: encodeFields([1, crc32c(snapshot)], [2, snapshot]),
+    },
+  };
+}
+
+/** Before 3.6, etcd reads its members from the store of etcd 2. */
+function v2StoreText(members: readonly RestoredMember[]): string {
+  const directory = (path: string, children: Readonly<Record<string, object>>): object => ({
+    Path: path,
+    Value: "",
+    Children: children,
+  });
+  const nodes = members.map(({ id, peerUrls }): [string, object] => {
+    const path = `/0/members/${hexId(id)}`;
+    const value = JSON.stringify({ peerURLs: peerUrls });
+    const raftAttributes = { Path: `${path}/raftAttributes`, Value: value, Children: null };
+    return [hexId(id), directory(path, { raftAttributes })];
+  });
+  const own = directory("/0", { members: directory("/0/members", Object.fromEntries(nodes)) });
+  return JSON.stringify({
+    Root: directory("/", { 0: own, 1: directory("/1", {}) }),
+    CurrentIndex: members.length,
+  });
+}

@@ -1,0 +1,66 @@
+import { binaryString, compareBytes, EMPTY_BYTES, equalBytes } from "@quorate/base";
+import type { DatabaseReader, Row } from "../bbolt/database-reader";
+import { DatabaseWriter, type DatabaseWriterDependencies } from "../bbolt/database-writer";
+import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
+import { EtcdHistory } from "../rows/etcd-rows";
+import { EtcdBucket, EtcdMeta } from "../rows/etcd-schema";
+import { revisionKey, revisionOfKey } from "../rows/revision-key";
+import { restoredPosition, type RestoredCluster } from "./first-log";
+
+export interface RestoreRequest extends RestoredCluster {
+  /** Is added to the revision, and all history before the new revision counts as compacted. 0: both stay as they are. */
+  readonly revisionBump: number;
+}
+
+/**
+ * Copies the database of a snapshot, with the members and the position of the new cluster.
+ *
+ * @throws {DamagedDatabaseError}
+ */
+export function writeRestoredDatabase(
+  reader: DatabaseReader,
+  request: RestoreRequest,
+  file: DatabaseWriterDependencies,
+): void {
+  const { KEY, META, MEMBERS, MEMBERS_REMOVED } = EtcdBucket;
+  const writer = new DatabaseWriter(file);
+  const write = (name: Uint8Array, ...parts: readonly Iterable<Row>[]): void => {
+    writer.beginBucket(name);
+    for (const rows of parts) for (const { key, value } of rows) writer.put(key, value);
+  };
+  const main = revisionOf(reader) + request.revisionBump;
+  const bumped = request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
+  const { index, term } = restoredPosition(request);
+  const meta = [
+    ...reader.rowsOf(META),
+    { key: EtcdMeta.CONSISTENT_INDEX, value: bigEndian(index) },
+    { key: EtcdMeta.TERM, value: bigEndian(term) },
+    { key: EtcdMeta.CONF_STATE, value: configurationValue(request.members.map(({ id }) => id)) },
+    ...bumped.map((value) => ({ key: EtcdMeta.SCHEDULED_COMPACTION, value })),
+  ];
+  write(META, lastOfEachKey(meta));
+  write(
+    KEY,
+    reader.bucket(KEY)!.rows(),
+    bumped.map((key) => ({ key, value: EMPTY_BYTES })),
+  );
+  write(MEMBERS, memberRows(request.members));
+  write(MEMBERS_REMOVED);
+  for (const name of reader.bucketNames())
+    if (![KEY, META, MEMBERS, MEMBERS_REMOVED].some((written) => equalBytes(written, name)))
+      write(name, reader.bucket(name)!.rows());
+  writer.end();
+}
+
+/** A compaction may have deleted the last change. @throws {DamagedDatabaseError} This is not a database of etcd. */
+function revisionOf(reader: DatabaseReader): number {
+  const row = reader
+    .rowsOf(EtcdBucket.META)
+    .find(({ key }) => equalBytes(key, EtcdMeta.SCHEDULED_COMPACTION));
+  return Math.max(new EtcdHistory(reader).lastRevision(), (row && revisionOfKey(row.value)?.main) ?? 0);
+}
+
+function lastOfEachKey(rows: readonly Row[]): Row[] {
+  const byKey = new Map(rows.map((row) => [binaryString(row.key), row]));
+  return [...byKey.values()].sort((one, other) => compareBytes(one.key, other.key));
+}

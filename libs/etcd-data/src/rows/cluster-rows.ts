@@ -1,0 +1,33 @@
+import { hexId, utf8, writeUint64 } from "@quorate/base";
+import type { Row } from "../bbolt/database-reader";
+
+interface StoredMember {
+  readonly id: bigint;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls?: readonly string[];
+}
+
+/** Returns the rows of the bucket `members`, in the order of their keys. */
+export function memberRows(members: readonly StoredMember[]): Row[] {
+  return members
+    .toSorted((one, other) => (hexId(one.id) < hexId(other.id) ? -1 : 1))
+    .map((member) => ({ key: utf8(hexId(member.id)), value: utf8(memberText(member)) }));
+}
+
+/** Encodes a member as etcd does. The id is written by hand, since a JavaScript number can't hold 64 bits. */
+export function memberText({ id, name, peerUrls, clientUrls }: StoredMember): string {
+  const rest = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
+  return `{"id":${BigInt.asUintN(64, id)},${rest.slice(1)}`;
+}
+
+/** Encodes Raft's configuration for the bucket `meta`. */
+export function configurationValue(voters: readonly bigint[]): Uint8Array {
+  return utf8(`{"voters":[${voters.map((id) => BigInt.asUintN(64, id)).join(",")}],"auto_leave":false}`);
+}
+
+export function bigEndian(value: number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  writeUint64(bytes, 0, value);
+  return bytes;
+}
