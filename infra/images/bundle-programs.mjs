@@ -70,8 +70,9 @@ export async function bundlePrograms(folder) {
     chmodSync(join(programs, `${name}.js`), 0o755);
     symlinkSync(`/${PROGRAMS_FOLDER}/${name}.js`, join(commands, name));
   }
-  // By this name, `quorate` runs a member.
-  symlinkSync(`/${PROGRAMS_FOLDER}/quorate.js`, join(commands, "etcd"));
+  // By these names, `quorate` stands in for etcd's programs.
+  for (const name of ["etcd", "etcdctl", "etcdutl"])
+    symlinkSync(`/${PROGRAMS_FOLDER}/quorate.js`, join(commands, name));
   mkdirSync(join(folder, "owned/data"), { recursive: true, mode: 0o700 });
 }
 

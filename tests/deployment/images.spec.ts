@@ -28,7 +28,7 @@ describe("the programs in the image", () => {
 
   it("are commands", () => {
     expect(readdirSync(join(folder.path, "programs/usr/local/bin")).sort()).toEqual(
-      [...COMMANDS, "etcd"].sort(),
+      [...COMMANDS, "etcd", "etcdctl", "etcdutl"].sort(),
     );
   });
 

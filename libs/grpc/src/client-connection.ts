@@ -21,7 +21,8 @@ export interface CallOptions {
 }
 
 export interface GrpcStream {
-  send(message: Uint8Array): void;
+  /** @param isLast A server may wait for the end of the requests before it answers. */
+  send(message: Uint8Array, isLast?: boolean): void;
   pause(): void;
   resume(): void;
   cancel(): void;
@@ -103,7 +104,7 @@ export class GrpcConnection implements Disposable {
   openStream(path: string, token: string | undefined, listener: StreamListener): GrpcStream {
     const stream = this.#open(path, { token }, listener);
     return {
-      send: (message) => stream.write(framed(message)),
+      send: (message, isLast) => stream.write(framed(message), isLast),
       pause: () => stream.pause(),
       resume: () => stream.resume(),
       cancel: () => stream.cancel(new Error("the stream was cancelled")),

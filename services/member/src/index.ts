@@ -1,4 +1,5 @@
 export { localNatsUrl, NATS_PORTS } from "./broker/nats-port";
+export { isUsableUrl } from "./broker/peer-keeper";
 export { validityFinding } from "./check/certificates";
 export { planOfGateway, planOfMember, planOfNode, planOfService, type CheckPlan } from "./check/check-plan";
 export { checkClocks } from "./check/clocks";
@@ -9,6 +10,7 @@ export { fenceOffEtcd } from "./folder/etcd-fence";
 export { readMember, writeMember } from "./folder/member-file";
 export { foundedClusterId, founderId, foundersOf, parseInitialCluster } from "./folder/member-ids";
 export { defaultFolders, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
+export { checkFounders } from "./options/founder-check";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";

@@ -1,10 +1,13 @@
 import { basename } from "node:path";
 
-export type CalledName = "etcd" | "quorate";
+export type EtcdTool = "etcdctl" | "etcdutl";
+export type CalledName = "etcd" | EtcdTool | "quorate";
 
-/** Returns `etcd` if the program was started through a link of that name. */
+const LINKS: readonly CalledName[] = ["etcd", "etcdctl", "etcdutl"];
+
+/** Returns the name of one of etcd's programs if this one was started through a link of that name. */
 export function calledName(): CalledName {
-  return basename(process.argv[1] ?? "") === "etcd" ? "etcd" : "quorate";
+  return LINKS.find((name) => name === basename(process.argv[1] ?? "")) ?? "quorate";
 }
 
 /** Turns etcd's arguments into those of `quorate`. */

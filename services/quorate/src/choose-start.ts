@@ -1,4 +1,4 @@
-import { quorateWords, type CalledName } from "./called-name";
+import { quorateWords, type CalledName, type EtcdTool } from "./called-name";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 
 /** The commands for a running cluster, in the order of the help text. */
@@ -12,6 +12,7 @@ export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 /** How much of the program a command line needs. `any` can run them all, but loads the most. */
 export type Start =
   | { readonly kind: "member"; readonly flags: readonly string[] }
+  | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
 /** The last four are commands of etcdctl, for which Quorate names its own. */
@@ -24,6 +25,7 @@ const OF_SMALL_PART = [
 const FOR_THE_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
 export function chooseStart(given: readonly string[], called: CalledName = "quorate"): Start {
+  if (called === "etcdctl" || called === "etcdutl") return { kind: "etcd-tool", name: called };
   if (called === "etcd" && given.some((word) => /^--?version(?:=true)?$/.test(word)))
     return { kind: "etcd-version" };
   const [name, ...rest] = etcdctlWords(quorateWords(given, called));

@@ -10,3 +10,8 @@ export function etcdVersionText(): string {
     `Go OS/Arch: ${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`,
   ].join("\n");
 }
+
+/** Returns the lines of `etcdctl version` or `etcdutl version`. */
+export function toolVersionText(name: string): string {
+  return `${name} version: ${ETCD_COMPATIBLE_VERSION}\nAPI version: ${ETCD_COMPATIBLE_VERSION.replace(/\.\d+$/, "")}`;
+}

@@ -1,6 +1,6 @@
 // Each of these three is a part of the bundle, which is loaded only when it is called.
 import { runMember } from "@quorate/member";
-import { reportAnyFailure, runCommandLine as runAnyCommand } from "./run-any-command";
+import { reportAnyFailure, runCommandLine as runAnyCommand, runEtcdTool } from "./run-any-command";
 import { runCommandLine as runEtcdctlCommand } from "./run-etcdctl-command";
 import { calledName } from "./called-name";
 import { chooseStart } from "./choose-start";
@@ -13,4 +13,5 @@ else if (start.kind === "member") {
   limitYoungGeneration();
   runMember(start.flags, process.env).catch((error: unknown) => reportAnyFailure(error));
 } else if (start.kind === "etcdctl") runEtcdctlCommand();
+else if (start.kind === "etcd-tool") runEtcdTool(start.name);
 else runAnyCommand();

@@ -17,10 +17,27 @@ let flags: ConnectionFlags = {};
 /** Takes the name of the command that is called. */
 type ProgramMaker = (name: string | undefined) => Command | Promise<Command>;
 
+/** How the program behaves under the name by which it was called. */
+interface Conventions {
+  /** Puts the given words into the order that the commands need. */
+  readonly arrange: (words: readonly string[]) => readonly string[];
+  readonly usageExitCode: number;
+}
+
+const OWN_CONVENTIONS: Conventions = {
+  arrange: (words) => etcdctlWords(quorateWords(words, calledName())),
+  usageExitCode: 2,
+};
+
 /** Runs the command line of this process, and reports its failure. */
-export function runProgram(makeProgram: ProgramMaker): void {
+export function runProgram(
+  makeProgram: ProgramMaker,
+  { arrange, usageExitCode }: Conventions = OWN_CONVENTIONS,
+): void {
   process.stdout.on("error", endForLostOutput);
-  void parseAndRun(makeProgram).catch(reportFailure).then(endIfFailed);
+  void parseAndRun(makeProgram, arrange)
+    .catch((error: unknown) => reportFailure(error, usageExitCode))
+    .then(endIfFailed);
 }
 
 /** A connection to a member that hangs must not keep a command alive that has given up. */
@@ -30,8 +47,8 @@ function endIfFailed(): void {
   setTimeout(end, LINGER_MS).unref();
 }
 
-async function parseAndRun(makeProgram: ProgramMaker): Promise<void> {
-  const given = etcdctlWords(quorateWords(givenWords(), calledName()));
+async function parseAndRun(makeProgram: ProgramMaker, arrange: Conventions["arrange"]): Promise<void> {
+  const given = arrange(givenWords());
   // Other users of the machine can see the arguments of every process.
   if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
   const words = given[0] === "version" ? ["--version"] : given;
@@ -55,10 +72,14 @@ function endForLostOutput(error: NodeJS.ErrnoException): void {
   process.exit(1);
 }
 
-export async function reportFailure(thrown: unknown): Promise<void> {
+export async function reportFailure(
+  thrown: unknown,
+  usageExitCode: number = OWN_CONVENTIONS.usageExitCode,
+): Promise<void> {
   const error = asError(thrown);
   console.error(await describe(error));
-  process.exitCode = error instanceof CommandError ? error.exitCode : 1;
+  const exitCode = error instanceof CommandError ? error.exitCode : 1;
+  process.exitCode = exitCode === 2 ? usageExitCode : exitCode;
 }
 
 async function describe(error: Error): Promise<string> {

@@ -12,13 +12,22 @@ const INSTEAD: Readonly<Record<string, string>> = {
 /** These work with Quorate when etcdctl calls them. */
 const WORK_IN_ETCDCTL: readonly string[] = ["endpoint", "snapshot", "make-mirror"];
 
-/** Lets `program` and all commands below it end with 2 after wrong words, and say which `--help` has the right ones. */
-export function explainUsageErrors(program: Command, path: string = commandName()): void {
+/**
+ * Lets `program` and all commands below it end after wrong words, and say which `--help` has the right ones.
+ *
+ * @param exitCodeOf Takes the code of commander's error.
+ */
+export function explainUsageErrors(
+  program: Command,
+  path: string = commandName(),
+  exitCodeOf: (code: string) => number = () => 2,
+): void {
   program
-    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
+    .exitOverride(({ exitCode, code }) => process.exit(exitCode === 0 ? 0 : exitCodeOf(code)))
     .configureOutput({ outputError: (text, write) => write(usageErrorText(text)) })
     .showHelpAfterError(`See \`${path} --help\`.`);
-  for (const command of program.commands) explainUsageErrors(command, `${path} ${command.name()}`);
+  for (const command of program.commands)
+    explainUsageErrors(command, `${path} ${command.name()}`, exitCodeOf);
 }
 
 /** Turns a text of the library into one like ours, and adds what replaces an unknown command of etcdctl. */

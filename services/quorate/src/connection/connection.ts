@@ -219,7 +219,8 @@ async function connect(
   }
 }
 
-function timeoutOf({ timeout, commandTimeout }: ConnectionFlags): number {
+/** Returns the longest wait for an answer, in milliseconds. @throws {CommandError} */
+export function timeoutOf({ timeout, commandTimeout }: ConnectionFlags): number {
   if (timeout === undefined && commandTimeout !== undefined)
     return durationMsOf("--command-timeout", commandTimeout);
   const seconds = timeout === undefined ? TIMEOUT_SECONDS : Number(timeout.replace(/s$/, ""));

@@ -3,6 +3,8 @@ import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import type { OutputFlags } from "./cluster-command";
 import { withClient } from "./connection";
 
+export type Renderer<T> = (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array;
+
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
 /** Makes a call, and returns its result with the header of the answer. */
@@ -18,7 +20,7 @@ export async function withHeader<T>(
 export async function printCall<T>(
   flags: OutputFlags,
   call: (client: QuorateClient, options: CallOptions) => Promise<T>,
-  render: (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array,
+  render: Renderer<T>,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const { result, header } = await withClient(flags, (client) =>

@@ -4,6 +4,7 @@ describe("parseEndpoints", () => {
   it.each([
     ["127.0.0.1:2379", false, { host: "127.0.0.1", port: 2379 }],
     ["127.0.0.1:2379", true, { host: "127.0.0.1", port: 2379 }],
+    [":2379", false, { host: "127.0.0.1", port: 2379 }],
     ["[::1]:80", false, { host: "::1", port: 80 }],
     ["unix:///run/quorate", false, { path: "/run/quorate" }],
     ["unix://m1", true, { path: "m1" }],

@@ -74,7 +74,7 @@ function dialerOf(options: TlsDialerOptions): TlsDialer {
   }
 }
 
-const HOST_AND_PORT = /^(?:(https?):\/\/)?(\[[\da-fA-F:.%\w]+\]|[^\s:/@[\]]+):(\d{1,5})\/?$/;
+const HOST_AND_PORT = /^(?:(https?):\/\/)?(\[[\da-fA-F:.%\w]+\]|[^\s:/@[\]]*):(\d{1,5})\/?$/;
 const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
 
 /**
@@ -95,5 +95,6 @@ function parseEndpoint(text: string, usesTls: boolean): GrpcAddress {
     throw usageError(`--endpoints "${text}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
   }
   const isTls = scheme === undefined ? usesTls : scheme === "https";
-  return { text, isTls, target: { host: host.replace(/^\[|\]$/g, ""), port: Number(port) } };
+  // etcd's manual writes `--endpoints=:2379`.
+  return { text, isTls, target: { host: host.replace(/^\[|\]$/g, "") || "127.0.0.1", port: Number(port) } };
 }

@@ -29,9 +29,12 @@ const ON_BY_DEFAULT = "--interactive";
  * Puts the words of a command line into the order that Quorate's commands need, for those who are used to etcdctl:
  * `--endpoints X member list` becomes `member list --endpoints X`, `--prefix=true` `--prefix`, and `-w=json` `-w json`.
  */
-export function etcdctlWords(words: readonly string[]): string[] {
+export function etcdctlWords(words: readonly string[], switches: ReadonlySet<string> = SWITCHES): string[] {
   const end = words.indexOf("--");
-  const own = (end < 0 ? words : words.slice(0, end)).reduce(withWord, []);
+  const own = (end < 0 ? words : words.slice(0, end)).reduce<string[]>(
+    (before, word) => withWord(before, word, switches),
+    [],
+  );
   const rest = end < 0 ? [] : words.slice(end);
   const flags = leadingFlags(own);
   const [name, next] = own.slice(flags);
@@ -53,10 +56,10 @@ function leadingFlags(words: readonly string[]): number {
 }
 
 /** Adds a word to those before it. The last mention of a switch counts, as in Go. */
-function withWord(before: string[], word: string): string[] {
+function withWord(before: string[], word: string, switches: ReadonlySet<string>): string[] {
   if (word.startsWith("-w=")) return [...before, "-w", word.slice(3)];
   const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(word) ?? [];
-  const isOn = SWITCHES.has(flag) ? goBoolean(text) : undefined;
+  const isOn = switches.has(flag) ? goBoolean(text) : undefined;
   if (isOn === undefined) return [...before, word];
   if (isOn) return [...before, flag];
   return [

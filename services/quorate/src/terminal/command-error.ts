@@ -7,8 +7,8 @@ export class CommandError extends Error {
   constructor(
     /** One line, or several. They may quote what others chose. */
     message: string | readonly string[],
-    /** 1: the command failed. 2: a flag or an argument has an invalid value. */
-    readonly exitCode: 1 | 2 = 1,
+    /** 1: the command failed. 2: a flag or an argument has an invalid value. 5: `etcdctl snapshot save` failed. */
+    readonly exitCode: 1 | 2 | 5 = 1,
     options?: ErrorOptions,
   ) {
     super([message].flat().map(printable).join("\n"), options);

@@ -19,7 +19,10 @@ export class OutputFile implements Output, AsyncDisposable {
   ) {}
 
   /** @throws {CommandError} The file exists already, or can't be created. */
-  static async create(path: string, options: { readonly replace: boolean }): Promise<OutputFile> {
+  static async create(
+    path: string,
+    options: { readonly replace: boolean; readonly argument?: string },
+  ): Promise<OutputFile> {
     if (!options.replace && existsSync(path))
       throw new CommandError(`${path} exists already. Choose another file, or replace it with --force.`);
     const partial = `${path}.${process.pid}.partial`;
@@ -27,15 +30,15 @@ export class OutputFile implements Output, AsyncDisposable {
       return new OutputFile(path, partial, await open(partial, "w", 0o600));
     } catch (cause) {
       throw new CommandError(
-        `Cannot write ${path}: ${systemReason(cause, path)}. Choose another --output.`,
+        `Cannot write ${path}: ${systemReason(cause, path)}. Choose another ${options.argument ?? "--output"}.`,
         1,
         { cause },
       );
     }
   }
 
-  async write(text: string): Promise<void> {
-    await this.handle.writeFile(text);
+  async write(content: string | Uint8Array): Promise<void> {
+    await this.handle.writeFile(content);
   }
 
   /** Completes the file. Call this after the last write. */

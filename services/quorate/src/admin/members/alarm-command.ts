@@ -3,16 +3,16 @@ import type { Alarm, QuorateClient } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { fieldLines, jsonLine, table, type OutputFormat, textLines } from "../../output/output-format";
-import { printCall } from "../../connection/printed-call";
+import { printCall, type Renderer } from "../../connection/printed-call";
 
 /** `quorate alarm list` and `quorate alarm disarm`. */
-export function alarmCommand(): Command {
+export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms): Command {
   const list = clusterCommand("list")
     .description("show the active alarms")
-    .action((flags: OutputFlags) => printCall(flags, (client) => client.alarms(), renderAlarms));
+    .action((flags: OutputFlags) => printCall(flags, (client, options) => client.alarms(options), render));
   const disarm = clusterCommand("disarm")
     .description("deactivate all alarms, and show them")
-    .action((flags: OutputFlags) => printCall(flags, disarmAll, renderAlarms));
+    .action((flags: OutputFlags) => printCall(flags, disarmAll, render));
   return new Command("alarm")
     .description("show and deactivate alarms of the cluster")
     .addCommand(list)
@@ -26,7 +26,7 @@ async function disarmAll(client: QuorateClient): Promise<readonly Alarm[]> {
 }
 
 /** Writes a line for each alarm, as etcdctl does. */
-function renderAlarms(alarms: readonly Alarm[], format: OutputFormat): Uint8Array {
+export function renderAlarms(alarms: readonly Alarm[], format: OutputFormat): Uint8Array {
   switch (format) {
     case "json":
       return jsonLine({ alarms: alarms.map(({ type, memberId }) => ({ memberID: memberId, alarm: type })) });

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
-import { type MembershipChange, ClusterMembership } from "@quorate/client";
+import { type Member, type MembershipChange, ClusterMembership } from "@quorate/client";
 import { recoverMember, RecoveryRefusedError } from "@quorate/storage";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -8,7 +8,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { renderAddition, renderChange, renderMembers, renderStatus } from "./member-output";
 import { parseOutputFormat, textLine } from "../../output/output-format";
-import { printCall } from "../../connection/printed-call";
+import { printCall, type Renderer } from "../../connection/printed-call";
 import { statusAdvice } from "../../connection/cluster-advice";
 import { brokersAround } from "../../connection/local-cluster";
 
@@ -18,38 +18,39 @@ interface PeerUrlFlags extends OutputFlags {
 
 /** `quorate member …`, with the commands of `etcdctl member`. */
 export function memberCommand(): Command {
-  return new Command("member")
+  const member = new Command("member")
     .description("run a member, and list, add, remove, promote, update and recover members")
-    .addCommand(memberRunCommand(), { isDefault: true })
-    .addCommand(memberListCommand("list"))
-    .addCommand(addCommand())
-    .addCommand(
-      changeCommand(
-        "remove",
-        "removed from",
-        "remove a member for ever; its process ends by itself",
-        (client, id) => client.remove(id),
-      ),
-    )
-    .addCommand(
-      changeCommand("promote", "promoted in", "make a learner a voter, once it has caught up", (client, id) =>
-        client.promote(id),
-      ),
-    )
-    .addCommand(
-      changeCommand("update", "updated in", "change the peer URLs of a member", (client, id, flags) =>
-        client.update(id, peerUrlsOf(flags)),
-      ).option("--peer-urls <urls>", "the new peer URLs, with commas"),
-    )
-    .addCommand(recoverCommand());
+    .addCommand(memberRunCommand(), { isDefault: true });
+  for (const command of [memberListCommand("list"), ...memberChangeCommands(), recoverCommand()])
+    member.addCommand(command);
+  return member;
 }
 
-export function memberListCommand(name: string): Command {
+export function memberChangeCommands(): Command[] {
+  return [
+    addCommand(),
+    changeCommand(
+      "remove",
+      "removed from",
+      "remove a member for ever; its process ends by itself",
+      (client, id) => client.remove(id),
+    ),
+    changeCommand("promote", "promoted in", "make a learner a voter, once it has caught up", (client, id) =>
+      client.promote(id),
+    ),
+    changeCommand("update", "updated in", "change the peer URLs of a member", (client, id, flags) =>
+      client.update(id, peerUrlsOf(flags)),
+    ).option("--peer-urls <urls>", "the new peer URLs, with commas"),
+  ];
+}
+
+export function memberListCommand(
+  name: string,
+  render: Renderer<readonly Member[]> = renderMembers,
+): Command {
   return clusterCommand(name)
     .description("list the members")
-    .action((flags: OutputFlags) =>
-      printCall(flags, (client, options) => client.members(options), renderMembers),
-    );
+    .action((flags: OutputFlags) => printCall(flags, (client, options) => client.members(options), render));
 }
 
 /** `quorate move-leader`. */

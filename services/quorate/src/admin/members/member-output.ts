@@ -60,6 +60,15 @@ export function renderStatus(status: MemberStatus, format: OutputFormat): Uint8A
   }
 }
 
+export const MEMBER_HEAD: readonly string[] = [
+  "ID",
+  "STATUS",
+  "NAME",
+  "PEER ADDRS",
+  "CLIENT ADDRS",
+  "IS LEARNER",
+];
+
 export function renderMembers(
   members: readonly Member[],
   format: OutputFormat,
@@ -78,8 +87,8 @@ export function renderMembers(
       return textLines(members.map((member) => memberRow(member).join(", ")));
     case "table":
       return table(
-        ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
-        members.map(memberRow),
+        MEMBER_HEAD,
+        members.map((member) => memberRow(member)),
       );
   }
 }
@@ -237,13 +246,13 @@ function memberFields(member: Member): [string, string | bigint | boolean][] {
   ];
 }
 
-function memberRow(member: Member): string[] {
+export function memberRow(member: Member, betweenUrls = " "): string[] {
   return [
     hexId(member.id),
     member.name === "" ? "unstarted" : "started",
     member.name,
-    member.peerUrls.join(" "),
-    member.clientUrls.join(" "),
+    member.peerUrls.join(betweenUrls),
+    member.clientUrls.join(betweenUrls),
     String(member.isLearner),
   ];
 }

@@ -1,0 +1,159 @@
+import { copyOf, messageOf, utf8 } from "@quorate/base";
+import { GrpcCode, type GrpcAddress } from "@quorate/grpc";
+import { decodeMessage, etcdserverpb } from "@quorate/wire";
+import { Command } from "commander";
+import { wholeNumber } from "../client/range-flags";
+import { withClient } from "../connection/connection";
+import { BATCHED, METHODS } from "../endpoints/endpoint-operations";
+import { parseOutputFormat, textLine } from "../output/output-format";
+import { CommandError } from "../terminal/command-error";
+import {
+  healthLine,
+  renderHashes,
+  renderHealth,
+  renderStatuses,
+  type Answered,
+  type Health,
+} from "./endpoint-output";
+import type { EtcdctlFlags } from "./etcdctl-flags";
+import { accessOf, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
+
+interface MemberFlags extends Omit<EtcdctlFlags, "cluster"> {
+  readonly cluster?: boolean;
+  readonly rev?: string;
+}
+
+/** `etcdctl endpoint health`, `status` and `hashkv`. */
+export function endpointCommand(): Command {
+  return new Command("endpoint")
+    .description("ask each of --endpoints about itself")
+    .addCommand(
+      eachMemberCommand("health")
+        .description("check that each can read with a majority, and has no alarm")
+        .action(printHealth),
+    )
+    .addCommand(eachMemberCommand("status").description("show the status of each").action(printStatuses))
+    .addCommand(
+      eachMemberCommand("hashkv")
+        .description("show the hash of the keys of each")
+        .option("--rev <revision>", "hash up to this revision (the newest)")
+        .action(printHashes),
+    );
+}
+
+export function defragCommand(): Command {
+  return eachMemberCommand("defrag")
+    .description("free the unused space of each of --endpoints")
+    .action(async (flags: MemberFlags) => {
+      await askEach(
+        flags,
+        (text) => `defragment etcd member[${text}]`,
+        async (endpoint, text) => {
+          await endpoint.call("/etcdserverpb.Maintenance/Defragment");
+          process.stdout.write(textLine(`Finished defragmenting etcd member[${text}]`));
+        },
+      );
+    });
+}
+
+function eachMemberCommand(name: string): Command {
+  return new Command(name).option("--cluster", "use the client URLs of all members");
+}
+
+async function printHealth(flags: MemberFlags): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const access = await accessToMembers(flags);
+  const all = await Promise.all(access.addresses.map((address) => healthOf(address, access)));
+  if (format !== "simple") process.stdout.write(renderHealth(all, format));
+  else for (const one of all) process[one.error === "" ? "stdout" : "stderr"].write(healthLine(one));
+  if (all.some(({ error }) => error !== "")) throw new CommandError("unhealthy cluster");
+}
+
+async function healthOf(address: GrpcAddress, access: EndpointAccess): Promise<Health> {
+  const { RangeRequest, AlarmResponse, AlarmType } = etcdserverpb;
+  const startedAt = performance.now();
+  const result = (error: string): Health => ({
+    endpoint: address.text,
+    tookMs: performance.now() - startedAt,
+    error,
+  });
+  try {
+    using endpoint = await SingleEndpoint.open(address, access);
+    await endpoint
+      .call(BATCHED.range, RangeRequest.encode({ key: utf8("health") }).finish())
+      .catch((error: unknown) => {
+        // A member checks the permission only after a majority has confirmed the read.
+        if ((error as EndpointError).code !== GrpcCode.PERMISSION_DENIED) throw error;
+      });
+    const { alarms } = decodeMessage(
+      "AlarmResponse",
+      AlarmResponse,
+      await endpoint.call(METHODS["maintenance.alarm"]!),
+    );
+    const names = alarms.map(({ alarm }) => `${AlarmType[alarm ?? 0] ?? "UNKNOWN"} `);
+    return result(names.length === 0 ? "" : `Active Alarm(s): ${names.join("")}`);
+  } catch (error) {
+    return result(messageOf(error));
+  }
+}
+
+async function printStatuses(flags: MemberFlags): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const all = await askEach(
+    flags,
+    (text) => `get the status of endpoint ${text}`,
+    async (endpoint) =>
+      decodeMessage(
+        "StatusResponse",
+        etcdserverpb.StatusResponse,
+        await endpoint.call(METHODS["maintenance.status"]!),
+      ),
+  );
+  process.stdout.write(renderStatuses(all, format));
+}
+
+async function printHashes(flags: MemberFlags): Promise<void> {
+  const { HashKVRequest, HashKVResponse } = etcdserverpb;
+  const format = parseOutputFormat(flags.writeOut);
+  const request = copyOf(HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish());
+  const all = await askEach(
+    flags,
+    (text) => `get the hash of endpoint ${text}`,
+    async (endpoint) =>
+      decodeMessage(
+        "HashKVResponse",
+        HashKVResponse,
+        await endpoint.call("/etcdserverpb.Maintenance/HashKV", request),
+      ),
+  );
+  process.stdout.write(renderHashes(all, format));
+}
+
+/** Asks one member after the other. A failure is printed and sets the exit code, and the other members are still asked. */
+async function askEach<T>(
+  flags: MemberFlags,
+  purpose: (text: string) => string,
+  ask: (endpoint: SingleEndpoint, text: string) => Promise<T>,
+): Promise<Answered<T>[]> {
+  const access = await accessToMembers(flags);
+  const all: Answered<T>[] = [];
+  let hasFailed = false;
+  for (const address of access.addresses) {
+    try {
+      using endpoint = await SingleEndpoint.open(address, access);
+      all.push({ endpoint: address.text, answer: await ask(endpoint, address.text) });
+    } catch (error) {
+      if (!(error instanceof EndpointError)) throw error;
+      process.stderr.write(textLine(`Failed to ${purpose(address.text)} (${error.message})`));
+      hasFailed = true;
+    }
+  }
+  if (hasFailed) process.exitCode = 1;
+  return all;
+}
+
+async function accessToMembers({ cluster, ...flags }: MemberFlags): Promise<EndpointAccess> {
+  if (cluster !== true) return await accessOf(flags);
+  const members = await withClient(flags, (client) => client.members());
+  return await accessOf({ ...flags, endpoints: members.flatMap(({ clientUrls }) => clientUrls).join() });
+}

@@ -1,0 +1,125 @@
+import { EMPTY_BYTES, messageOf, startTimer } from "@quorate/base";
+import type { Credentials } from "@quorate/client";
+import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
+import { decodeMessage, etcdserverpb } from "@quorate/wire";
+import type { ConnectionFlags } from "../connection/cluster-address";
+import { timeoutOf } from "../connection/connection";
+import { credentialsOf } from "../connection/credentials";
+import { METHODS } from "../endpoints/endpoint-operations";
+import {
+  endpointSettings,
+  withEtcdctlVariables,
+  type EndpointSettings,
+} from "../endpoints/endpoint-settings";
+
+export interface EndpointAccess extends EndpointSettings {
+  readonly timeoutMs: number;
+  readonly credentials: Credentials | undefined;
+}
+
+/** A member can't be reached, or has refused a call. */
+export class EndpointError extends Error {
+  override readonly name = "EndpointError";
+  readonly code: number;
+
+  constructor({ code, message }: GrpcStatus) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export const TOO_LATE: GrpcStatus = {
+  code: GrpcCode.DEADLINE_EXCEEDED,
+  message: "context deadline exceeded",
+};
+const NO_USERS = "etcdserver: authentication is not enabled";
+
+/** @throws {CommandError} A flag or a variable has an invalid value. */
+export async function accessOf(
+  given: ConnectionFlags & { readonly endpoints: string },
+): Promise<EndpointAccess> {
+  const flags = { ...withEtcdctlVariables(given, process.env), ...given };
+  const settings = endpointSettings(flags);
+  return { ...settings, timeoutMs: timeoutOf(flags), credentials: await credentialsOf(flags, process.env) };
+}
+
+/** A connection for calls that are about one member. Unlike the client library, it never repeats a call or turns to another member. */
+export class SingleEndpoint implements Disposable {
+  #token: string | undefined;
+
+  private constructor(
+    private readonly connection: GrpcConnection,
+    private readonly timeoutMs: number,
+  ) {}
+
+  /** Connects and logs in. @throws {EndpointError} */
+  static async open(address: GrpcAddress, access: EndpointAccess): Promise<SingleEndpoint> {
+    const connection = await GrpcConnection.open(address, access).catch((error: unknown) => {
+      throw new EndpointError({ code: GrpcCode.UNAVAILABLE, message: messageOf(error) });
+    });
+    const endpoint = new SingleEndpoint(connection, access.timeoutMs);
+    try {
+      await endpoint.#logIn(access.credentials);
+      return endpoint;
+    } catch (error) {
+      endpoint[Symbol.dispose]();
+      throw error;
+    }
+  }
+
+  /** @throws {EndpointError} */
+  call(path: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array> {
+    const { timeoutMs } = this;
+    return new Promise((resolve, reject) => {
+      // A member that hangs doesn't keep the deadline itself.
+      const timer = startTimer(timeoutMs, () => reject(new EndpointError(TOO_LATE)));
+      this.connection.call(path, request, { timeoutMs, token: this.#token }, (status, answer) => {
+        timer.cancel();
+        if (status.code === 0) resolve(answer ?? EMPTY_BYTES);
+        else reject(new EndpointError(status));
+      });
+    });
+  }
+
+  /**
+   * Sends an empty request, and hands each answer to `take`, without a deadline. The member waits while `take` works.
+   *
+   * @throws {EndpointError}
+   * @throws As `take` does.
+   */
+  async receive(path: string, take: (answer: Uint8Array) => Promise<void>): Promise<void> {
+    let taken = Promise.resolve();
+    const status = await new Promise<GrpcStatus>((resolve, reject) => {
+      const stream = this.connection.openStream(path, this.#token, {
+        message(answer) {
+          stream.pause();
+          const own = (taken = taken.then(() => take(answer)));
+          own.then(() => own === taken && stream.resume(), reject);
+        },
+        ended: resolve,
+      });
+      stream.send(EMPTY_BYTES, true);
+    });
+    await taken;
+    if (status.code !== 0) throw new EndpointError(status);
+  }
+
+  [Symbol.dispose](): void {
+    this.connection[Symbol.dispose]();
+  }
+
+  async #logIn(credentials: Credentials | undefined): Promise<void> {
+    if (credentials === undefined || !("password" in credentials)) return;
+    const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
+    const request = AuthenticateRequest.encode({
+      name: credentials.user,
+      password: credentials.password,
+    }).finish();
+    try {
+      const answer = await this.call(METHODS["auth.authenticate"]!, request);
+      this.#token = decodeMessage("AuthenticateResponse", AuthenticateResponse, answer).token;
+    } catch (error) {
+      if (messageOf(error) !== NO_USERS) throw error;
+    }
+  }
+}

@@ -1,0 +1,107 @@
+import {
+  DamagedDatabaseError,
+  DatabaseReader,
+  InputFile,
+  snapshotStatus,
+  type RestoreRequest,
+} from "@quorate/etcd-data";
+import {
+  checkFounders,
+  foundedClusterId,
+  foundersOf,
+  isUsableUrl,
+  parseInitialCluster,
+} from "@quorate/member";
+import { Command, Option } from "commander";
+import { checkSnapshotDigest } from "../admin/import/file-contents";
+import { wholeNumber } from "../client/range-flags";
+import type { OutputFlags } from "../connection/cluster-command";
+import { parseOutputFormat } from "../output/output-format";
+import { CommandError, usageError } from "../terminal/command-error";
+import { renderSnapshotStatus } from "./etcdctl-output";
+import { writeRestoredFolder } from "./restored-folder";
+
+interface RestoreFlags {
+  readonly dataDir?: string;
+  readonly name: string;
+  readonly initialCluster: string;
+  readonly initialAdvertisePeerUrls: string;
+  readonly initialClusterToken: string;
+  readonly skipHashCheck?: boolean;
+  readonly bumpRevision: string;
+  readonly markCompacted?: boolean;
+}
+
+const PEER_URL = "http://localhost:2380";
+
+export function snapshotStatusCommand(): Command {
+  return new Command("status")
+    .description("show hash, revision, total keys and size of a snapshot")
+    .argument("<file>")
+    .action(async (path: string, flags: OutputFlags) => {
+      const format = parseOutputFormat(flags.writeOut);
+      using file = new InputFile(path);
+      process.stdout.write(renderSnapshotStatus(await withDatabase(file, snapshotStatus), format));
+    });
+}
+
+export function snapshotRestoreCommand(): Command {
+  return new Command("restore")
+    .description("make the data folder for a member of a new cluster from a snapshot")
+    .argument("<file>")
+    .option("--data-dir <dir>", "the new folder; it must be empty or missing (NAME.etcd)")
+    .option("--name <name>", "name of this member", "default")
+    .option("--initial-cluster <members>", "all members, as NAME=URL with commas", `default=${PEER_URL}`)
+    .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL)
+    .option("--initial-cluster-token <token>", "gives the cluster and its members other ids", "etcd-cluster")
+    .option("--skip-hash-check", "accept a database that was copied from a folder of etcd")
+    .option("--bump-revision <count>", "add this to the revision; needs --mark-compacted", "0")
+    .option("--mark-compacted", "compact at the new revision, so that watchers read everything again")
+    .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
+    .action(async (path: string, flags: RestoreFlags) => {
+      const request = requestOf(flags);
+      using file = new InputFile(path);
+      if (flags.skipHashCheck !== true) checkSnapshotDigest(file);
+      const dataDir = flags.dataDir || `${flags.name}.etcd`;
+      await withDatabase(file, (reader) => writeRestoredFolder(dataDir, reader, request));
+    });
+}
+
+/** Derives the ids as etcd does, so members that are restored one by one form one cluster. @throws {CommandError} */
+function requestOf(flags: RestoreFlags): RestoreRequest {
+  const { name, initialCluster, markCompacted = false } = flags;
+  const revisionBump = wholeNumber("--bump-revision", flags.bumpRevision);
+  if (revisionBump > 0 !== markCompacted)
+    throw usageError("--bump-revision and --mark-compacted need each other.");
+  const founders = foundersOf(parseInitialCluster(initialCluster), flags.initialClusterToken);
+  const listenPeerUrls = flags.initialAdvertisePeerUrls.split(",");
+  const [problem] = [
+    ...founders
+      .flatMap(({ peerUrls }) => peerUrls)
+      .flatMap((url, at, all) => {
+        if (!isUsableUrl(url))
+          return `--initial-cluster has "${url}", which is not a URL such as ${PEER_URL}`;
+        return all.indexOf(url) < at ? `--initial-cluster has ${url} twice` : [];
+      }),
+    ...checkFounders({ name, initialCluster, listenPeerUrls }, false),
+  ];
+  if (problem !== undefined) throw new CommandError(`${problem}.`);
+  return {
+    clusterId: foundedClusterId(founders.map(({ id }) => id)),
+    memberId: founders.find((founder) => founder.name === name)!.id,
+    members: founders.toSorted((one, other) => (one.id < other.id ? -1 : 1)),
+    revisionBump,
+  };
+}
+
+/** @throws {CommandError} The file is damaged. */
+async function withDatabase<T>(file: InputFile, use: (reader: DatabaseReader) => T | Promise<T>): Promise<T> {
+  try {
+    return await use(new DatabaseReader(file));
+  } catch (cause) {
+    if (!(cause instanceof DamagedDatabaseError)) throw cause;
+    throw new CommandError(`${file.path} is damaged, or not a snapshot: ${cause.where}: ${cause.what}.`, 1, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,70 @@
+import { messageOf, startTimer } from "@quorate/base";
+import { hasSnapshotDigest } from "@quorate/etcd-data";
+import type { GrpcAddress } from "@quorate/grpc";
+import { decodeMessage, etcdserverpb } from "@quorate/wire";
+import { Command } from "commander";
+import { OutputFile } from "../admin/export/output-file";
+import { textLine } from "../output/output-format";
+import { CommandError } from "../terminal/command-error";
+import { interruptible } from "../terminal/interruption";
+import type { EtcdctlFlags } from "./etcdctl-flags";
+import { accessOf, SingleEndpoint, TOO_LATE, type EndpointAccess } from "./single-endpoint";
+
+/** etcdctl's exit code for a snapshot that was not saved. */
+const NOT_SAVED = 5;
+
+export function snapshotSaveCommand(): Command {
+  return new Command("save")
+    .description("save the data of one member in a file")
+    .argument("<file>")
+    .action(async (path: string, flags: EtcdctlFlags) => {
+      const access = await accessOf(flags);
+      const [address, ...others] = access.addresses;
+      if (others.length > 0)
+        throw new CommandError(
+          `snapshot must be requested to one selected node, not multiple [${access.addresses.map(({ text }) => text).join(" ")}]`,
+          NOT_SAVED,
+        );
+      // A large snapshot takes long, so the default of --command-timeout doesn't count.
+      const hasDeadline = Boolean(flags.commandTimeout ?? process.env.ETCDCTL_COMMAND_TIMEOUT);
+      try {
+        await interruptible((signal) => save(path, { address: address!, access, hasDeadline, signal }));
+      } catch (cause) {
+        throw new CommandError(`Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`, NOT_SAVED, {
+          cause,
+        });
+      }
+      process.stdout.write(textLine(`Snapshot saved at ${path}`));
+    });
+}
+
+interface Source {
+  readonly address: GrpcAddress;
+  readonly access: EndpointAccess;
+  readonly hasDeadline: boolean;
+  readonly signal: AbortSignal;
+}
+
+async function save(path: string, { address, access, hasDeadline, signal }: Source): Promise<number> {
+  await using file = await OutputFile.create(path, { replace: true, argument: "file" });
+  using endpoint = await SingleEndpoint.open(address, access);
+  signal.throwIfAborted();
+  let bytes = 0;
+  await new Promise<void>((resolve, reject) => {
+    const timer = hasDeadline
+      ? startTimer(access.timeoutMs, () => reject(new CommandError(TOO_LATE.message)))
+      : undefined;
+    signal.addEventListener("abort", () => reject(new CommandError("it was interrupted")));
+    endpoint
+      .receive("/etcdserverpb.Maintenance/Snapshot", (answer) => {
+        const { blob } = decodeMessage("SnapshotResponse", etcdserverpb.SnapshotResponse, answer);
+        bytes += blob.length;
+        return file.write(blob);
+      })
+      .finally(() => timer?.cancel())
+      .then(resolve, reject);
+  });
+  if (!hasSnapshotDigest(bytes)) throw new CommandError("it ends without its digest");
+  await file.finish();
+  return 0;
+}
