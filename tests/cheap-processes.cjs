@@ -32,9 +32,14 @@ if (isMainThread) {
   process.nextTick(setFlagsFromString, "--no-parallel-scavenge");
   // Eight seconds after the start, V8 shrinks every heap by two full collections. Most processes end soon afterwards. The flag comes
   // late, because it would keep starting threads from using Node's precompiled modules. The system's Node may not know it.
-  if (parseInt(process.versions.node) >= 24)
-    setTimeout(() => setFlagsFromString("--memory-reducer-gc-count=0"), 6000).unref();
+  if (parseInt(process.versions.node) >= 24) setTimeout(forbidShrinking, 6000).unref();
 }
+
+/** V8 aborts if it has begun more collections than the flag allows. So a process that was frozen or busy until then keeps the default. */
+function forbidShrinking() {
+  if (process.uptime() < 7.5) setFlagsFromString("--memory-reducer-gc-count=0");
+}
+
 // Each thread of a service shrinks its heap whenever it becomes idle, with this function if there is one. That takes several full collections.
 if (getEnvironmentData(WASTES_MEMORY) === true) globalThis.gc ??= () => undefined;
 
