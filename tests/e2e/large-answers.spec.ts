@@ -19,7 +19,9 @@ describe("answers above 64 MiB", () => {
   let other: EtcdClient;
 
   beforeAll(async () => {
-    cluster = await QuorateCluster.start({ members: 3 });
+    // The gateway waits as long as the client. Its default would make this a test of the machine's speed.
+    const environment = { QUORATE_REQUEST_TIMEOUT_MS: String(CALL_MS) };
+    cluster = await QuorateCluster.start({ members: 3, environment });
     client = new EtcdClient({ address: cluster.address(), deadlineMs: CALL_MS });
     other = new EtcdClient({ address: cluster.address(), deadlineMs: CALL_MS });
   }, 60_000);

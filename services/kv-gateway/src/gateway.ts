@@ -244,6 +244,7 @@ export class Gateway {
       calls,
       proposer,
       leaseReader,
+      leaseKeys: routing.leaseKeys,
       leaderState: routing.leaderState,
       serializable: routing.leaseLister,
       linearizable: users.linearizable,

@@ -77,6 +77,8 @@ export class Routing {
   /** The users and roles have readers too, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
   readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
   readonly leaseReader: Reader<LeaseQueryCall>;
+  /** Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated only late. */
+  readonly leaseKeys: Reader<LeaseQueryCall>;
   /** Checks who may renew a lease. */
   readonly leaderState: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
@@ -124,6 +126,7 @@ export class Routing {
       serializable: this.#newReader(true, readPreference, { ...inSteps, question: longRead(true, "steps") }),
     };
     this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
+    this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(IN_STEPS.attemptMs, electionTimeoutMs));
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
     this.leaseLister = this.#newReader(true, "leader");
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
@@ -156,6 +159,7 @@ export class Routing {
       ...Object.values(stepped),
       ...Object.values(users),
       leaseReader,
+      this.leaseKeys,
       leaderState,
       leaseLister,
     ];
@@ -226,8 +230,10 @@ export class Routing {
     );
   }
 
-  #newLeaderReader<C extends RoutedCall>(question: NodeRequestType<C>): Reader<C> {
-    const { electionTimeoutMs } = this.options;
+  #newLeaderReader<C extends RoutedCall>(
+    question: NodeRequestType<C>,
+    attemptMs = this.options.electionTimeoutMs,
+  ): Reader<C> {
     const { tracker, answerAs, newest } = this;
     return new Reader(
       {
@@ -236,8 +242,8 @@ export class Routing {
         queue: this.#vitalQueue,
         // A request for a lease that is about to expire waits for a commit. If that takes longer than an election timeout, there may be
         // another leader.
-        attemptMs: electionTimeoutMs,
-        attemptMsMax: 4 * electionTimeoutMs,
+        attemptMs,
+        attemptMsMax: 4 * attemptMs,
         backOff: BACK_OFF,
       },
       { ...this.dependencies, answerAs, newest, targets: new LeaderTarget(tracker) },

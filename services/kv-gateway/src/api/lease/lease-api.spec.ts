@@ -93,6 +93,18 @@ describe("LeaseApi", () => {
     expect(second.leaseAsks).toMatchObject([{ queries: [{ kind: "keep-alive", id: 7n }] }]);
   });
 
+  it("gives the leader seconds to list the keys of a lease, and lets no renewal wait for that", () => {
+    const { lease } = parts.gateway;
+    parts.nodes[0].lease = ({ queries }) => (queries[0]!.kind === "keep-alive" ? acceptAll(1) : undefined);
+    const withKeys = etcdserverpb.LeaseTimeToLiveRequest.encode({ ID: 7, keys: true }).finish();
+    lease.timeToLive(withKeys, CONTEXT, () => undefined);
+    expect(call(lease.keepAlive, LeaseKeepAliveRequest.encode({ ID: 7 }).finish())).toMatchObject({
+      kind: "ok",
+    });
+    time.advance(3900);
+    expect(parts.nodes[0].leaseAsks).toHaveLength(2);
+  });
+
   it("sends many renewals in one message", () => {
     const outcomes: CallOutcome[] = [];
     for (let ID = 1; ID <= 20; ID += 1) {

@@ -11,7 +11,7 @@ import {
   etcdserverpb,
   type LeaseAccess,
 } from "@quorate/wire";
-import type { LeaseQueryCall, LeaseQueryKind, ReadCall, WriteCall } from "../../call/routed-call";
+import type { LeaseQueryCall, ReadCall, WriteCall } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
 import type { AnswerCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
@@ -20,6 +20,8 @@ export interface LeaseApiDependencies {
   readonly proposer: ActorRef<WriteCall>;
   /** Sends queries to the leader, and repeats them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
+  /** The same for queries that list the keys of a lease. */
+  readonly leaseKeys: ActorRef<LeaseQueryCall>;
   /** Reads the state that the leader has applied, without waiting for further entries. */
   readonly leaderState: ActorRef<ReadCall>;
   readonly serializable: ActorRef<ReadCall>;
@@ -64,7 +66,8 @@ export class LeaseApi {
   readonly keepAlive: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const id = decodeLeaseKeepAliveRequest(bytes);
-      const renew = (): Abandonable => this.#query("keep-alive", bytes, context, done);
+      const renew = (): Abandonable =>
+        this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const wanted = { id, access: "write" } as const;
       // A renewal must not wait behind a large write. The leader's state holds every answered change of users, unless it was just
       // elected. So only its refusal is checked again.
@@ -78,7 +81,9 @@ export class LeaseApi {
   readonly timeToLive: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
-      const query = (): Abandonable => this.#query("time-to-live", bytes, context, done);
+      const { calls, leaseKeys, leaseReader } = this.dependencies;
+      const query = (): Abandonable =>
+        calls.send(keys ? leaseKeys : leaseReader, "time-to-live", bytes, context, done);
       // Every user may ask without the keys. No key is attached to NO_LEASE, so only the user is checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
@@ -109,9 +114,5 @@ export class LeaseApi {
         else next();
       },
     );
-  }
-
-  #query(kind: LeaseQueryKind, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
-    return this.dependencies.calls.send(this.dependencies.leaseReader, kind, bytes, context, done);
   }
 }
