@@ -1,5 +1,7 @@
+import { freeze } from "@quorate/testing";
 import { GenericContainer, type StartedTestContainer, type WaitStrategy } from "testcontainers";
 
+import { isRunning } from "../harness/child-process";
 import type { ClusterNetworks } from "./cluster-networks";
 import { docker, runLabels } from "./docker-objects";
 
@@ -36,6 +38,7 @@ const DEPLOYED = {
 export class ClusterContainer {
   #started: StartedTestContainer | undefined;
   #earlierLogs = "";
+  #frozen: number[] = [];
   #isCutOff = false;
 
   constructor(
@@ -120,18 +123,18 @@ export class ClusterContainer {
     );
   }
 
-  pause(): Promise<void> {
-    return this.#unless(
-      ({ Paused, Running }) => Paused || !Running,
-      (container) => container.pause(),
-    );
+  /** Stops the processes by signals. On a busy machine with cgroup v1, `docker pause` gives up before all threads have stopped. */
+  async pause(): Promise<void> {
+    if (!(await this.#state()).Running) return;
+    const container = (await docker()).getContainer(this.#id);
+    const { Processes } = (await container.top({ ps_args: "-eo pid" })) as { Processes: [string][] };
+    this.#frozen = Processes.map(([pid]) => Number(pid));
+    for (const pid of this.#frozen) freeze(pid);
   }
 
   resume(): Promise<void> {
-    return this.#unless(
-      ({ Paused }) => !Paused,
-      (container) => container.unpause(),
-    );
+    for (const pid of this.#frozen.splice(0).filter(isRunning)) process.kill(pid, "SIGCONT");
+    return Promise.resolve();
   }
 
   async cutOff(): Promise<void> {
@@ -208,7 +211,6 @@ export class ClusterContainer {
 
   async #state(): Promise<{
     readonly Running: boolean;
-    readonly Paused: boolean;
     readonly ExitCode: number;
     readonly Pid: number;
   }> {
@@ -216,7 +218,7 @@ export class ClusterContainer {
   }
 
   async #unless(
-    isSo: (state: { readonly Running: boolean; readonly Paused: boolean }) => boolean,
+    isSo: (state: { readonly Running: boolean }) => boolean,
     act: (container: ReturnType<Awaited<ReturnType<typeof docker>>["getContainer"]>) => Promise<unknown>,
   ): Promise<void> {
     if (isSo(await this.#state())) return;

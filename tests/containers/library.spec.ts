@@ -2,7 +2,7 @@ import { QuorateContainer, type StartedQuorateContainer } from "@quorate/testcon
 
 import { eventually } from "../harness/eventually";
 import { checkSetUp, skippedBecause } from "./docker-access";
-import { runLabels } from "./docker-objects";
+import { docker, runLabels } from "./docker-objects";
 import { QUORATE_IMAGE } from "./images";
 
 const START_MS = 120_000;
@@ -35,6 +35,22 @@ const ANSWER_MS = 2000;
       await store.heal();
 
       expect(await readAt(former)).toContain(Buffer.from(failure).toString("base64"));
+    },
+    START_MS,
+  );
+
+  it(
+    "pauses a member by signals if Docker can't freeze its container",
+    async () => {
+      const prototype = Object.getPrototypeOf((await docker()).getContainer("any")) as {
+        pause(): Promise<void>;
+      };
+      const pause = jest.spyOn(prototype, "pause").mockRejectedValueOnce(new Error("unable to freeze"));
+      const paused = await store.pause();
+      expect(pause).toHaveBeenCalled();
+      await expect(readAt(paused)).rejects.toThrow();
+      await store.unpause();
+      expect(await readAt(paused)).toContain("kvs");
     },
     START_MS,
   );

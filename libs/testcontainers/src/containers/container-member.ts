@@ -12,7 +12,7 @@ const signalBroker = (signal: "STOP" | "CONT"): string =>
 
 /** A member in a container of its own. */
 export class ContainerMember implements ControlledMember {
-  #isPaused = false;
+  #pausedBy: "docker" | "signals" | undefined;
 
   constructor(
     readonly name: string,
@@ -23,7 +23,7 @@ export class ContainerMember implements ControlledMember {
 
   async kill(): Promise<void> {
     // Docker refuses to kill a paused container.
-    if (this.#isPaused) await this.unpause();
+    if (this.#pausedBy !== undefined) await this.unpause();
     await (await this.#docker()).kill();
   }
 
@@ -32,13 +32,26 @@ export class ContainerMember implements ControlledMember {
   }
 
   async pause(): Promise<void> {
-    await (await this.#docker()).pause();
-    this.#isPaused = true;
+    const container = await this.#docker();
+    try {
+      await container.pause();
+      this.#pausedBy = "docker";
+    } catch (error) {
+      // On a busy machine with cgroup v1, Docker gives up before all threads have stopped.
+      if (!String(error).includes("unable to freeze")) throw error;
+      await container.kill({ signal: "SIGSTOP" });
+      this.#pausedBy = "signals";
+      await this.cutOff();
+    }
   }
 
   async unpause(): Promise<void> {
-    await (await this.#docker()).unpause();
-    this.#isPaused = false;
+    const container = await this.#docker();
+    if (this.#pausedBy === "signals") {
+      await this.reconnect();
+      await container.kill({ signal: "SIGCONT" });
+    } else await container.unpause();
+    this.#pausedBy = undefined;
   }
 
   cutOff(): Promise<void> {
