@@ -22,6 +22,8 @@ function configuration(port: number, gateways: readonly string[]): string {
 defaults
   mode http
   timeout connect 2s
+  # Without this line, a check fails if it takes longer than its interval.
+  timeout check 10s
   timeout client 60s
   timeout server 60s
 frontend clients
