@@ -97,8 +97,8 @@ class Growth {
       const residentMib = Math.max(
         ...nodes.map(({ pid }) => processUsage(pid === undefined ? [] : [pid]).residentMib),
       );
-      const { dbSize } = await client.status();
-      const databaseMib = Number((dbSize ?? 0).toString()) / 1024 / 1024;
+      const { dbSize, dbSizeOnDisk } = await client.status();
+      const databaseMib = (Number(dbSizeOnDisk) || Number(dbSize)) / 1024 / 1024;
       return { keys, puts, putsWhileCompacting, restartMs, residentMib, databaseMib };
     } finally {
       client.close();

@@ -173,7 +173,7 @@ export function memberStatus(response: etcdserverpb.StatusResponse.$Properties):
     term: numberOf(response.raftTerm),
     raftIndex: numberOf(response.raftIndex),
     appliedIndex: numberOf(response.raftAppliedIndex),
-    sizeBytes: numberOf(response.dbSize),
+    sizeBytes: Math.max(numberOf(response.dbSize), numberOf(response.dbSizeOnDisk)),
     usedBytes: numberOf(response.dbSizeInUse),
     quotaBytes: numberOf(response.dbSizeQuota),
     version: response.version ?? "",

@@ -29,8 +29,13 @@ export function registerMemberMetrics(registry: MetricRegistry, status: () => No
   );
   gauge(
     "etcd_mvcc_db_total_size_in_bytes",
+    "Size that the home member's quota limits, as in etcd. It equals the size in use, because free space in the files doesn't count.",
+    ({ storedBytes }) => storedBytes,
+  );
+  gauge(
+    "quorate_db_size_on_disk_bytes",
     "Size of the home member's database on disk.",
-    ({ dbSizeBytes, storedBytes }) => Math.max(dbSizeBytes, storedBytes),
+    ({ dbSizeBytes }) => dbSizeBytes,
   );
   gauge(
     "etcd_mvcc_db_total_size_in_use_in_bytes",

@@ -41,7 +41,8 @@ describe("the status of a gateway of the whole cluster", () => {
       { type: "corrupt", memberId: 0n },
     ];
     expect(status(10)).toMatchObject({
-      dbSize: "4096",
+      dbSize: "1024",
+      dbSizeOnDisk: "4096",
       dbSizeInUse: "1024",
       dbSizeQuota: `${2 ** 30}`,
       errors: ["memberID:18446744073709551615 alarm:NOSPACE ", "alarm:CORRUPT "],

@@ -1,4 +1,5 @@
 import { VirtualTime } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, type NodeAnswer } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
@@ -97,12 +98,31 @@ describe("a hash", () => {
 });
 
 describe("defragment", () => {
-  it("is answered at once, without a header or a request to a member", () => {
-    const { gateway, call, asked } = build();
-    expect(call(gateway.maintenance.defragment, new Uint8Array(0))).toEqual([
-      { kind: "ok", bytes: new Uint8Array(0) },
-    ]);
+  const EMPTY = { kind: "ok", bytes: new Uint8Array(0) };
+
+  it("is answered without a header, and at once if nothing was compacted", () => {
+    const { time, gateway, call, asked } = build();
+    const outcomes = call(gateway.maintenance.defragment, new Uint8Array(0));
+    time.advance(10);
+    expect(outcomes).toEqual([EMPTY]);
     expect(asked()).toEqual([0, 0, 0]);
+  });
+
+  it.each([
+    ["the member has deleted the compacted versions", 2, 2500],
+    ["half of its caller's time is over", Infinity, 5100],
+  ])("succeeds once %s", (_, answeredAsk, afterMs) => {
+    const { time, gateway, nodes, call, asked } = build();
+    const status = { ...nodes[0].status(), compactRevision: 5 as Revision };
+    nodes[0].status = () => status;
+    nodes[0].maintenance = () =>
+      asked()[0]! < answeredAsk ? undefined : { kind: "results", results: [DONE] };
+    const outcomes = call(gateway.maintenance.defragment, new Uint8Array(0), 10_000);
+    time.advance(afterMs - 1000);
+    expect(outcomes).toEqual([]);
+    time.advance(1000);
+    expect(outcomes).toEqual([EMPTY]);
+    expect(nodes[0].maintenanceRequests[0]?.query).toEqual({ kind: "compacted", revision: 5 });
   });
 });
 

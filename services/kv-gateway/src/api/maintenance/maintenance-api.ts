@@ -30,6 +30,8 @@ export interface MaintenanceApiOptions {
 const LONGEST_MS = 10 * 60_000;
 /** The time for a member to finish a compaction before it is asked again. */
 const COMPACTION_ANSWER_MS = 2000;
+/** The longest wait of a defragmentation. */
+const DEFRAGMENT_MS = 30_000;
 const ASK_AGAIN_MS = 100;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
@@ -83,11 +85,21 @@ export class MaintenanceApi {
     return this.ask({ kind: "hash", bytes: request }, context, done);
   };
 
-  /** Succeeds at once, for scripts that call it. RocksDB frees space while it runs, so there is nothing to do. */
+  /**
+   * Answers once the member has deleted all compacted versions, so that its reported size has fallen. RocksDB shrinks its files later,
+   * by itself. The call never fails for a slow or absent member, because that work goes on without it.
+   */
   readonly defragment: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
     if (lacksLeader(context, this.tracker, done)) return undefined;
-    done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
+    const answer = (): void =>
+      done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
+    const now = this.clock.now();
+    const deadline = now + Math.min(context.timeoutMs / 2, DEFRAGMENT_MS);
+    this.#leaderStatus.find(this.#candidates(), Math.min(deadline, now + COMPACTION_ANSWER_MS), (status) => {
+      if (status === undefined || status.compactRevision <= 0) answer();
+      else this.#awaitCompaction(status.compactRevision, deadline, answer);
+    });
     return undefined;
   };
 
@@ -187,8 +199,9 @@ function encodeStatus(status: NodeStatus): Uint8Array {
     version: ETCD_COMPATIBLE_VERSION,
     // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows it.
     storageVersion: `${ETCD_STORAGE_VERSION}+quorate.${status.clusterVersion}`,
-    // Compression can make the files smaller than the bytes in use. etcdctl divides by the size, so it must not be 0.
-    dbSize: Math.max(1, status.dbSizeBytes, status.storedBytes),
+    // Alerts and runbooks compare this size with the quota. etcdctl divides by it, so it must not be 0.
+    dbSize: Math.max(1, status.storedBytes),
+    dbSizeOnDisk: status.dbSizeBytes,
     dbSizeInUse: status.storedBytes,
     dbSizeQuota: status.quotaBytes,
     leader: wireId(status.leader ?? 0n),

@@ -248,7 +248,7 @@ describe("GrpcServer", () => {
       header: { cluster_id: "193", member_id: "1", raft_term: "5", revision: "7" },
       version: expect.stringMatching(/^3\.6\.\d+$/) as string,
       storageVersion: "3.6.0+quorate.1",
-      dbSize: "4096",
+      dbSize: "1024",
       leader: "1",
       raftIndex: "11",
       raftAppliedIndex: "10",
