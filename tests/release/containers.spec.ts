@@ -51,6 +51,17 @@ const isSkipped = missing !== undefined && !isRequired();
   );
 
   it(
+    "has an image that stands in for etcd's",
+    async () => {
+      const loaded = await succeed("docker", ["load", "--input", await releaseFile(/as-etcd\.tar\.gz$/)]);
+      const tag = /^Loaded image: (quorate\/etcd:[\d.]+)$/m.exec(loaded)![1]!;
+      const printed = await succeed("docker", ["run", "--rm", "--network=none", tag, "etcd", "--version"]);
+      expect(printed).toMatch(/^etcd Version: 3/);
+    },
+    INSTALL_AND_USE_MS,
+  );
+
+  it(
     "has an image that runs a member",
     async () => {
       const stopwatch = new Stopwatch("image");
