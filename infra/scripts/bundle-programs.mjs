@@ -35,6 +35,7 @@ const OWN_PARTS = {
   member: "services/member/src/run-member",
   "etcdctl-commands": "services/quorate/src/run-etcdctl-command",
   "all-commands": "services/quorate/src/run-any-command",
+  backup: "services/member/src/recovery/open-backup",
   page: "services/kv-gateway/src/front/http/page-code",
 };
 /** Parts with packages that many processes never use. Packages that work together share a part. */

@@ -4,7 +4,13 @@ export { clockJumps, inOrder } from "./backup-order";
 export { BackupRepository, clustersIn, type RepositoryProgress } from "./backup-repository";
 export { chainOf, chainTo, linksOf, type BackupLink, type RestorePoint, type RestoreTarget } from "./chain";
 export { decodeData, encodeData } from "./data-file";
-export { BackupDamagedError, BackupFormatError, BackupKeyError, KeyFileError } from "./errors";
+export {
+  BackupDamagedError,
+  BackupFormatError,
+  BackupKeyError,
+  KeyFileError,
+  NoSuchBackupError,
+} from "./errors";
 export {
   backupId,
   decodeManifest,

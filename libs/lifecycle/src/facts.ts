@@ -47,6 +47,8 @@ export interface Flags {
   readonly without: readonly bigint[];
   /** The peer URLs of other members that the flags name. */
   readonly givenPeers: readonly string[];
+  /** A new cluster begins with the data of a backup. */
+  readonly hasInitialBackup?: boolean;
   readonly mustJoin: boolean;
   readonly wish: Wish;
   readonly autoHeal: boolean;
@@ -63,8 +65,12 @@ export interface Flags {
   readonly brokersOf: (cluster: string, clusterId: bigint) => string;
 }
 
-/** Work that a start must finish before it may look at the data. "settling": an operator may have replaced `member/`. */
-export type UnfinishedWork = "recovery" | "settling" | "set-aside";
+/**
+ * Work that a start must finish before it may look at the data.
+ * - "settling": an operator may have replaced `member/`.
+ * - "initial-backup": the founders have agreed on a new cluster, and this one has not restored its first data yet.
+ */
+export type UnfinishedWork = "recovery" | "settling" | "set-aside" | "initial-backup";
 
 /** What is on the disk. */
 export interface Folder {

@@ -1,5 +1,5 @@
 import type { Flags, Greeting } from "./facts";
-import { review, type RunningFacts } from "./review";
+import { review, sortVoters, type RunningFacts } from "./review";
 
 const LINEAGE = { clusterId: 9n, ancestors: [] };
 const LONG_MS = 60_000;
@@ -56,5 +56,23 @@ describe("a member whose cluster was recovered elsewhere", () => {
     expect(reviewed({ heard, record: { hasBegun: true, rivalId: 9n } }, 3, false)).toEqual({
       otherCluster: { url: "http://m2", isSuccessor: true },
     });
+  });
+});
+
+describe("a founder that has restored the initial backup", () => {
+  const agreement = { clusterId: 4n, directories: new Map([[2n, "second"]]) };
+  const empty = { clusterId: 4n, revision: 1, lastIndex: 1, appliedIndex: 1, hasLeader: false };
+
+  it.each([
+    ["still restores it for one of its cluster", undefined, 0],
+    ["has begun without it for one of another cluster", empty, 1],
+  ])("takes a founder that %s", (_, copy, others) => {
+    const founders = [{ id: 2n, name: "m2", answer: { kind: "begun", agreement, copy } }] as const;
+    const facts: Partial<RunningFacts> = {
+      heard: { founders },
+      lineage: LINEAGE,
+      record: { hasBegun: true, agreement },
+    };
+    expect(sortVoters(facts as RunningFacts).inOtherCluster).toHaveLength(others);
   });
 });

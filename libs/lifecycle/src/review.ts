@@ -142,7 +142,8 @@ function isOfAnother(
   lineage: Lineage,
   agreement: Agreement | undefined,
 ): boolean {
-  const history = copy ?? theirs;
+  // A founder that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
+  const history = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
   if (history !== undefined && !isSameHistory(history, lineage)) return true;
   // Earlier builds have no marks.
   const [then, now] = [agreement, theirs].map((founding) => founding?.directories.get(id));

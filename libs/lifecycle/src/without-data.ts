@@ -133,6 +133,9 @@ function found(facts: Facts): Step {
   const self = flags.givenIds?.memberId ?? flags.founders.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined)
     return { kind: "write", record: { ...record, directoryId: drawn.directoryId } };
+  // Only a directory that the agreement names is filled. So a founder that loses its disk later heals, and never restores again.
+  if (agreement !== undefined && flags.hasInitialBackup === true && record.identity === undefined)
+    return { kind: "finish", work: "initial-backup" };
   if (agreement !== undefined)
     return begin(facts, { memberId: self, clusterId: agreement.clusterId, origin: "founder" });
   // Members that joined later may have the data that the only founder has lost. Their brokers call every second.

@@ -28,6 +28,7 @@ import { fenceOffEtcd } from "./folder/etcd-fence";
 import { givenDirectory } from "./folder/member-directory";
 import { writeMember } from "./folder/member-file";
 import { ScaleIn } from "./joining/scale-in";
+import { podOf, readReplicas } from "./joining/stateful-set";
 import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host";
 import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
@@ -139,13 +140,15 @@ export class MemberProcess {
         logger: this.#logger,
       }),
     );
-    const { memberFiles, autoHeal, name } = this.options;
+    const { memberFiles, kubernetesAccount: account, autoHeal, name } = this.options;
     if (autoHeal && memberFiles !== undefined)
       stack.use(
         new ScaleIn(name, {
           status: () => node.status(),
           files: () => readdir(memberFiles),
-          removeIfSilent: (id) => node.ask({ kind: "leave", id, ifSilent: true }, 0),
+          replicas:
+            account === undefined ? undefined : () => readReplicas(podOf(name).set, account, process.env),
+          remove: (request) => node.ask({ kind: "leave", ...request }, 0),
           clock: systemClock,
           logger: this.#logger,
         }),

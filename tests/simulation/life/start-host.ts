@@ -14,13 +14,14 @@ import {
   type UnfinishedWork,
   type Wait,
 } from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
 import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
 import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import { appliedOf, emptyDisk, endOf, lastOf } from "./data";
 import type { Node, Place } from "./node";
 import { checkRecordFiles } from "./record-files";
-import { checkFounding, checkSetAside } from "./rules";
+import { checkFirstStart, checkFounding, checkSetAside } from "./rules";
 import { check } from "./violation";
 
 /** The machine of a starting member. */
@@ -98,6 +99,7 @@ export class StartHost implements LifecycleHost {
   }
 
   finish(work: UnfinishedWork): Promise<void> {
+    if (work === "initial-backup") return this.#restoreInitialBackup();
     if (work === "recovery") this.machine.disk = this.machine.disk.order!;
     this.#disconnect();
     return this.#changed(`finishes ${work}`);
@@ -166,6 +168,24 @@ export class StartHost implements LifecycleHost {
       this.resume = resolve;
       this.paused();
     });
+  }
+
+  /** Like the real one, it removes the record before the restored directory takes its place. */
+  async #restoreInitialBackup(): Promise<void> {
+    const { disk, world, flags } = this.machine;
+    const { name, cluster, givenPeers: peers } = flags;
+    const { record } = disk;
+    check(disk.data === undefined, () => `${name} restores a backup over its data`);
+    const memberId = flags.founders.find((founder) => founder.name === name)!.id as MemberId;
+    const clusterId = record.agreement!.clusterId << 8n;
+    const lineage = { clusterId, mark: 1, ancestors: [] };
+    checkFirstStart(this.machine, memberId, lineage);
+    disk.record = NO_RECORD;
+    await this.#changed("makes room for the backup");
+    const identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true } as const;
+    disk.record = { ...record, identity, lineage, hasBegun: true };
+    disk.data = { memberId, clusterId, ...world.foundingOf(lineage, flags), commit: 1, term: 1, starts: 0 };
+    await this.#changed("restores the initial backup");
   }
 
   #answer(question: Question): Partial<Answers> {

@@ -17,6 +17,7 @@ export class World extends Chronicle {
   readonly network: Network<Machine> = new Network(() => this.machines);
   readonly founders: Flags["founders"];
   readonly autoHeal: boolean;
+  readonly hasInitialBackup: boolean;
   readonly gateways: Gateways;
   readonly #meetings = new MeetingCheck();
   readonly #reach = new ReachCheck();
@@ -25,6 +26,7 @@ export class World extends Chronicle {
   constructor(...given: ConstructorParameters<typeof Chronicle>) {
     super(...given);
     this.autoHeal = randomChance(this.prng, 0.7);
+    this.hasInitialBackup = !this.isApart && given[0] % 5 === 0;
     const count = randomPick(this.prng, [1, 1, 3, 3, 3, 5]);
     this.founders = Array.from({ length: count }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` }));
     const givenPeers = this.founders.map(({ name }) => this.urlOf(name));
@@ -45,11 +47,11 @@ export class World extends Chronicle {
   addMachine(flags: Partial<Flags>, address?: string): Machine {
     const name = `m${(this.#addresses += 1)}`;
     const url = address ?? this.urlOf(name);
-    const { founders, autoHeal } = this;
+    const { founders, autoHeal, hasInitialBackup } = this;
     const machine = new Machine(this, url, {
       ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, founders, without: [] },
       ...{ whenEmpty: "found", mustJoin: false, wish: "return", autoHeal, forceNewCluster: false },
-      ...{ hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
+      ...{ hasInitialBackup, hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
       clusterIdOf: (directories) => 2n * BigInt(markOf(directories)),
       brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${clusterId}` : cluster),
       ...flags,

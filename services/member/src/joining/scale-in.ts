@@ -1,27 +1,41 @@
-import { pause, type Clock } from "@quorate/base";
+import { messageOf, pause, type Clock } from "@quorate/base";
+import type { Verdict } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
+import { podOf } from "./stateful-set";
+
+type Member = Pick<NodeMember, "id" | "name">;
 
 export interface ScaleInDependencies {
-  readonly status: () => Pick<NodeStatus, "memberId" | "leader"> & {
-    readonly members: readonly Pick<NodeMember, "id" | "name">[];
-  };
+  readonly status: () => Pick<NodeStatus, "memberId" | "leader"> & { readonly members: readonly Member[] };
   /** The names in the directory of `--member-files`. */
   readonly files: () => Promise<readonly string[]>;
-  readonly removeIfSilent: (member: NodeMember["id"]) => Promise<unknown>;
+  /** Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there. */
+  readonly replicas: (() => Promise<number>) | undefined;
+  /** Asks the leader once. The leader removes no voter that the majority needs. */
+  readonly remove: (request: { readonly id: Member["id"]; readonly ifSilent: boolean }) => Promise<Verdict>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
 
 const CHECK_MS = 1000;
+/** How often the leader asks Kubernetes. */
+const REPLICAS_MS = 10_000;
+/** How long a stopping member waits for its removal. The chart's grace period is a little longer. */
+const LEAVE_MS = 100_000;
 
 /**
- * Removes the members of pods that a StatefulSet no longer runs. A pod that ends doesn't know whether it will come back, so the leader
- * goes by the files: a pod that is restarted or waits for a node still has one. A new pod may run before the leader sees
- * its file, so only silent members go.
+ * Removes the members of pods that a StatefulSet no longer runs.
+ *
+ * A member that stops asks Kubernetes whether its pod will come back. If not, it keeps voting until it is removed, so the majority is
+ * never at risk. The leader removes those that ended without leaving. If Kubernetes doesn't answer, the leader goes by the files. A new pod
+ * may run before the leader knows of it, so the leader removes only silent members.
  */
-export class ScaleIn implements Disposable {
+export class ScaleIn implements AsyncDisposable {
   #isDisposed = false;
+  /** The last answer of Kubernetes. */
+  #replicas = 0;
+  #asked = { at: -Infinity, hasFailed: false };
 
   /** @param name Of this member: that of the StatefulSet, and a number. */
   constructor(
@@ -31,15 +45,32 @@ export class ScaleIn implements Disposable {
     void this.#run();
   }
 
-  [Symbol.dispose](): void {
+  /** Leaves the cluster if this pod ends for good. The raft-node must still run. */
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
+    const { status, remove, clock, logger } = this.dependencies;
+    const { memberId: id } = status();
+    const deadline = clock.now() + LEAVE_MS;
+    // The answer of the leader may be lost, because the others disconnect from a member that they have removed.
+    const isMember = (): boolean => status().members.some((member) => member.id === id);
+    // The operator may scale up again while this member waits. An answer from before the stop may be out of date.
+    this.#replicas = 0;
+    while (isMember()) {
+      await this.#askKubernetes();
+      if (!isSurplus(this.name, this.#replicas)) return;
+      const verdict = await remove({ id, ifSilent: false });
+      if (verdict.kind === "granted") return;
+      if (verdict.kind !== "wait" || clock.now() >= deadline)
+        return logger.warn(`this pod ends for good, but its member could not leave: ${verdict.why}`);
+      await pause(CHECK_MS, clock);
+    }
   }
 
   async #run(): Promise<void> {
-    const { removeIfSilent, clock, logger } = this.dependencies;
+    const { remove, clock, logger } = this.dependencies;
     for (let hasWarned = false; !this.#isDisposed; await pause(CHECK_MS, clock)) {
       try {
-        await Promise.all((await this.#withoutFile()).map(({ id }) => removeIfSilent(id)));
+        await Promise.all((await this.#withoutPod()).map(({ id }) => remove({ id, ifSilent: true })));
         hasWarned = false;
       } catch (error) {
         if (!hasWarned) logger.warn("cannot compare the members with --member-files", { error });
@@ -48,18 +79,41 @@ export class ScaleIn implements Disposable {
     }
   }
 
-  /** Members with other names than the StatefulSet's pods were added by hand, and stay. */
-  async #withoutFile(): Promise<readonly Pick<NodeMember, "id" | "name">[]> {
+  async #withoutPod(): Promise<readonly Member[]> {
     const { memberId, leader, members } = this.dependencies.status();
     if (leader !== memberId) return [];
+    // Members with other names than the StatefulSet's pods were added by hand, and stay.
+    const pods = members.filter(
+      ({ name }) => podOf(name).set === podOf(this.name).set && podOf(name).ordinal >= 0,
+    );
+    if (this.dependencies.clock.now() - this.#asked.at >= REPLICAS_MS) await this.#askKubernetes();
+    if (!this.#asked.hasFailed) return pods.filter(({ name }) => isSurplus(name, this.#replicas));
     const files = await this.dependencies.files();
     const hasFile = (name: string): boolean => files.includes(`${name}.yaml`);
     // The directory may be the wrong one, or not mounted.
     if (!hasFile(this.name)) return [];
-    return members.filter(({ name }) => setOf(name) === setOf(this.name) && !hasFile(name));
+    // The pods that `kubectl scale` has added have no files.
+    return pods.filter(({ name }) => !hasFile(name) && podOf(name).ordinal >= this.#replicas);
+  }
+
+  async #askKubernetes(): Promise<void> {
+    const { clock, logger } = this.dependencies;
+    const replicas = await this.dependencies.replicas?.().catch((error: unknown) => {
+      if (!this.#asked.hasFailed)
+        logger.warn(
+          "cannot read the scale of the StatefulSet, so members don't leave before their pods end",
+          {
+            reason: messageOf(error),
+          },
+        );
+      return undefined;
+    });
+    this.#replicas = replicas ?? this.#replicas;
+    this.#asked = { at: clock.now(), hasFailed: replicas === undefined };
   }
 }
 
-function setOf(pod: string): string {
-  return pod.replace(/-\d+$/, "-");
+/** A StatefulSet that is scaled to 0 only pauses, and keeps all its members. */
+function isSurplus(pod: string, replicas: number): boolean {
+  return replicas > 0 && podOf(pod).ordinal >= replicas;
 }

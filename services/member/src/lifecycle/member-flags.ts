@@ -43,6 +43,7 @@ export function flagsOf(options: MemberOptions): Flags {
     givenIds: undefined,
     whenEmpty: options.initialClusterState === "new" ? "found" : "added",
     without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),
+    hasInitialBackup: options.initialBackup !== undefined,
     mustJoin: options.join !== undefined,
     loneWaitMs: hasOwnBroker ? loneWaitMs : 0,
     joinWaitMs: options.brokerWaitMs,

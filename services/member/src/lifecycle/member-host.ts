@@ -43,6 +43,7 @@ import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
+import { restoreInitialBackup } from "../recovery/initial-backup";
 import { readMemberRecord, writeMemberRecord } from "../recovery/member-record";
 import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order";
 import { memberSettingsOf, type MemberSettings } from "../settings/service-options";
@@ -158,6 +159,8 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     const { logger } = this.dependencies;
     if (work === "set-aside")
       return logger.warn("healing: the old data are set aside", { path: await this.setAside("data") });
+    // The broker keeps running, because the other founders may not have heard of the agreement yet.
+    if (work === "initial-backup") return await restoreInitialBackup(this.given, this.record(), logger);
     await this.#disconnect();
     this.#isSettled = false;
     await (work === "recovery" ? finishOrder(this.#root, logger) : this.#settle());

@@ -83,6 +83,24 @@ export const MEMBER_OPTIONS = {
     description:
       "For a StatefulSet with --auto-heal: directory with a file NAME.yaml for each pod. A pod with a file adds itself to the cluster, and one that has lost its file and is silent is removed",
   },
+  kubernetesAccount: {
+    schema: text().optional(),
+    description:
+      "With --member-files: directory with token, ca.crt and namespace of a service account that may read the scale of the StatefulSet. The scale then counts in place of the files, and a member leaves the cluster before its pod ends for good",
+  },
+  initialBackup: {
+    schema: text().optional(),
+    description:
+      "Id of the backup with which a new cluster begins, the same for all founders. It has no effect while any member has data",
+  },
+  initialBackupFrom: {
+    schema: text().optional(),
+    description: "Store that has --initial-backup: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…",
+  },
+  initialBackupKeyFile: {
+    schema: text().optional(),
+    description: "File with the encryption key of --initial-backup",
+  },
   discoverySrv: {
     schema: text().optional(),
     description:

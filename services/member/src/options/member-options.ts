@@ -65,6 +65,8 @@ const parse = defineOptions({
     if (options.listenNatsUrl === "off" && options.natsClients !== undefined)
       problems.push("--nats-clients needs an address for applications, but --listen-nats-url is off");
     if (options.spare && options.join === undefined) problems.push("--spare needs --join");
+    if ((options.initialBackup === undefined) !== (options.initialBackupFrom === undefined))
+      problems.push("--initial-backup and --initial-backup-from need each other");
     pushAll(problems, checkLogOutputs(options.logOutputs));
     return problems;
   },
@@ -98,7 +100,13 @@ const SWITCHES = new Set(
 /**
  * These count where a configuration file is silent. Pods of two builds share a file during an upgrade, but each has its own variables.
  */
-const BESIDE_A_FILE = ["QUORATE_AUTO_HEAL", "QUORATE_MEMBER_FILES", "QUORATE_DEFAULT_AUTO_COMPACTION_MODE"];
+const BESIDE_A_FILE = [
+  "QUORATE_AUTO_HEAL",
+  "QUORATE_BROKER_WAIT_MS",
+  "QUORATE_MEMBER_FILES",
+  "QUORATE_KUBERNETES_ACCOUNT",
+  "QUORATE_DEFAULT_AUTO_COMPACTION_MODE",
+];
 
 function isFlag(name: string): boolean {
   return OWN_FLAGS.has(name) || etcdFlag(name) !== undefined || name === "feature-gates";

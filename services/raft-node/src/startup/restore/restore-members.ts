@@ -35,8 +35,8 @@ export interface RestoreMembersRequest extends Pick<
   "backups" | "revision" | "expected" | "progress"
 > {
   readonly cluster: RestoredCluster;
-  /** What the members of a recovered cluster know about their past. */
-  readonly record?: Pick<MemberRecord, "lineage" | "formerPeers">;
+  /** What the members know already, such as the past of a recovered cluster. */
+  readonly record?: Partial<MemberRecord>;
   /** The members to create here, with their directories, which must be empty or missing. */
   readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
 }

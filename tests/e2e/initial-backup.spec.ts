@@ -1,0 +1,59 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { succeed } from "../harness/child-process";
+import { EtcdClient } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
+
+const key = Buffer.from("key");
+
+it("a founder restores --initial-backup once, also after a wrong id and an interrupted attempt", async () => {
+  await using store = await temporaryFolder("backups");
+  await using members = await MemberCluster.plan({ members: 1 });
+  const { address, dataDir } = members.planOf("m1");
+  using stack = new DisposableStack();
+  const client = stack.adopt(new EtcdClient({ address }), (one) => one.close());
+  const read = () => eventually("a read", { withinMs: 60_000 }, () => client.range({ key }));
+  const value = async () => Buffer.from((await read()).kvs[0]!.value!).toString();
+  const start = (id: string) =>
+    members.start("m1", "--initial-backup", id, "--initial-backup-from", store.path);
+
+  members.startFounders();
+  await read();
+  await client.put({ key, value: Buffer.from("backed up") });
+  await succeed(nodeExecutable, [
+    serviceMain("quorate"),
+    "backup",
+    "now",
+    "--target",
+    store.path,
+    "--data-dir",
+    dataDir,
+  ]);
+  const lost = await client.put({ key, value: Buffer.from("lost") });
+  await members.stop("m1");
+  await members.wipe("m1");
+
+  start("wrong");
+  expect(await members.ended("m1")).not.toBe(0);
+  const [, id = ""] = await eventually("advice", { withinMs: 10_000 }, () => {
+    return (
+      /There is no backup wrong .* The newest one of stacked is ([\w-]+)/.exec(members.logOf("m1")) ?? false
+    );
+  });
+  mkdirSync(join(dataDir, "initial-backup.new/state"), { recursive: true });
+  writeFileSync(join(dataDir, "initial-backup.new/state/CURRENT"), "half");
+
+  start(id);
+  expect(await value()).toBe("backed up");
+  const { header } = await client.put({ key, value: Buffer.from("later") });
+  expect(`${header!.clusterId}`).not.toBe(`${lost.header!.clusterId}`);
+  await expect(client.range({ key, revision: Number(lost.header!.revision) })).rejects.toThrow("compacted");
+
+  await members.stop("m1");
+  start(id);
+  expect(await value()).toBe("later");
+}, 240_000);
