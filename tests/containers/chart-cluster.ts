@@ -18,7 +18,7 @@ const READY_WITHIN_MS = 60_000;
 
 /**
  * Plays Kubernetes for the chart's StatefulSet. Each pod is a container with the chart's command, variables, files and host name, and
- * is asked by the chart's probes. Members have certificates for each other.
+ * is asked by the chart's probes. Members have certificates for each other. There is no API server, so they scale by their files.
  */
 export class ChartCluster extends ContainerCluster {
   #set: PodOwner | undefined;
@@ -47,7 +47,10 @@ export class ChartCluster extends ContainerCluster {
     // Another template would restart all pods.
     if (this.#set !== undefined) expect(set.template).toEqual(this.#set.template);
     this.#set = set;
-    mount(join(this.folder, "settings"), manifests.find(({ kind }) => kind === "ConfigMap")!.data!);
+    for (const { name, configMap } of set.volumes) {
+      const files = manifests.find(({ metadata }) => metadata.name === configMap?.name)?.data;
+      if (files !== undefined) mount(join(this.folder, name), files);
+    }
     const wanted = Array.from({ length: set.replicas }, (_, at) => `${set.name}-${at}`);
     const ending = this.members.filter((name) => !wanted.includes(name));
     await Promise.all(ending.map((name) => this.container(name).stop()));

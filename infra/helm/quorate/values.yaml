@@ -19,8 +19,10 @@ cluster:
 members:
   # Members that found the cluster: 1, 3 or 5. Don't change it with replicas. It may become 0 once the cluster has run.
   founders: 3
-  # Members that run. They join and leave by themselves. Lower it by less than half at a time.
+  # Members that run. They join and leave by themselves.
   replicas: 3
+  # Lets members read the scale of their StatefulSet, so that they leave before their pods end. It needs the right to create a Role.
+  readScale: true
   # Flags of `quorate member` by their names, as text: quota-backend-bytes: "4294967296"
   # auto-compaction-mode is space, unless it or auto-compaction-retention is given. auto-heal is on.
   settings: {}
@@ -28,7 +30,7 @@ members:
     size: 10Gi
     # Default: the storage class of the Kubernetes cluster.
     className: ""
-    # A member's claim when replicas is lowered: Retain or Delete.
+    # A member's claim when replicas is lowered: Retain or Delete. With Delete, scaling to 0 deletes all data.
     whenScaled: Retain
   # A member stays within its memory limit, and its caches fill it, so it requests as much. 320Mi is the least.
   # If you change only the request or only the limit, the other one follows where the pod would be invalid.
@@ -42,8 +44,8 @@ members:
   antiAffinity: required
   # The label of nodes over which members are spread as well, if that is possible. Empty: none.
   spreadOver: topology.kubernetes.io/zone
-  # Time for a member to transfer its leadership, finish requests and end its broker.
-  terminationGracePeriodSeconds: 30
+  # Time for a member to stop, which takes seconds. One that leaves the cluster may have to wait until another has restarted.
+  terminationGracePeriodSeconds: 120
   priorityClassName: ""
   nodeSelector: {}
   tolerations: []
@@ -73,6 +75,8 @@ networkPolicy:
   brokerClients: []
   # Peers that may read metrics.
   monitoring: []
+  # Peers at which members reach the API server for members.readScale, on port 443 or 6443. Empty: any address.
+  apiServers: []
   # More egress rules for members, for example to a trace collector.
   egress: []
 
@@ -101,6 +105,8 @@ backups:
   credentialsSecret: ""
   # A Secret whose key `key` holds the encryption key of the backups: 64 hexadecimal digits.
   encryptionSecret: ""
+  # The id of a backup in the target or claim. A new cluster begins with it. It has no effect while any member has data.
+  restore: ""
   # Flags of `backup-agent` by their names, as text: full-schedule: "0 3 * * *"
   settings: {}
   # For the external topology.

@@ -60,11 +60,16 @@ const OTHER_BROKERS: Mapping = {
   ...OWN_BROKERS,
   brokers: { urls: ["tls://a.example:4222", "tls://b.example:443"], usersSecret: "users" },
 };
+const RESTORING = over(EXTERNAL, {
+  backups: { restore: "some-id" },
+  members: { readScale: false, replicas: 5 },
+});
 const CASES = [
   ["stacked, with certificates", SECURE],
   ["stacked, in the clear", PLAIN],
   ["stacked, with little memory", SMALL],
   ["external", EXTERNAL],
+  ["external, from a backup", RESTORING],
   ["external, with TLS and users for its brokers", OWN_BROKERS],
   ["external, on brokers that exist", OTHER_BROKERS],
 ] as const;
@@ -77,9 +82,9 @@ function problemsOf(values: Mapping): string[] {
   return (validate.errors ?? []).map(({ dataPath, message }) => `${dataPath} ${message}`);
 }
 
-function settingsOf(values: Mapping): Readonly<Record<string, string>> {
+function settingsOf(values: Mapping, map = "-members"): Readonly<Record<string, string>> {
   return renderChart(values).find(
-    ({ kind, metadata }) => kind === "ConfigMap" && metadata.name.endsWith("-members"),
+    ({ kind, metadata }) => kind === "ConfigMap" && metadata.name.endsWith(map),
   )!.data!;
 }
 
@@ -87,7 +92,7 @@ function settingsOf(values: Mapping): Readonly<Record<string, string>> {
 async function optionsOfPods(values: Mapping): Promise<(ParsedMemberOptions & { readonly file: string })[]> {
   await using folder = await temporaryFolder("chart");
   const member = containerNamed(podsOf(renderChart(values)), "member");
-  return Object.entries(settingsOf(values)).map(([file, text]) => {
+  return Object.entries(settingsOf(values, "-settings")).map(([file, text]) => {
     const path = join(folder.path, file);
     writeFileSync(path, text);
     const { environment } = startOf(member, file.replace(".yaml", ""));
@@ -153,6 +158,8 @@ describe("the values of the chart", () => {
     [{ ...PLAIN, brokers: { usersSecret: "users" } }, /need topology: external/],
     [{ ...PLAIN, members: { founders: 1 } }, /members\.founders: set it to 0/],
     [{ ...PLAIN, backups: { enabled: true } }, /backups\.target: say where backups go/],
+    [{ ...PLAIN, backups: { restore: "some-id" } }, /backups\.target: say where/],
+    [over(RESTORING, { members: { founders: 0 } }), /only founders restore/],
   ])("are refused by the templates if they contradict each other: %j", (values, text) => {
     expect(() => renderChart(values)).toThrow(ChartFailure);
     expect(() => renderChart(values)).toThrow(text);
@@ -222,6 +229,19 @@ describe("the members of the chart", () => {
     ]);
   });
 
+  it("have settings for the pods that kubectl scale adds, unless there is only one founder", () => {
+    expect(settingsOf(PLAIN, "-settings")).toEqual(settingsOf({ ...PLAIN, members: { replicas: 9 } }));
+    expect(
+      Object.keys(settingsOf({ ...PLAIN, members: { founders: 1, replicas: 1 } }, "-settings")),
+    ).toHaveLength(1);
+  });
+
+  it("restore a backup only as founders", async () => {
+    const pods = (await optionsOfPods(RESTORING)).map(({ options }) => options);
+    expect(pods.filter(({ initialBackup }) => initialBackup === "some-id")).toEqual(pods.slice(0, 3));
+    expect(pods[0]).toMatchObject({ initialBackupFrom: "/backups", initialBackupKeyFile: "/encryption/key" });
+  });
+
   it("are not restarted or changed when others are added", () => {
     const templateOf = (values: Mapping): unknown =>
       podsOf(renderChart(values)).find(({ kind }) => kind === "StatefulSet")!.template;
@@ -236,11 +256,18 @@ describe("the members of the chart", () => {
 describe("the processes beside members, in the external topology,", () => {
   const pods = podsOf(renderChart(EXTERNAL));
 
-  it("get options that their programs accept", () => {
+  it("get options that their programs accept, and wait for brokers that start late", async () => {
     const argsOf = (name: string): string[] =>
       containerNamed(pods, name).args!.map((arg) => arg.replace("$(POD_NAME)", "pod-0"));
     expect(parseGatewayOptions(argsOf("gateway"), {}).certFile).toBe("/tls/client/tls.crt");
     expect(parseFanoutOptions(argsOf("fanout"), {}).natsUrl).toHaveLength(3);
+    const [member] = await optionsOfPods(EXTERNAL);
+    const all = [
+      member!.options,
+      parseGatewayOptions(argsOf("gateway"), {}),
+      parseFanoutOptions(argsOf("fanout"), {}),
+    ];
+    expect(all.map(({ brokerWaitMs }) => brokerWaitMs)).toEqual([600_000, 600_000, 600_000]);
   });
 
   it("have a folder in which a gateway can make a snapshot", () => {
@@ -294,6 +321,29 @@ describe("the backup agents of the chart", () => {
     ]);
   });
 
+  it("can't take a member's pod from its clients by a probe or by their end", async () => {
+    const agent = containerNamed(
+      podsOf(renderChart(over(SECURE, { backups: { credentialsSecret: "" } }))),
+      "backups",
+    );
+    expect(Object.keys(agent).filter((field) => field.endsWith("Probe"))).toEqual([]);
+    // This agent crashes at its first start. At its second it stops the container, as the kubelet would. `node` is the pause.
+    await using folder = await temporaryFolder("agent");
+    const programs = {
+      "backup-agent":
+        'echo "$1"; [ -e "$0.ran" ] || { : > "$0.ran"; exit 70; }; kill $PPID; exec /bin/sleep 60',
+      node: "",
+    };
+    for (const [name, text] of Object.entries(programs))
+      writeFileSync(join(folder.path, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+    const [shell, ...args] = startOf(agent, "pod-0").command;
+    expect(await run(shell!, args, { timeoutMs: 30_000, environment: { PATH: folder.path } })).toMatchObject({
+      exitCode: 0,
+      stdout: "--name=pod-0\n--name=pod-0\n",
+      stderr: expect.stringContaining("has ended with 70"),
+    });
+  });
+
   it("are separate pods in the external topology", () => {
     const options = agentOf(EXTERNAL);
     expect([options.natsUrl.length, options.brokerCredentials, options.target]).toEqual([
@@ -342,13 +392,15 @@ describe.each(CASES)("the manifests of the chart, %s,", (_, values) => {
         expect(headless.spec).toMatchObject({ clusterIP: "None", publishNotReadyAddresses: true });
         expect(spec["podManagementPolicy"]).toBe("Parallel");
       }
-      for (const { startupProbe, readinessProbe, livenessProbe, ports } of containers) {
+      for (const container of containers) {
+        const { startupProbe, readinessProbe, livenessProbe, ports } = container;
         const asked = [startupProbe, readinessProbe, livenessProbe].flatMap((probe) => probe?.httpGet ?? []);
         const open = (ports ?? [])
           .map(({ name }) => name)
           .filter((name) => ["metrics", "monitor", "backups"].includes(name));
         for (const { port, scheme } of asked) expect([open, scheme]).toEqual([[port], undefined]);
-        expect(asked.length > 0).toBe(open.length > 0);
+        // A failed probe of a helper would take the whole pod from its clients.
+        expect(asked.length > 0).toBe(open.length > 0 && container === containers[0]);
       }
     }
   });

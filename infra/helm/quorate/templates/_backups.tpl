@@ -1,10 +1,38 @@
-{{- /* A backup agent as a container: a dictionary with root and natsUrl, and the file of its secret for the broker, if it needs one. */ -}}
+{{- /* A backup agent as a container: a dictionary with root and natsUrl, and brokerCredentials if it runs in a member's pod. */ -}}
 {{- define "quorate.backupAgent" -}}
 {{- $backups := .root.Values.backups -}}
+{{- $isBesideMember := ne .brokerCredentials "" -}}
 name: backups
 image: {{ include "quorate.image" .root | quote }}
 imagePullPolicy: {{ .root.Values.image.pullPolicy }}
+{{- if $isBesideMember }}
+# Kubernetes takes a pod from its clients while any container is down. So this one never ends, and has no probe.
+command:
+  - /bin/sh
+  - -c
+  - |
+    agent() {
+      {{- with $backups.credentialsSecret }}
+      # A Secret that is made after the start of the pod arrives only as files.
+      for file in /credentials/*; do
+        [ -f "$file" ] || { echo "The Secret {{ . }} is missing or empty." >&2; return 1; }
+        case $file in */AWS_*) read -r value <"$file"; export "${file##*/}=$value" ;; esac
+      done
+      {{- end }}
+      exec backup-agent "$@"
+    }
+    trap 'kill $!; wait; exit 0' TERM
+    while :; do
+      agent "$@" &
+      wait $!
+      echo "The backup agent has ended with $?, and starts again in 10 s." >&2
+      node -e 'setTimeout(() => {}, 10000)' &
+      wait $!
+    done
+  - backups
+{{- else }}
 command: [backup-agent]
+{{- end }}
 args:
   - --name=$(POD_NAME)
   - --cluster={{ .root.Values.cluster.token }}
@@ -36,11 +64,12 @@ env:
 envFrom:
   - secretRef:
       name: {{ . }}
+      optional: {{ $isBesideMember }}
 {{- end }}
 ports:
   - name: backups
     containerPort: 2382
-# No readiness probe: an agent without a backup needs attention, but the member in the same pod must keep its clients.
+{{- if not $isBesideMember }}
 livenessProbe:
   httpGet:
     path: /livez
@@ -49,6 +78,7 @@ livenessProbe:
   periodSeconds: 10
   timeoutSeconds: 15
   failureThreshold: 8
+{{- end }}
 securityContext:
   {{- include "quorate.containerSecurity" .root | nindent 2 }}
 resources:
@@ -56,28 +86,36 @@ resources:
 volumeMounts:
   - name: scratch
     mountPath: /tmp
-  {{- if .brokerCredentials }}
+  {{- if $isBesideMember }}
   - name: data
     mountPath: /data
     readOnly: true
+  {{- if $backups.credentialsSecret }}
+  - name: backup-credentials
+    mountPath: /credentials
+    readOnly: true
+  {{- end }}
   {{- end }}
   {{- with include "quorate.brokerMounts" .root }}
   {{- trim . | nindent 2 }}
   {{- end }}
-  {{- if $backups.claimName }}
-  - name: backups
-    mountPath: /backups
-  {{- end }}
-  {{- if $backups.encryptionSecret }}
-  - name: encryption
-    mountPath: /encryption
-    readOnly: true
-  {{- end }}
+  {{- include "quorate.backupMounts" .root | nindent 2 }}
+{{- end -}}
+
+{{- /* The claim and the key of the backups, for an agent or for a member that restores. */ -}}
+{{- define "quorate.backupMounts" -}}
+{{- if .Values.backups.claimName }}
+- name: backups
+  mountPath: /backups
+{{- end }}
+{{- if .Values.backups.encryptionSecret }}
+- name: encryption
+  mountPath: /encryption
+  readOnly: true
+{{- end }}
 {{- end -}}
 
 {{- define "quorate.backupVolumes" -}}
-- name: scratch
-  emptyDir: {}
 {{- with .Values.backups.claimName }}
 - name: backups
   persistentVolumeClaim:
@@ -88,5 +126,7 @@ volumeMounts:
   secret:
     secretName: {{ . }}
     defaultMode: 0440
+    # A missing key must not keep a member from starting. The agent makes no backup without it.
+    optional: true
 {{- end }}
 {{- end -}}

@@ -9,6 +9,11 @@
 {{- join "," (default $parts .Values.brokers.urls) -}}
 {{- end -}}
 
+{{- /* The brokers' pods may need minutes for their nodes and their image. The others wait as long as their startup probe does. */ -}}
+{{- define "quorate.brokerWaitMs" -}}
+600000
+{{- end -}}
+
 {{- /* The login at the brokers: a dictionary with root, user, and format, which makes a line of a flag's name and value. */ -}}
 {{- define "quorate.brokerLogin" -}}
 {{- $brokers := .root.Values.brokers -}}

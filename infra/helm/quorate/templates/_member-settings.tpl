@@ -9,6 +9,13 @@ advertise-client-urls: {{ include "quorate.clientScheme" .root }}://{{ $host }}:
 {{- if $isFounder }}
 initial-cluster-state: new
 initial-cluster: {{ include "quorate.initialCluster" (dict "root" .root "count" $values.members.founders) }}
+{{- with include "quorate.initialBackup" .root }}
+initial-backup: {{ quote . }}
+initial-backup-from: {{ ternary $values.backups.target "/backups" (not $values.backups.claimName) | quote }}
+{{- if $values.backups.encryptionSecret }}
+initial-backup-key-file: /encryption/key
+{{- end }}
+{{- end }}
 {{- else }}
 initial-cluster-state: existing
 initial-cluster: {{ include "quorate.initialCluster" (dict "root" .root "count" (add .ordinal 1)) }}

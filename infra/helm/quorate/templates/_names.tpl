@@ -53,3 +53,12 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
 {{- define "quorate.image" -}}
 {{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
 {{- end -}}
+
+{{- /* The next two values are missing after `helm upgrade --reuse-values` from an earlier chart. */ -}}
+{{- define "quorate.initialBackup" -}}
+{{- default "" (index .Values.backups "restore") -}}
+{{- end -}}
+
+{{- define "quorate.readsScale" -}}
+{{- if index .Values.members "readScale" }}true{{ end -}}
+{{- end -}}

@@ -17,14 +17,14 @@ capabilities:
 
 {{- /* Probes are answered on the metrics port: it needs no certificate, and the kubelet has none. */ -}}
 {{- define "quorate.probes" -}}
-# A new member waits for the others, and may have to fetch a snapshot. This limit is long enough for both.
+# A new member waits for the others, and may have to fetch a snapshot. This limit is long enough for both. A restore gets two hours.
 startupProbe:
   httpGet:
     path: /livez
     port: metrics
   periodSeconds: 5
   timeoutSeconds: 10
-  failureThreshold: 120
+  failureThreshold: {{ if include "quorate.initialBackup" . }}1440{{ else }}120{{ end }}
 readinessProbe:
   httpGet:
     path: /readyz

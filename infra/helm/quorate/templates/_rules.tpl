@@ -21,7 +21,11 @@
 {{- else if or $brokers.urls $brokers.tlsSecret $brokers.usersSecret $brokers.clientCertSecret -}}
 {{- fail "brokers: urls and Secrets need topology: external, because in stacked each member brings its broker" -}}
 {{- end -}}
-{{- if and .Values.backups.enabled (not .Values.backups.target) (not .Values.backups.claimName) -}}
+{{- $restores := include "quorate.initialBackup" . -}}
+{{- if and $restores (eq (int .Values.members.founders) 0) -}}
+{{- fail "backups.restore: only founders restore a backup. Set members.founders to 1, 3 or 5, or clear backups.restore" -}}
+{{- end -}}
+{{- if and (or .Values.backups.enabled $restores) (not .Values.backups.target) (not .Values.backups.claimName) -}}
 {{- fail "backups.target: say where backups go, such as s3://bucket/prefix?region=…, or name a claim with backups.claimName" -}}
 {{- end -}}
 {{- if and (eq (int .Values.members.founders) 1) (gt (int .Values.members.replicas) 1) -}}

@@ -29,6 +29,8 @@ spec:
       containers:
         - {{- include "quorate.backupAgent" (dict "root" . "natsUrl" (include "quorate.brokerUrls" .) "brokerCredentials" "") | nindent 10 }}
       volumes:
+        - name: scratch
+          emptyDir: {}
         {{- include "quorate.backupVolumes" . | nindent 8 }}
         {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "backup")) }}
         {{- trim . | nindent 8 }}

@@ -40,6 +40,7 @@ spec:
             - --name=$(POD_NAME)
             - --cluster={{ .Values.cluster.token }}
             - --nats-url={{ include "quorate.brokerUrls" . }}
+            - --broker-wait-ms={{ include "quorate.brokerWaitMs" . }}
             {{- with include "quorate.brokerLogin" (dict "root" . "user" "gateway" "format" "- --%s=%s") }}
             {{- trim . | nindent 12 }}
             {{- end }}
@@ -129,6 +130,7 @@ spec:
             - --name=$(POD_NAME)
             - --cluster={{ .Values.cluster.token }}
             - --nats-url={{ include "quorate.brokerUrls" . }}
+            - --broker-wait-ms={{ include "quorate.brokerWaitMs" . }}
             {{- with include "quorate.brokerLogin" (dict "root" . "user" "fanout" "format" "- --%s=%s") }}
             {{- trim . | nindent 12 }}
             {{- end }}

@@ -1,7 +1,7 @@
 {{- include "quorate.rules" . }}
 {{- $root := . }}
 {{- $name := include "quorate.name" . }}
-# One file for each member, because founders and later members need different settings. A member without a file is removed.
+# The members that Helm knows. A leader that can't ask Kubernetes removes those without a file. Pods of earlier charts start from these files.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -10,6 +10,20 @@ metadata:
     {{- include "quorate.labels" (dict "root" . "component" "member") | nindent 4 }}
 data:
   {{- range $ordinal := until (int .Values.members.replicas) }}
+  {{ $name }}-{{ $ordinal }}.yaml: |
+    {{- include "quorate.memberSettings" (dict "root" $root "ordinal" $ordinal) | nindent 4 }}
+  {{- end }}
+---
+# The file that each pod starts from, also for the pods that `kubectl scale` may add. A cluster with one founder must not grow.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-settings
+  labels:
+    {{- include "quorate.labels" (dict "root" . "component" "member") | nindent 4 }}
+data:
+  {{- $mayGrow := and (ne (include "quorate.readsScale" .) "") (ne (int .Values.members.founders) 1) }}
+  {{- range $ordinal := until (ternary 9 (int .Values.members.replicas) $mayGrow) }}
   {{ $name }}-{{ $ordinal }}.yaml: |
     {{- include "quorate.memberSettings" (dict "root" $root "ordinal" $ordinal) | nindent 4 }}
   {{- end }}

@@ -2,6 +2,8 @@
 {{- $part := dict "root" . "component" "member" }}
 {{- $members := .Values.members }}
 {{- $hasAgent := and .Values.backups.enabled (eq .Values.topology "stacked") }}
+{{- $restores := include "quorate.initialBackup" . }}
+{{- $readsScale := include "quorate.readsScale" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -61,19 +63,27 @@ spec:
           image: {{ include "quorate.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [quorate, member]
-          args: ["--config-file=/etc/quorate/$(POD_NAME).yaml"]
+          args: ["--config-file=/etc/quorate-settings/$(POD_NAME).yaml"]
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # These three count unless members.settings says otherwise. Pods of an earlier build never see them.
+            # These count unless members.settings says otherwise. Pods of an earlier build never see them.
             - name: QUORATE_AUTO_HEAL
               value: "true"
             - name: QUORATE_MEMBER_FILES
               value: /etc/quorate
             - name: QUORATE_DEFAULT_AUTO_COMPACTION_MODE
               value: space
+            {{- if eq .Values.topology "external" }}
+            - name: QUORATE_BROKER_WAIT_MS
+              value: {{ include "quorate.brokerWaitMs" . | quote }}
+            {{- end }}
+            {{- if $readsScale }}
+            - name: QUORATE_KUBERNETES_ACCOUNT
+              value: /kubernetes
+            {{- end }}
             # For `kubectl exec {{ $name }}-0 -- quorate member list`; the member itself does not read it.
             - name: QUORATE_CLUSTER
               value: {{ .Values.cluster.token }}
@@ -98,6 +108,12 @@ spec:
             {{- with $members.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+          {{- if and $restores .Values.backups.credentialsSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ .Values.backups.credentialsSecret }}
+                optional: true
+          {{- end }}
           ports:
             - name: client
               containerPort: 2379
@@ -118,6 +134,17 @@ spec:
             - name: settings
               mountPath: /etc/quorate
               readOnly: true
+            - name: pod-settings
+              mountPath: /etc/quorate-settings
+              readOnly: true
+            {{- if $readsScale }}
+            - name: kubernetes-account
+              mountPath: /kubernetes
+              readOnly: true
+            {{- end }}
+            {{- if $restores }}
+            {{- include "quorate.backupMounts" . | nindent 12 }}
+            {{- end }}
             - name: tmp
               mountPath: /tmp
             {{- if .Values.tls.client.secretName }}
@@ -141,11 +168,40 @@ spec:
         {{- end }}
       volumes:
         {{- if $hasAgent }}
+        - name: scratch
+          emptyDir: {}
+        {{- with .Values.backups.credentialsSecret }}
+        - name: backup-credentials
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+            optional: true
+        {{- end }}
+        {{- end }}
+        {{- if or $hasAgent $restores }}
         {{- include "quorate.backupVolumes" . | nindent 8 }}
         {{- end }}
         - name: settings
           configMap:
             name: {{ $name }}-members
+        - name: pod-settings
+          configMap:
+            name: {{ $name }}-settings
+        {{- if $readsScale }}
+        - name: kubernetes-account
+          projected:
+            sources:
+              - serviceAccountToken:
+                  path: token
+              - configMap:
+                  name: kube-root-ca.crt
+                  optional: true
+              - downwardAPI:
+                  items:
+                    - path: namespace
+                      fieldRef:
+                        fieldPath: metadata.namespace
+        {{- end }}
         - name: tmp
           emptyDir: {}
         {{- with .Values.tls.client.secretName }}
