@@ -22,6 +22,8 @@ const TIERS = {
       (name) => `tests/e2e/${name}.spec.ts`,
     ),
   ],
+  /** `npm run test:kubernetes`, which gives these specs a network of their own. No other command runs them. */
+  kubernetes: ["tests/kubernetes/"],
 };
 
 /** Its seeds are the first of cluster.spec.ts. */
@@ -33,8 +35,10 @@ const tierOf = (path) =>
 /**
  * Whether a run includes a spec.
  *
- * @param tier "all" stands for the three tiers together. Without a tier, every spec can be selected.
+ * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs can be selected.
  * @param path Relative to the workspace.
  */
-exports.runs = (tier, path) =>
-  tier === undefined || (tier === "all" ? path !== REPEATED : tierOf(path) === tier);
+exports.runs = (tier, path) => {
+  if (tierOf(path) === "kubernetes") return tier === "kubernetes";
+  return tier === undefined || (tier === "all" ? path !== REPEATED : tierOf(path) === tier);
+};

@@ -1,0 +1,127 @@
+import { startNameServer, startProxies } from "./add-ons";
+import { QUORATE } from "./kubernetes";
+import { NAME, Release } from "./release";
+import { Scene } from "./scene";
+import { shell, until } from "./shell";
+
+describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
+  const scene = new Scene();
+  const { cluster } = scene;
+  let release = new Release(scene, topology, "store");
+  let founders: string[];
+
+  /** Each pod must have left before it is gone. Otherwise the majority would count a member that never answers again. */
+  async function expectLeaving(count: number): Promise<void> {
+    await until("the end of the other pods", async () => {
+      return (await release.pods("member")).every(({ metadata }) => Number(metadata.name.at(-1)) < count);
+    });
+    expect(await until("the members", () => release.members())).toHaveLength(count);
+    expect(await release.untilSettled(count)).toEqual(founders.slice(0, count));
+  }
+
+  scene.step("serves with only a memory limit, and with a backup target that is away", async () => {
+    await cluster.boot(2);
+    await cluster.init(QUORATE);
+    await cluster.join("worker");
+    await startProxies(cluster);
+    scene.resources.use(startNameServer(cluster));
+    await release.prepare();
+    await release.kubectl(
+      "create secret generic s3 --from-literal=AWS_{ACCESS_KEY_ID,SECRET_ACCESS_KEY}=test",
+    );
+    const target = "s3://backups/store?region=here&endpoint=http://127.0.0.1:9000";
+    await release.install(
+      `members.resources.limits.memory=768Mi,backups.credentialsSecret=s3,backups.target=${target}`,
+    );
+    founders = await release.untilSettled(3);
+    await until("the report of an agent", async () =>
+      /ECONNREFUSED/.test(await release.quorate("backup status").catch(String)),
+    );
+  });
+
+  if (topology === "stacked")
+    scene.step("keeps its members ready while their agents crash", async () => {
+      const agents = async (): Promise<string[]> => {
+        const lists = cluster.machines.map((machine) =>
+          machine.shell("pgrep -f 'bin/[b]ackup-agent' || true"),
+        );
+        return (await Promise.all(lists)).join("\n").split("\n").filter(Boolean);
+      };
+      expect(await agents()).toHaveLength(3);
+      for (const machine of cluster.machines)
+        await machine.shell("pkill -KILL -f 'bin/[b]ackup-agent' || true");
+      await until("new agents", async () => (await agents()).length === 3);
+      await release.untilSettled(3);
+    });
+
+  scene.step("saves a snapshot through the pods of its Service", async () => {
+    const [pod] = await release.pods(topology === "stacked" ? "member" : "gateway");
+    const output =
+      await release.kubectl(`exec ${pod!.metadata.name} -- etcdctl snapshot save /tmp/snapshot.db \\
+      --endpoints https://127.0.0.1:2379 --insecure-skip-tls-verify --cert /tls/client/tls.crt --key /tls/client/tls.key`);
+    expect(output).toContain("Snapshot saved");
+  });
+
+  scene.step("grows to five, and each member joins once", async () => {
+    await release.upgrade("members.replicas=5");
+    expect((await release.untilSettled(5)).slice(0, 3)).toEqual(founders);
+    for (const ordinal of [3, 4])
+      expect(
+        (await release.kubectl(`logs ${NAME}-${ordinal} -c member`)).match(/admitted as a learner/g),
+      ).toHaveLength(1);
+  });
+
+  scene.step("shrinks to three in an upgrade that also restarts the others", async () => {
+    await release.upgrade(
+      "members.replicas=3,members.settings.auto-compaction-retention=1h,backups.claimName=backups",
+    );
+    await expectLeaving(3);
+  });
+
+  scene.step("shrinks to one with kubectl scale", async () => {
+    await release.kubectl(`scale statefulset ${NAME} --replicas 1`);
+    await expectLeaving(1);
+  });
+
+  scene.step("grows beyond Helm's number with kubectl scale, on the old volumes", async () => {
+    await release.kubectl(`scale statefulset ${NAME} --replicas 4`);
+    founders = await release.untilSettled(4);
+    await release.kubectl(`scale statefulset ${NAME} --replicas 3`);
+    await expectLeaving(3);
+  });
+
+  scene.step("keeps its members when a node is drained", async () => {
+    expect((await release.pods("member")).map(({ spec }) => spec.nodeName)).toContain("node2");
+    await shell("kubectl drain node2 --delete-emptydir-data; kubectl uncordon node2");
+    expect(await release.untilSettled(3)).toEqual(founders.slice(0, 3));
+  });
+
+  scene.step("is restored into an empty namespace by one command", async () => {
+    await scene.stopWriting();
+    await until("a backup by the next agent", () => release.quorate("backup now"));
+    const agent = topology === "stacked" ? `${NAME}-0` : `deployment/${NAME}-backups`;
+    const inStore = (words: string): Promise<string> =>
+      release.kubectl(
+        `exec ${agent} -c backups -- quorate backup ${words} --from /backups --encryption-key-file /encryption/key`,
+      );
+    const backup = (await inStore("list"))
+      .match(/\w+-\d+-(?:full|incr)-[0-9a-f]+/g)!
+      .sort()
+      .at(-1);
+    await inStore(`verify ${backup}`);
+    await shell("helm uninstall store -n store");
+    release = new Release(scene, topology, "restored");
+    await release.prepare();
+    await release.install(
+      `members.resources.requests.memory=1100Mi,backups.claimName=backups,backups.restore=${backup}`,
+    );
+    founders = await release.untilSettled(3);
+  });
+
+  scene.step("replaces a member whose volume is deleted, and doesn't restore it again", async () => {
+    await release.kubectl(`delete pvc/data-${NAME}-1 pod/${NAME}-1`);
+    await until("a new member", async () => (await release.members()).every(({ id }) => id !== founders[1]));
+    expect(await release.untilSettled(3)).toEqual([founders[0], expect.any(String), founders[2]]);
+    expect(await release.kubectl(`logs ${NAME}-1 -c member`)).not.toContain("restored the backup");
+  });
+});

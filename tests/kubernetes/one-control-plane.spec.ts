@@ -1,0 +1,25 @@
+import { backUp, connectToStore, untilStoreRuns } from "./control-plane";
+import { NEXT_TAG, QUORATE } from "./kubernetes";
+import { Scene } from "./scene";
+
+// The short scene that CI runs.
+describe("one control plane", () => {
+  const scene = new Scene();
+  const { cluster } = scene;
+
+  scene.step("starts with two lines in kubeadm's configuration", async () => {
+    await cluster.boot(1);
+    await cluster.init(QUORATE);
+    connectToStore(scene);
+    await untilStoreRuns(cluster, `quorate/etcd:${QUORATE.imageTag}`);
+    await cluster.deploy("first");
+  });
+
+  scene.step("is upgraded without a patch", async () => {
+    await cluster.remember({ imageTag: NEXT_TAG });
+    await cluster.upgrade();
+    await untilStoreRuns(cluster, `quorate/etcd:${NEXT_TAG}`);
+  });
+
+  scene.step("is backed up in its pod", () => backUp(cluster));
+});

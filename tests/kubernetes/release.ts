@@ -1,0 +1,119 @@
+import { join } from "node:path";
+import { credentials } from "@grpc/grpc-js";
+
+import { chartFolder } from "../deployment/chart/render-chart";
+import { etcdMethods } from "../harness/etcd-client";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+import { TestAuthority } from "../harness/test-authority";
+import { create, volume } from "./add-ons";
+import { isReady, type Pod } from "./kubernetes";
+import type { Scene } from "./scene";
+import { shell, until } from "./shell";
+
+export const NAME = "store-quorate";
+const VOLUMES = 12;
+
+/** The chart in one namespace, with TLS and encrypted backups. The commands are those of its README. */
+export class Release {
+  readonly #authority = new TestAuthority("store");
+
+  constructor(
+    private readonly scene: Scene,
+    private readonly topology: string,
+    readonly namespace: string,
+  ) {}
+
+  /** Makes the namespace, with the Secrets and volumes that an operator provides. All releases share one folder of backups. */
+  async prepare(): Promise<void> {
+    const { namespace } = this;
+    const { folder } = this.scene.cluster;
+    await shell(
+      `kubectl create namespace ${namespace}; kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`,
+    );
+    const secret = (name: string, ...hosts: string[]): object => {
+      const { cert, key } = this.#authority.issue({ hosts: hosts.map((host) => `${host}.${namespace}.svc`) });
+      const stringData = { "tls.crt": cert, "tls.key": key, "ca.crt": this.#authority.pair.cert };
+      return { apiVersion: "v1", kind: "Secret", metadata: { name }, stringData };
+    };
+    const disks = Array.from({ length: VOLUMES }, (_, at) => `${namespace}-${at}`);
+    const claim = { accessModes: ["ReadWriteMany"], resources: { requests: { storage: "1Gi" } } };
+    await create(
+      namespace,
+      secret("store-client", NAME, `*.${NAME}-peers`),
+      secret("store-peer", `*.${NAME}-peers`),
+      secret("store-brokers", `*.${NAME}-brokers`),
+      ...disks.map((name) => volume(name, join(folder, "volumes", name), "ReadWriteOnce")),
+      volume(`${namespace}-backups`, join(folder, "backups"), "ReadWriteMany"),
+      { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "backups" }, spec: claim },
+    );
+    await shell(`cd "$(mktemp -d -p ${folder})"
+      ${nodeExecutable} ${serviceMain("quorate")} broker-config --cluster quorate --out users --members 'all=*' --gateways all \\
+        --fanouts all --backups all --admins all
+      kubectl -n ${namespace} create secret generic store-users --from-file users/permissions.conf --from-file users/credentials
+      kubectl -n ${namespace} create secret generic store-key --from-literal key=${"5a".repeat(32)}`);
+  }
+
+  /** Installs the chart, and lets the scene write through its Service. */
+  async install(values: string): Promise<void> {
+    const own =
+      this.topology === "stacked"
+        ? "tls.peer.secretName=store-peer"
+        : "topology=external,brokers.tlsSecret=store-brokers,brokers.usersSecret=store-users,brokers.image=quorate:0.1.0";
+    // Two small machines hold all pods.
+    await shell(`helm install store ${chartFolder} -n ${this.namespace} --set tls.client.secretName=store-client,${own} \\
+      --set members.antiAffinity=preferred --set={brokers,gateways,fanouts}.resources.requests.cpu=50m \\
+      --set backups.enabled=true,backups.encryptionSecret=store-key --set '${values}'`);
+    const address = await this.kubectl(`get service ${NAME} -o jsonpath={.spec.clusterIP}`);
+    const { cert, key } = this.#authority.issue();
+    const files = [this.#authority.pair.cert, key, cert].map((text) => Buffer.from(text));
+    // The tests don't use the cluster's name server.
+    this.scene.connect(
+      [address, address],
+      credentials.createSsl(files[0], files[1], files[2], { checkServerIdentity: () => undefined }),
+    );
+  }
+
+  upgrade(values: string): Promise<string> {
+    return shell(`helm upgrade store ${chartFolder} -n ${this.namespace} --reuse-values --set '${values}'`);
+  }
+
+  kubectl(words: string): Promise<string> {
+    return shell(`kubectl -n ${this.namespace} ${words}`);
+  }
+
+  /** Runs a command of `quorate` in the first member's pod. */
+  quorate(words: string): Promise<string> {
+    const folder = this.topology === "stacked" ? "--data-dir /data/quorate" : "";
+    return this.kubectl(`exec ${NAME}-0 -c member -- quorate ${words} ${folder}`);
+  }
+
+  pods(component?: string): Promise<Pod[]> {
+    return this.scene.cluster.pods(this.namespace, component && `app.kubernetes.io/component=${component}`);
+  }
+
+  /** The members in the order of their names, with their ids in decimal. */
+  async members(): Promise<{ name: string; id: string; isLearner: boolean }[]> {
+    const { members } = await this.scene.call((client) => client.call(etcdMethods.memberList, {}));
+    return members
+      .map(({ name, ID, isLearner }) => ({ name: name!, id: ID!.toString(), isLearner: isLearner === true }))
+      .sort((one, other) => one.name.localeCompare(other.name));
+  }
+
+  /** Waits until the update is over, and `count` pods are the voters. No container may have restarted. @returns Their ids. */
+  async untilSettled(count: number): Promise<string[]> {
+    await this.kubectl(`rollout status statefulset/${NAME} --timeout 8m`);
+    const ids = await until(`${count} voters, and only ready pods`, async () => {
+      const [members, pods] = [await this.members(), await this.pods("member")];
+      const areVoters = members.length === count && members.every(({ isLearner }) => !isLearner);
+      return (
+        areVoters &&
+        pods.length === count &&
+        (await this.pods()).every(isReady) &&
+        members.map(({ id }) => id)
+      );
+    });
+    const containers = (await this.pods()).flatMap(({ status }) => status.containerStatuses ?? []);
+    expect(containers.filter(({ restartCount }) => restartCount > 0)).toEqual([]);
+    return ids;
+  }
+}

@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# `npm run test:kubernetes`: checks the machine, builds the images, and runs jest in a network without a route out. Arguments go to jest.
+set -euo pipefail
+here="$(dirname "$(realpath "$0")")"
+export PATH="$PATH:/usr/sbin:/sbin:${XDG_CACHE_HOME:-$HOME/.cache}/quorate/programs/bin"
+
+missing=()
+((EUID == 0)) || missing+=("root")
+[[ -d /sys/fs/cgroup/memory ]] || missing+=("cgroup v1")
+[[ -x /usr/lib/cni/ptp ]] || missing+=("the CNI plugins in /usr/lib/cni")
+for program in docker containerd ctr runc ip iptables catatonit dnsmasq etcd helm kubeadm kubectl kubelet \
+  kube-{apiserver,controller-manager,scheduler,proxy}; do
+  command -v "$program" >/dev/null || missing+=("$program")
+done
+if ((${#missing[@]} > 0)); then
+  printf 'Cannot start Kubernetes nodes without %s.\n' "${missing[@]}" >&2
+  echo "tests/kubernetes/README.md says how to install what is missing." >&2
+  exit 2
+fi
+
+# Each node has its own /var, so TMPDIR might be out of its sight.
+export QUORATE_NODES
+QUORATE_NODES="$(mktemp -d /tmp/quorate-nodes-XXXXXX)"
+# The cgroups of the nodes lie below those of this process, whose limits then hold for them too.
+while IFS=: read -r _ controllers path; do
+  [[ -z $controllers ]] || echo "$controllers /sys/fs/cgroup/${controllers#name=}${path%/}/${QUORATE_NODES##*/}"
+done </proc/self/cgroup >"$QUORATE_NODES/cgroups"
+
+clean_up() {
+  # All other processes end with the first one of the namespace.
+  if [[ -n ${sandbox:-} ]] && pkill -KILL --parent "$sandbox"; then wait "$sandbox" || true; fi
+  while read -r _ cgroup; do
+    [[ ! -d $cgroup ]] || find "$cgroup" -depth -type d -delete || true
+  done <"$QUORATE_NODES/cgroups"
+  rm -rf "$QUORATE_NODES"
+}
+trap clean_up EXIT
+
+node "$here/../../infra/scripts/ensure-docker.mjs"
+node "$here/images.mjs" "$QUORATE_NODES"
+(($# > 0)) || set -- --testPathIgnorePatterns hour.spec
+unset {http,https}_proxy {HTTP,HTTPS}_PROXY
+QUORATE_TIER=kubernetes HOME="$QUORATE_NODES" unshare --net --pid --mount-proc --kill-child catatonit -- sh -ec '
+  mount -t tmpfs tmpfs /run
+  ip link set lo up
+  exec "$@"' sandbox jest --config "$here/../jest.config.cjs" --runInBand --verbose "$@" &
+sandbox=$!
+status=0
+wait "$sandbox" || status=$?
+sandbox=""
+exit "$status"

@@ -1,0 +1,77 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { connectToStore, untilStoreRuns, whileStopped } from "./control-plane";
+import { ETCD, QUORATE } from "./kubernetes";
+import { Scene } from "./scene";
+import { shell } from "./shell";
+
+const ETCD_IMAGE = `${ETCD.imageRepository}/etcd:${ETCD.imageTag}`;
+const QUORATE_IMAGE = `${QUORATE.imageRepository}/etcd:${QUORATE.imageTag}`;
+
+// The steps are those of infra/kubeadm/README.md.
+describe("three control planes with etcd", () => {
+  const scene = new Scene();
+  const { cluster } = scene;
+  const onAll = (lines: string) =>
+    Promise.all(
+      cluster.machines.map((machine) =>
+        machine.shell(`old=docker.io/${ETCD_IMAGE} new=docker.io/${QUORATE_IMAGE}\n${lines}`),
+      ),
+    );
+  let giveUpWritesOfQuorate: () => Promise<void>;
+
+  scene.step("start", async () => {
+    await cluster.boot(3);
+    // etcd before 3.5.11 lacks the paths of kubeadm's probes.
+    const patches = join(cluster.folder, "patches");
+    const changes = ["startup", "liveness", "readiness"].map((probe) => ({
+      op: "replace",
+      path: `/spec/containers/0/${probe}Probe/httpGet/path`,
+      value: "/health",
+    }));
+    mkdirSync(patches);
+    writeFileSync(join(patches, "etcd+json.json"), JSON.stringify(changes));
+    await cluster.init(ETCD, patches);
+    await cluster.join("control plane", patches);
+    connectToStore(scene);
+    await cluster.deploy("on-etcd");
+  });
+
+  scene.step("are taken over without new pods", async () => {
+    await onAll(`
+      ctr -n k8s.io run --rm --net-host --mount type=bind,src=/var/lib/etcd,dst=/var/lib/etcd,options=rbind \\
+        "$new" prepare quorate takeover prepare --data-dir /var/lib/etcd
+      cp /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.kept
+      ctr -n k8s.io images tag "$old" "$old-kept"
+      ctr -n k8s.io images tag --force "$new" "$old"`);
+    giveUpWritesOfQuorate = await scene.mark();
+    await onAll("pkill -KILL -x etcd");
+    await untilStoreRuns(cluster, ETCD_IMAGE);
+    await onAll("test -f /var/lib/etcd/proxy");
+    await cluster.deploy("on-quorate");
+  });
+
+  scene.step("get Quorate's image by name, and keep it in an upgrade", async () => {
+    await cluster.remember(QUORATE);
+    for (const [at, machine] of cluster.machines.entries()) {
+      await machine.shell(
+        `cd /etc/kubernetes; sed 's|${ETCD_IMAGE}|${QUORATE_IMAGE}|' etcd.kept > next; mv next manifests/etcd.yaml`,
+      );
+      await untilStoreRuns(cluster, QUORATE_IMAGE, at + 1);
+    }
+    await onAll('ctr -n k8s.io images tag --force "$old-kept" "$old"');
+    await cluster.upgrade();
+    await untilStoreRuns(cluster, QUORATE_IMAGE);
+  });
+
+  scene.step("go back to etcd, without the writes since the takeover", async () => {
+    await giveUpWritesOfQuorate();
+    await whileStopped(
+      cluster,
+      "rm /var/lib/etcd/proxy; cp /etc/kubernetes/etcd.kept /etc/kubernetes/stopped/etcd.yaml",
+    );
+    expect(await shell("kubectl get deployments -o name")).toBe("deployment.apps/on-etcd");
+    await cluster.deploy("on-etcd-again");
+  });
+});

@@ -1,0 +1,69 @@
+import { randomBytes } from "node:crypto";
+
+import { backUp, connectToStore, etcdctl, inPod, restore, untilStoreRuns } from "./control-plane";
+import { NEXT_TAG, QUORATE } from "./kubernetes";
+import { Scene } from "./scene";
+import { shell, until } from "./shell";
+
+describe("three control planes", () => {
+  const scene = new Scene();
+  const { cluster } = scene;
+
+  scene.step("start and join with two lines in kubeadm's configuration", async () => {
+    await cluster.boot(3);
+    await cluster.init(QUORATE);
+    connectToStore(scene);
+    await scene.write();
+    await cluster.join("control plane");
+    await untilStoreRuns(cluster, `quorate/etcd:${QUORATE.imageTag}`);
+    await cluster.deploy("first");
+    expect((await etcdctl(cluster.first, "member list")).match(/, started, .*, false$/gm)).toHaveLength(3);
+    expect(await etcdctl(cluster.first, "alarm list")).toBe("");
+  });
+
+  scene.step("report a smaller size after a compaction and a defragmentation", async () => {
+    const status = async () => {
+      const text = await etcdctl(cluster.first, "endpoint status -w json");
+      return (JSON.parse(text) as [{ Status: { dbSize: number; header: { revision: number } } }])[0].Status;
+    };
+    for (let version = 0; version < 20; version += 1)
+      await scene.call((client) => client.put({ key: Buffer.from("large"), value: randomBytes(500_000) }));
+    const before = await status();
+    await etcdctl(cluster.first, `compact ${before.header.revision}`);
+    await etcdctl(cluster.first, "defrag --cluster");
+    expect((await status()).dbSize).toBeLessThan(before.dbSize - 8_000_000);
+  });
+
+  scene.step("are upgraded one at a time", async () => {
+    await cluster.remember({ imageTag: NEXT_TAG });
+    await cluster.upgrade();
+    await untilStoreRuns(cluster, `quorate/etcd:${NEXT_TAG}`);
+  });
+
+  scene.step("take writes while the leader's node has no power", async () => {
+    const rows = await etcdctl(cluster.first, "endpoint status --cluster");
+    const leaderRow = rows.split("\n").find((row) => row.includes(", true, false,"))!;
+    const leader = cluster.machines.find(({ address }) => leaderRow.includes(address))!;
+    await leader.powerOff();
+    await scene.write();
+    await leader.powerOn();
+    await untilStoreRuns(cluster, `quorate/etcd:${NEXT_TAG}`);
+    for (const machine of cluster.machines)
+      await until("its kubelet", () => inPod(machine, "etcd --version"));
+  });
+
+  scene.step("are backed up and restored by Kubernetes' runbook", async () => {
+    const giveUpLaterWrites = await scene.mark();
+    await backUp(cluster);
+    await shell("kubectl delete deployment first");
+    await giveUpLaterWrites();
+    await restore(cluster);
+    await untilStoreRuns(cluster, `quorate/etcd:${NEXT_TAG}`);
+    expect(await shell("kubectl get deployments -o name")).toBe("deployment.apps/first");
+    await cluster.deploy("second");
+  });
+
+  scene.step("give doctor nothing to warn of", async () => {
+    expect(await inPod(cluster.first, "quorate doctor --data-dir /var/lib/etcd")).not.toMatch(/warning/);
+  });
+});
