@@ -29,7 +29,7 @@ describe("a control plane that runs for an hour", () => {
       const samples: number[] = [];
       for await (const _ of setInterval(60_000)) {
         // The member and its broker. The command fails if the member has restarted.
-        const kib = await cluster.first.shell(`ps -o rss= --pid ${pid} --ppid ${pid}`);
+        const kib = await cluster.first.shell(`ps -o rss= --pid ${pid} && ps -o rss= -C nats-server`);
         samples.push(Math.round(sum(kib.split("\n").map(Number)) / 1024));
         report(`minute ${samples.length}: ${samples.at(-1)} MiB`);
         if (samples.length === MINUTES) break;

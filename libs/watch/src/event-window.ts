@@ -12,6 +12,7 @@ export class EventWindow {
   /** The index of the first event in the window. Entries before it are removed in batches. */
   #head = 0;
   #bytes = 0;
+  #droppedBytes = 0;
   #start: Revision;
   #revision: Revision;
 
@@ -45,9 +46,10 @@ export class EventWindow {
     }
     this.#revision = revision;
     while (this.#bytes > this.bytesMax) this.#dropOldestRevision();
-    if (this.#head > 1024 && this.#head * 2 > this.#events.length) {
+    // Dropped events keep their memory until they leave the array.
+    if (this.#droppedBytes > this.bytesMax / 8) {
       this.#events = this.#events.slice(this.#head);
-      this.#head = 0;
+      this.#head = this.#droppedBytes = 0;
     }
   }
 
@@ -55,7 +57,7 @@ export class EventWindow {
   restart(revision: Revision): void {
     this.#events = [];
     this.#head = 0;
-    this.#bytes = 0;
+    this.#bytes = this.#droppedBytes = 0;
     this.#start = (revision + 1) as Revision;
     this.#revision = revision;
   }
@@ -92,6 +94,7 @@ export class EventWindow {
     const { main } = this.#events[this.#head]!;
     for (let event = this.#events[this.#head]; event?.main === main; event = this.#events[this.#head]) {
       this.#bytes -= weightOf(event);
+      this.#droppedBytes += weightOf(event);
       this.#head += 1;
     }
     this.#start = (main + 1) as Revision;

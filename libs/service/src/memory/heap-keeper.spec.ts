@@ -44,6 +44,12 @@ describe("HeapKeeper", () => {
     expect(collected).toEqual([]);
   });
 
+  it("collects every two minutes under a light load that never pauses", () => {
+    const { grow, collected } = build(3000);
+    for (let ms = 0; ms < 300_000; ms += 200) grow("old", 0.2);
+    expect(collected).toEqual(["all", "all"]);
+  });
+
   it("shrinks the heap once after each time of work", () => {
     const { time, grow, collected } = build(3000);
     time.advance(60_000);

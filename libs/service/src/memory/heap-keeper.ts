@@ -37,6 +37,8 @@ const IDLE_BYTES = 1024 * 1024;
 const WORK_BYTES = 8 * 1024 * 1024;
 /** A larger heap would stop the thread for too long. V8 shrinks it later, step by step. */
 const SHRUNK_BYTES_MAX = 64 * 1024 * 1024;
+/** Under a light load, V8 lets garbage pile up for half an hour. So a small heap is also collected this often, as Go does it. */
+const ROUTINE_MS = 120_000;
 
 /**
  * Collects the garbage of one thread before it exceeds its share, and shrinks the heap once the thread is idle. V8 alone lets each thread
@@ -49,6 +51,7 @@ export class HeapKeeper {
   #youngFloor: number;
   #floor: number;
   #nextFullAt = -Infinity;
+  #collectedAt: number;
   #idleSince: number;
   #workedAt: number;
   #hasShrunk = false;
@@ -61,7 +64,7 @@ export class HeapKeeper {
     private readonly dependencies: HeapKeeperDependencies,
   ) {
     this.#bytes = this.#youngFloor = this.#floor = sum(dependencies.measure());
-    this.#idleSince = this.#workedAt = dependencies.clock.now();
+    this.#collectedAt = this.#idleSince = this.#workedAt = dependencies.clock.now();
   }
 
   /** Runs until the thread ends. */
@@ -81,8 +84,16 @@ export class HeapKeeper {
     else if (change < this.options.garbageBytes / 32) this.#lookMs = Math.min(LOOK_MS.max, this.#lookMs * 2);
     const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
     if (isDue) this.#collect("shrink");
+    else if (this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX) this.#collect("all");
     else this.#collectGarbage();
     this.dependencies.looked?.(isDue);
+  }
+
+  #hasOldGarbage(): boolean {
+    return (
+      this.#bytes - this.#floor > WORK_BYTES &&
+      this.dependencies.clock.now() - this.#collectedAt >= ROUTINE_MS
+    );
   }
 
   #collectGarbage(): void {
@@ -103,6 +114,7 @@ export class HeapKeeper {
     this.#bytes = this.#youngFloor = sum(measure());
     if (collection === "young") return;
     this.#floor = this.#bytes;
+    this.#collectedAt = startedAt;
     this.#nextFullAt = startedAt + (clock.now() - startedAt) / FULL_SHARE_MAX;
   }
 
