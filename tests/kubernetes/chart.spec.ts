@@ -1,3 +1,4 @@
+import { chartFolder } from "../deployment/chart/render-chart";
 import { startNameServer, startProxies } from "./add-ons";
 import { QUORATE } from "./kubernetes";
 import { NAME, Release } from "./release";
@@ -9,6 +10,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
   const { cluster } = scene;
   let release = new Release(scene, topology, "store");
   let founders: string[];
+  let giveUpWritesSinceBackup: () => Promise<void>;
 
   /** Each pod must have left before it is gone. Otherwise the majority would count a member that never answers again. */
   async function expectLeaving(count: number): Promise<void> {
@@ -86,7 +88,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
   scene.step("grows beyond Helm's number with kubectl scale, on the old volumes", async () => {
     await release.kubectl(`scale statefulset ${NAME} --replicas 4`);
     founders = await release.untilSettled(4);
-    await release.kubectl(`scale statefulset ${NAME} --replicas 3`);
+    await release.upgrade("members.replicas=3", "--force-conflicts");
     await expectLeaving(3);
   });
 
@@ -97,7 +99,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
   });
 
   scene.step("is restored into an empty namespace by one command", async () => {
-    await scene.stopWriting();
+    giveUpWritesSinceBackup = await scene.mark();
     await until("a backup by the next agent", () => release.quorate("backup now"));
     const agent = topology === "stacked" ? `${NAME}-0` : `deployment/${NAME}-backups`;
     const inStore = (words: string): Promise<string> =>
@@ -109,6 +111,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
       .sort()
       .at(-1);
     await inStore(`verify ${backup}`);
+    await giveUpWritesSinceBackup();
     await shell("helm uninstall store -n store");
     release = new Release(scene, topology, "restored");
     await release.prepare();
@@ -123,5 +126,19 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     await until("a new member", async () => (await release.members()).every(({ id }) => id !== founders[1]));
     expect(await release.untilSettled(3)).toEqual([founders[0], expect.any(String), founders[2]]);
     expect(await release.kubectl(`logs ${NAME}-1 -c member`)).not.toContain("restored the backup");
+  });
+
+  scene.step("is taken back to the backup in its own namespace", async () => {
+    const key = Buffer.from("after the backup");
+    await scene.call((client) => client.put({ key }));
+    await giveUpWritesSinceBackup();
+    await shell(`cd ${cluster.folder}
+      helm get values store -n restored -o yaml > values.yaml
+      helm uninstall store -n restored
+      kubectl -n restored delete pvc -l app.kubernetes.io/instance=store,app.kubernetes.io/component=member
+      helm install store ${chartFolder} -n restored -f values.yaml`);
+    await release.connect();
+    await release.untilSettled(3);
+    expect((await scene.call((client) => client.range({ key }))).kvs).toEqual([]);
   });
 });

@@ -53,7 +53,6 @@ export class Release {
       kubectl -n ${namespace} create secret generic store-key --from-literal key=${"5a".repeat(32)}`);
   }
 
-  /** Installs the chart, and lets the scene write through its Service. */
   async install(values: string): Promise<void> {
     const own =
       this.topology === "stacked"
@@ -63,6 +62,11 @@ export class Release {
     await shell(`helm install store ${chartFolder} -n ${this.namespace} --set tls.client.secretName=store-client,${own} \\
       --set members.antiAffinity=preferred --set={brokers,gateways,fanouts}.resources.requests.cpu=50m \\
       --set backups.enabled=true,backups.encryptionSecret=store-key --set '${values}'`);
+    await this.connect();
+  }
+
+  /** Lets the scene write through the Service. */
+  async connect(): Promise<void> {
     const address = await this.kubectl(`get service ${NAME} -o jsonpath={.spec.clusterIP}`);
     const { cert, key } = this.#authority.issue();
     const files = [this.#authority.pair.cert, key, cert].map((text) => Buffer.from(text));
@@ -73,8 +77,10 @@ export class Release {
     );
   }
 
-  upgrade(values: string): Promise<string> {
-    return shell(`helm upgrade store ${chartFolder} -n ${this.namespace} --reuse-values --set '${values}'`);
+  upgrade(values: string, flags = ""): Promise<string> {
+    return shell(
+      `helm upgrade store ${chartFolder} -n ${this.namespace} --reuse-values ${flags} --set '${values}'`,
+    );
   }
 
   kubectl(words: string): Promise<string> {

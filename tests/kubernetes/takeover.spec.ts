@@ -71,6 +71,7 @@ describe("three control planes with etcd", () => {
       cluster,
       "rm /var/lib/etcd/proxy; cp /etc/kubernetes/etcd.kept /etc/kubernetes/stopped/etcd.yaml",
     );
+    await onAll("pkill -x kubelet");
     expect(await shell("kubectl get deployments -o name")).toBe("deployment.apps/on-etcd");
     await cluster.deploy("on-etcd-again");
   });
