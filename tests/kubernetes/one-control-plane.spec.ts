@@ -1,4 +1,4 @@
-import { backUp, connectToStore, untilStoreRuns } from "./control-plane";
+import { backUp, connectToStore, inPod, untilStoreRuns } from "./control-plane";
 import { NEXT_TAG, QUORATE } from "./kubernetes";
 import { Scene } from "./scene";
 
@@ -13,6 +13,9 @@ describe("one control plane", () => {
     connectToStore(scene);
     await untilStoreRuns(cluster, `quorate/etcd:${QUORATE.imageTag}`);
     await cluster.deploy("first");
+    // Warnings about the disk depend on this machine.
+    const findings = await inPod(cluster.first, "quorate doctor --data-dir /var/lib/etcd");
+    expect(findings).not.toMatch(/can't be asked|(?:backups|security) +│ warning/);
   });
 
   scene.step("is upgraded without a patch", async () => {

@@ -136,6 +136,7 @@ describe("quorate doctor", () => {
     expect(troubles({ backups: { silence: "no agent is active" } })).toEqual([
       "warning backups: no agent is active",
     ]);
+    expect(troubles({ backups: { silence: "no agent is active" }, isOfKubernetes: true })).toEqual([]);
     expect(troubles({ backups: agent })).toEqual(["warning backups: the last one is missing: no space"]);
   });
 });

@@ -38,6 +38,8 @@ export interface ClusterFacts {
   readonly alarms: readonly Alarm[];
   /** `silence`: why no agent tells. `undefined`: nobody was asked. */
   readonly backups: BackupFacts | { readonly silence: string } | undefined;
+  /** The store of a Kubernetes is usually backed up by snapshots, without an agent. */
+  readonly isOfKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
   readonly shape: readonly Advice[];
   /** Findings of other checks. */
@@ -56,7 +58,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
     ...facts.members.flatMap((one) => memberFindings(one, facts.members, situation)),
     ...facts.members.flatMap(memoryFindings),
     versionProblem(facts.members.flatMap(({ status }) => status?.version ?? [])),
-    ...backupFindings(facts.backups),
+    ...backupFindings(facts),
     ...facts.shape.map((advice) => warning("members", advice)),
     ...facts.others,
   ];
@@ -178,8 +180,15 @@ function memoryFindings({ member, seen }: ExaminedMember): Finding[] {
   return memory === undefined ? [] : [ok("memory", `${member.name} takes ${memoryText(memory)}`)];
 }
 
-function backupFindings(backups: ClusterFacts["backups"]): Finding[] {
+function backupFindings({ backups, isOfKubernetes }: ClusterFacts): Finding[] {
   if (backups === undefined) return [];
+  if ("silence" in backups && isOfKubernetes === true)
+    return [
+      ok(
+        "backups",
+        "not checked: no agent answers, and snapshots of `etcdctl snapshot save` can't be seen from here",
+      ),
+    ];
   if ("silence" in backups)
     return [
       warning("backups", {

@@ -143,11 +143,17 @@ async function examine(
       members,
       alarms,
       backups,
+      isOfKubernetes: backups !== undefined && "silence" in backups && (await isOfKubernetes(client)),
       shape,
       others: [...others, ...quotas],
     }),
     ...security,
   ];
+}
+
+/** Every API server writes this key. A user who may not read it gets the usual advice. */
+function isOfKubernetes(client: QuorateClient): Promise<boolean> {
+  return client.get("/registry/namespaces/kube-system").then(Boolean, () => false);
 }
 
 /** etcd 3.4 doesn't tell, and newer ones tell only root. */
@@ -163,10 +169,11 @@ async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
 }
 
 function examineMember(member: Member, { answers, status: { clusterId }, overview }: Survey): ExaminedMember {
-  const { status, silence } = answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
+  const { status, silence, needsCa } = answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
   const isOwn = status?.memberId === member.id && status.clusterId === clusterId;
   const seen = overview?.members.find(({ id }) => id === hexId(member.id));
+  if (needsCa === true && seen !== undefined) return { member, status, silence: undefined, seen };
   return { member, status: isOwn ? status : undefined, silence, seen };
 }
 

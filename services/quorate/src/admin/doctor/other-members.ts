@@ -13,6 +13,8 @@ export interface Answer {
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly silence: string | undefined;
+  /** The address answers with TLS, and the user has given no CA for it. That is no fault of the member. */
+  readonly needsCa?: boolean;
 }
 
 /** Asks at a client address, past the brokers, because they may be cut or belong to another cluster. */
@@ -22,7 +24,13 @@ export async function statusAt(url: string, flags: ConnectionFlags): Promise<Ans
   } catch (error) {
     const isLate = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
     const silence = isLate ? `it doesn't answer at ${url}` : messageOf(error).replace(/\.$/, "");
-    return { url, status: undefined, silence };
+    const hasCa = Boolean(flags.cacert ?? process.env["ETCDCTL_CACERT"]);
+    return {
+      url,
+      status: undefined,
+      silence,
+      needsCa: !hasCa && silence.includes("not signed by a trusted CA"),
+    };
   }
 }
 
