@@ -10,7 +10,7 @@ import { temporaryFolder } from "../harness/temporary-folder";
 
 const key = Buffer.from("key");
 
-it("a founder restores --initial-backup once, also after a wrong id and an interrupted attempt", async () => {
+it("a founder restores --initial-backup once, also after a wrong id, a forgotten flag and an interrupted attempt", async () => {
   await using store = await temporaryFolder("backups");
   await using members = await MemberCluster.plan({ members: 1 });
   const { address, dataDir } = members.planOf("m1");
@@ -44,6 +44,11 @@ it("a founder restores --initial-backup once, also after a wrong id and an inter
       /There is no backup wrong .* The newest one of stacked is ([\w-]+)/.exec(members.logOf("m1")) ?? false
     );
   });
+  members.start("m1");
+  await eventually("a refusal to begin empty", { withinMs: 60_000 }, () =>
+    members.logOf("m1").includes("has not restored yet"),
+  );
+  await members.ended("m1");
   mkdirSync(join(dataDir, "initial-backup.new/state"), { recursive: true });
   writeFileSync(join(dataDir, "initial-backup.new/state/CURRENT"), "half");
 

@@ -41,6 +41,11 @@ function decide(
 }
 
 describe("a founder with an empty disk", () => {
+  it("agrees on a cluster with a backup if any founder has one", () => {
+    const c = { kind: "empty", directoryId: "c1", without: [], hasInitialBackup: true } as const;
+    expect(decide({ b: empty("b1"), c })).toMatchObject({ agreement: { hasInitialBackup: true } });
+  });
+
   it("begins when every other founder has answered that it is empty", () => {
     expect(decide({ b: empty("b1"), c: empty("c1") })).toEqual({
       kind: "begin",

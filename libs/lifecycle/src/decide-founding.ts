@@ -18,6 +18,7 @@ export type FounderAnswer =
       readonly directoryId: string;
       /** The founders in its `--initial-cluster-without`. */
       readonly without: readonly bigint[];
+      readonly hasInitialBackup?: boolean | undefined;
     }
   | {
       readonly kind: "begun";
@@ -40,6 +41,7 @@ export interface FoundingSituation {
   readonly directoryId: string;
   /** The founders in `--initial-cluster-without`. This founder may begin although they do not answer. */
   readonly without: readonly bigint[];
+  readonly hasInitialBackup?: boolean | undefined;
   readonly others: readonly AskedFounder[];
 
   readonly clusterIdOf: (directories: ReadonlyMap<bigint, string>) => bigint;
@@ -76,7 +78,7 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
     return { kind: "has-run", hasLost, copies: begun.map(({ name, copy }) => ({ name, copy })) };
   }
 
-  const present = [{ id: self, directoryId, without: situation.without }, ...others.flatMap(emptyOne)];
+  const present = [{ ...situation, id: self }, ...others.flatMap(emptyOne)];
   const leftOut = new Set(present.flatMap(({ without }) => without));
   const silent = others.filter(({ answer }) => answer === undefined);
   const isMajority = present.length > (others.length + 1) / 2;
@@ -86,16 +88,23 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));
   const deciding = present.map(({ id }) => id).filter((id) => !leftOut.has(id));
   if (deciding.some((id) => id < self) || !deciding.includes(self)) return { kind: "wait", missing: [] };
-  return { kind: "begin", agreement: { clusterId: clusterIdOf(directories), directories }, isNew: true };
+  const hasInitialBackup = present.some((founder) => founder.hasInitialBackup) || undefined;
+  return {
+    kind: "begin",
+    agreement: { clusterId: clusterIdOf(directories), directories, hasInitialBackup },
+    isNew: true,
+  };
 }
 
 /** Returns what a founder says before it runs. */
 export function founderAnswer(
   { directoryId = "", agreement, identity }: MemberRecord,
-  without: readonly bigint[],
+  { without, hasInitialBackup }: Pick<FoundingSituation, "without" | "hasInitialBackup">,
 ): FounderAnswer {
   const isEmpty = agreement === undefined && identity === undefined;
-  return isEmpty ? { kind: "empty", directoryId, without } : { kind: "begun", agreement, copy: undefined };
+  return isEmpty
+    ? { kind: "empty", directoryId, without, hasInitialBackup }
+    : { kind: "begun", agreement, copy: undefined };
 }
 
 /** Lists the members that have data of the cluster, and how much. */

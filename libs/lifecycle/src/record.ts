@@ -51,6 +51,8 @@ export interface Agreement {
   readonly clusterId: bigint;
   /** The data directory of each founder, by member id. A founder with another directory has lost its disk since then. */
   readonly directories: ReadonlyMap<bigint, string>;
+  /** A founder had `--initial-backup`, so none may begin without data. */
+  readonly hasInitialBackup?: boolean | undefined;
 }
 
 /** Why undamaged data must not be used any more. */

@@ -134,8 +134,14 @@ function found(facts: Facts): Step {
   if (directoryId === undefined)
     return { kind: "write", record: { ...record, directoryId: drawn.directoryId } };
   // Only a directory that the agreement names is filled. So a founder that loses its disk later heals, and never restores again.
-  if (agreement !== undefined && flags.hasInitialBackup === true && record.identity === undefined)
-    return { kind: "finish", work: "initial-backup" };
+  if (agreement?.hasInitialBackup === true)
+    return flags.hasInitialBackup === true
+      ? { kind: "finish", work: "initial-backup" }
+      : refuse(
+          "member-identity",
+          `Cannot start ${flags.name}: its cluster begins with a backup, which this founder has not restored yet. Give it the same ` +
+            "--initial-backup as the other founders. For a cluster without data, stop all founders and empty their directories.",
+        );
   if (agreement !== undefined)
     return begin(facts, { memberId: self, clusterId: agreement.clusterId, origin: "founder" });
   // Members that joined later may have the data that the only founder has lost. Their brokers call every second.

@@ -161,7 +161,7 @@ export class Machine {
   #founderAnswer(): AskedFounder["answer"] {
     const { record } = this.disk;
     return this.node === undefined
-      ? founderAnswer(record, this.flags.without)
+      ? founderAnswer(record, this.flags)
       : { kind: "begun", agreement: record.agreement, copy: copyStatusOf(this.node) };
   }
 

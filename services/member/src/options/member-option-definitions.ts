@@ -91,7 +91,7 @@ export const MEMBER_OPTIONS = {
   initialBackup: {
     schema: text().optional(),
     description:
-      "Id of the backup with which a new cluster begins, the same for all founders. It has no effect while any member has data",
+      "Id of the backup with which a new cluster begins, the same for all founders. It never replaces data",
   },
   initialBackupFrom: {
     schema: text().optional(),

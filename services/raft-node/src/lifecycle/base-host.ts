@@ -126,9 +126,9 @@ export abstract class BaseHost implements AsyncDisposable {
   }
 
   async #foundersAs(self: bigint): Promise<Founders> {
-    const { founders, without } = this.flags();
+    const { founders } = this.flags();
     const others = founders.filter(({ id }) => id !== self);
-    const answer = (): ReturnType<typeof founderAnswer> => founderAnswer(this.record(), without);
+    const answer = (): ReturnType<typeof founderAnswer> => founderAnswer(this.record(), this.flags());
     return (this.#founders ??= new Founders(
       { self, others: () => others, answer },
       await this.#access(undefined),

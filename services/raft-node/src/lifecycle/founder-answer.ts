@@ -14,7 +14,12 @@ const COPY = z.object({
   ...{ revision: z.number(), lastIndex: z.number(), appliedIndex: z.number() },
 });
 const ANSWER = z.discriminatedUnion("state", [
-  z.object({ state: z.literal("empty"), directoryId: z.string(), without: z.array(ID).default([]) }),
+  z.object({
+    state: z.literal("empty"),
+    directoryId: z.string(),
+    without: z.array(ID).default([]),
+    hasInitialBackup: z.boolean().optional(),
+  }),
   AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY.optional() }),
 ]);
 
@@ -31,7 +36,11 @@ export function decodeQuestion(payload: Uint8Array): FounderQuestion | undefined
 export function encodeAnswer(answer: FounderAnswer): Uint8Array {
   const fields =
     answer.kind === "empty"
-      ? { directoryId: answer.directoryId, without: answer.without }
+      ? {
+          directoryId: answer.directoryId,
+          without: answer.without,
+          hasInitialBackup: answer.hasInitialBackup,
+        }
       : { ...answer.agreement, copy: answer.copy };
   return utf8(jsonWithIds({ state: answer.kind, ...fields }));
 }
@@ -39,10 +48,17 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
 /** @returns `undefined` if the answer is malformed. */
 export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
   const given = parsed(payload, ANSWER);
+  const hasInitialBackup = given?.hasInitialBackup;
   if (given?.state !== "begun")
-    return given && { kind: "empty", directoryId: given.directoryId, without: given.without };
+    return (
+      given && { kind: "empty", directoryId: given.directoryId, without: given.without, hasInitialBackup }
+    );
   const { clusterId, directories = new Map<bigint, string>(), copy } = given;
-  return { kind: "begun", agreement: clusterId === undefined ? undefined : { clusterId, directories }, copy };
+  return {
+    kind: "begun",
+    agreement: clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup },
+    copy,
+  };
 }
 
 function parsed<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {

@@ -35,6 +35,7 @@ const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 /** The fields of an agreement, as founders store it and tell it to each other. */
 export const AGREEMENT = z.object({
   clusterId: ID,
+  hasInitialBackup: z.boolean().optional(),
   directories: z
     .record(z.string().regex(/^[0-9a-f]{1,16}$/), z.string())
     .default({})
@@ -85,8 +86,14 @@ export function readRecord(dataDir: string): MemberRecord {
       ? stored.admission
       : undefined;
   if (founding === undefined) return { ...stored, admission, hasBegun: stored?.hasBegun === true || hasLog };
-  const { directoryId, hasBegun, clusterId, directories = new Map<bigint, string>() } = founding;
-  const agreement = clusterId === undefined ? undefined : { clusterId, directories };
+  const {
+    directoryId,
+    hasBegun,
+    clusterId,
+    hasInitialBackup,
+    directories = new Map<bigint, string>(),
+  } = founding;
+  const agreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
   return { ...stored, directoryId, hasBegun: hasBegun || stored?.hasBegun === true, agreement, admission };
 }
 
