@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { succeed } from "../harness/child-process";
@@ -51,9 +51,11 @@ it("a founder restores --initial-backup once, also after a wrong id, a forgotten
   await members.ended("m1");
   mkdirSync(join(dataDir, "initial-backup.new/state"), { recursive: true });
   writeFileSync(join(dataDir, "initial-backup.new/state/CURRENT"), "half");
+  writeFileSync(join(dataDir, "member/notes"), "mine");
 
   start(id);
   expect(await value()).toBe("backed up");
+  expect(readFileSync(join(dataDir, "former-1/member/notes"), "utf8")).toBe("mine");
   const { header } = await client.put({ key, value: Buffer.from("later") });
   expect(`${header!.clusterId}`).not.toBe(`${lost.header!.clusterId}`);
   await expect(client.range({ key, revision: Number(lost.header!.revision) })).rejects.toThrow("compacted");

@@ -1,6 +1,8 @@
 export { anchorOf, LOG_DIRECTORY } from "./log/log-end";
 export {
   changeRecord,
+  FOUNDING_FILE,
+  RECORD_FILE,
   directoryIdOf,
   hasBegun,
   jsonWithIds,

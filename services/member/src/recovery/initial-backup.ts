@@ -1,12 +1,13 @@
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Identity, MemberRecord } from "@quorate/lifecycle";
-import { restoreMembers } from "@quorate/raft-node";
-import type { Logger } from "@quorate/service";
-import { syncDirectory } from "@quorate/storage";
+import { FOUNDING_FILE, hasBegun, RECORD_FILE, restoreMembers } from "@quorate/raft-node";
+import { namesIn, type Logger } from "@quorate/service";
+import { moveInto, syncDirectory } from "@quorate/storage";
 import { foundedClusterId } from "../folder/member-ids";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf } from "../settings/service-options";
+import { freeFormerName } from "../takeover/settle-folder";
 import { openBackup } from "./open-backup";
 
 const STAGED = "initial-backup.new";
@@ -31,7 +32,7 @@ export async function restoreInitialBackup(
     initialBackupKeyFile: keyFile,
   } = options;
   const { dataDir, nodeDir, founders, givenPeers: peers } = memberSettingsOf(options);
-  // Founders with another backup, or with none, get another cluster id. So their logs never mix with this one.
+  // Founders with another backup get another cluster id. So their logs never mix with this one.
   const clusterId = foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const memberId = founders.find((founder) => founder.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
@@ -53,8 +54,16 @@ export async function restoreInitialBackup(
     record: { directoryId, agreement, identity },
     ...backup,
   });
-  // The directory has only the record. A founder that is killed before the rename is like one that has lost its disk.
-  await rm(nodeDir, { recursive: true });
+  // A volume with data may have been mounted meanwhile.
+  if (hasBegun(nodeDir)) return;
+  // A founder that is killed before the rename is like one that has lost its disk.
+  if (namesIn(nodeDir).every((file) => [RECORD_FILE, FOUNDING_FILE].includes(file)))
+    await rm(nodeDir, { recursive: true });
+  else {
+    const path = join(dataDir, freeFormerName(dataDir));
+    moveInto(path, dataDir, ["member"]);
+    logger.warn("the other files in member/ are set aside", { path });
+  }
   await rename(directory, nodeDir);
   syncDirectory(dataDir);
   logger.info("restored the backup", { backup: id, revision: backup.revision, hash });

@@ -19,7 +19,7 @@ export const RECORD_FILE = "lifecycle.json";
 export const RECORD_FORMAT = 1;
 export const FOUNDING_FORMAT = 1;
 export const ADMISSION_FORMAT = 1;
-const FOUNDING_FILE = "founding.json";
+export const FOUNDING_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
 
 export const ID = z
