@@ -1,5 +1,5 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
-import type { RequestResult, Transport } from "@quorate/transport";
+import { NotConnectedError, type RequestResult, type Transport } from "@quorate/transport";
 import { decodeBatchResponse, encodeBatchRequest, etcdserverpb, type ApiService } from "@quorate/wire";
 import { acceptAll, largeDeletion, responseAt } from "../../../testing/scripted-node";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
@@ -60,6 +60,13 @@ describe("NatsApi", () => {
 
   const json = { "Content-Type": "application/json" };
   const put = PutRequest.encode({ key: utf8("k"), value: utf8("v") }).finish();
+
+  it("starts although the connection to the broker breaks at that moment", async () => {
+    const transport = parts.network.connect("second gateway");
+    jest.spyOn(transport, "flush").mockRejectedValue(new NotConnectedError("flush"));
+    const second = new NatsApi(transport, {}, parts.subjects, [], () => undefined);
+    await expect(second.start()).resolves.toBeUndefined();
+  });
 
   it("takes protobuf by default, and answers with the node's bytes unchanged", async () => {
     expect(await ask("kv", "put", put)).toEqual({ payload: new Uint8Array(responseAt(2)), headers: {} });

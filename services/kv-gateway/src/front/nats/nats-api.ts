@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import {
   headerOf,
+  NotConnectedError,
   type Headers,
   type InboundMessage,
   type ServiceEndpoint,
@@ -78,7 +79,7 @@ export class NatsApi {
     private readonly failed: FailureListener,
   ) {}
 
-  /** Resolves when the broker has the subscriptions. */
+  /** Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes again once it is back. */
   async start(): Promise<void> {
     this.#handle = await this.transport.serve({
       name: SERVICE_NAME.gateway,
@@ -93,7 +94,9 @@ export class NatsApi {
         handler: this.#dispatcherOf(service),
       })),
     });
-    await this.transport.flush();
+    await this.transport.flush().catch((error: unknown) => {
+      if (!(error instanceof NotConnectedError)) throw error;
+    });
   }
 
   /** Takes no more calls. Running calls are still answered. Idempotent. */
