@@ -23,7 +23,7 @@ describe("a control plane that runs for an hour", () => {
   });
 
   scene.step(
-    "keeps the memory of its member level in the second half",
+    "has a member whose memory grows by less than a tenth from the third quarter to the fourth",
     async () => {
       const [pid] = await cluster.first.pidsOf("etcd");
       const samples: number[] = [];
