@@ -36,8 +36,12 @@ const LONGEST = [
   "libs/state-machine/",
 ];
 
+/** This spec fails if a large request costs the leader its term. So it comes last, when other clusters no longer take its processors. */
+const LAST = "tests/limits/limits.spec.ts";
+
 /** How early `path` comes: lower is earlier. */
 function place(path) {
+  if (path.endsWith(LAST)) return LONGEST.length + 1;
   const at = LONGEST.findIndex((part) => path.includes(`/${part}`));
   return at === -1 ? LONGEST.length : at;
 }

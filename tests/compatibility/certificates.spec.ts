@@ -42,9 +42,12 @@ whereEtcdIsInstalled("certificates", () => {
   let pages: PageServer;
   let ours: Listeners;
   let listeners: Listeners;
+  let filesWritten = 0;
 
+  /** Each call makes new files. The clients of all earlier rows watch theirs, and would all read them again at once. */
   function written(name: string, texts: FileTexts): ClientPaths {
-    const at = (kind: string): string => join(folder.path, `${name}.${kind}`);
+    filesWritten += 1;
+    const at = (kind: string): string => join(folder.path, `${name}-${filesWritten}.${kind}`);
     for (const kind of ["cert", "key", "ca"] as const) writeFileSync(at(kind), texts[kind], { mode: 0o600 });
     return { cert: at("cert"), key: at("key"), ca: at("ca"), crl: join(folder.path, "crl") };
   }

@@ -14,7 +14,6 @@ import { QUORATE_IMAGE } from "./images";
 
 const NAME = "chart";
 const DOMAIN = `${RELEASE.Name}-quorate-peers.${RELEASE.Namespace}.svc`;
-const READY_WITHIN_MS = 60_000;
 
 /**
  * Plays Kubernetes for the chart's StatefulSet. Each pod is a container with the chart's command, variables, files and host name, and
@@ -65,12 +64,12 @@ export class ChartCluster extends ContainerCluster {
   async untilReady(): Promise<void> {
     const { startupProbe, readinessProbe, livenessProbe } = this.#set!.containers[0]!;
     // A start has as long as a kubelet gives it. On a busy machine it takes ten times as long as usual, or more.
-    const startMs = startupProbe!.periodSeconds * startupProbe!.failureThreshold! * 1000;
+    // The same holds for the other probes, because a member on an old volume starts a second time to join.
+    const withinMs = startupProbe!.periodSeconds * startupProbe!.failureThreshold! * 1000;
     for (const name of this.members)
       for (const probe of [startupProbe!, readinessProbe!, livenessProbe!]) {
         const { path, port } = probe.httpGet;
         const pod = new HttpCaller(`127.0.0.1:${this.#ports.get(name)![port]}`);
-        const withinMs = probe === startupProbe ? startMs : READY_WITHIN_MS;
         await eventually(`${path} of ${name}`, { withinMs, everyMs: 200 }, async () => {
           return (await pod.get(path)).status === 200;
         });
