@@ -8,6 +8,7 @@ import { shell } from "./shell";
 
 const ETCD_IMAGE = `${ETCD.imageRepository}/etcd:${ETCD.imageTag}`;
 const QUORATE_IMAGE = `${QUORATE.imageRepository}/etcd:${QUORATE.imageTag}`;
+const GIVE_NAME_BACK = 'ctr -n k8s.io images tag --force "$old-kept" "$old"';
 
 // The steps are those of infra/kubeadm/README.md.
 describe("three control planes with etcd", () => {
@@ -60,13 +61,14 @@ describe("three control planes with etcd", () => {
       );
       await untilStoreRuns(cluster, QUORATE_IMAGE, at + 1);
     }
-    await onAll('ctr -n k8s.io images tag --force "$old-kept" "$old"');
+    await onAll(GIVE_NAME_BACK);
     await cluster.upgrade();
     await untilStoreRuns(cluster, QUORATE_IMAGE);
   });
 
   scene.step("go back to etcd, without the writes since the takeover", async () => {
     await giveUpWritesOfQuorate();
+    await onAll(GIVE_NAME_BACK);
     await whileStopped(
       cluster,
       "rm /var/lib/etcd/proxy; cp /etc/kubernetes/etcd.kept /etc/kubernetes/stopped/etcd.yaml",
