@@ -244,6 +244,9 @@ function applyOrRefuse(facts: Facts, former: Pick<ListedMember, "id"> | undefine
   const { name, peerUrls, autoHeal, whenEmpty } = facts.flags;
   if (facts.heard.notices === undefined) return ask({ about: "notices" });
   if (autoHeal || isRecovered(facts)) return apply(facts);
+  // Only the notices tell a recovered cluster from a forced one. They may have been asked for before the brokers were connected.
+  if (facts.heard.notices.length === 0 && facts.network?.brokerCluster !== facts.network?.cluster)
+    return { kind: "wait" };
   if (former === undefined) {
     const why =
       whenEmpty === "found"
