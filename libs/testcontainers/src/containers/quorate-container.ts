@@ -29,7 +29,6 @@ const IMAGE = `quorate:${version}`;
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 const NATS_PORT = 4222;
-const POLL_MS = 250;
 const BROKER_CONFIG = "/tmp/nats-server.conf";
 /** The container ends with the member. */
 const SCRIPT = `nats-server -c ${BROKER_CONFIG} & exec quorate "$@"`;
@@ -61,9 +60,7 @@ export class QuorateContainer extends GenericContainer {
     this.withExposedPorts(CLIENT_PORT, NATS_PORT);
     // It would start a program every few seconds, which nobody here asks for.
     this.createOpts.Healthcheck = { Test: ["NONE"] };
-    this.withWaitStrategy(
-      Wait.forHttp("/readyz", CLIENT_PORT, { abortOnContainerExit: true }).withReadTimeout(POLL_MS),
-    );
+    this.withWaitStrategy(Wait.forHttp("/readyz", CLIENT_PORT, { abortOnContainerExit: true }));
   }
 
   /** Sets the number of members (1). Each runs in a container of its own. Three survive the loss of one. */
