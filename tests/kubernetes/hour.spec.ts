@@ -7,7 +7,9 @@ import { report, shell } from "./shell";
 
 const MINUTES = 60;
 /** Garbage collections and flushes of RocksDB make the memory swing, so means of quarters are compared. */
-const GROWTH_MAX = 1.1;
+const GROWTH_MAX = 1.03;
+/** Prints the MiB of each use of memory, from the metrics at the address that kubeadm sets. */
+const USES = `curl -sS http://127.0.0.1:2381/metrics | awk -F '[" ]' '/^quorate_memory_bytes/ { printf "%s %d ", $2, $4 / 2^20 }'`;
 
 // It runs only by name: `npm run test:kubernetes -- hour`.
 describe("a control plane that runs for an hour", () => {
@@ -23,17 +25,21 @@ describe("a control plane that runs for an hour", () => {
   });
 
   scene.step(
-    "has a member whose memory grows by less than a tenth from the third quarter to the fourth",
+    "has a member whose memory grows by less than 3 % from the third quarter to the fourth",
     async () => {
       const [pid] = await cluster.first.pidsOf("etcd");
+      // The writer adds keys without end, and a store that grows may take more memory. So it writes only briefly in each minute.
+      await scene.stopWriting();
       const samples: number[] = [];
       for await (const _ of setInterval(60_000)) {
         // The member and its broker. The command fails if the member has restarted.
         const kib = await cluster.first.shell(`ps -o rss= --pid ${pid} && ps -o rss= -C nats-server`);
         samples.push(Math.round(sum(kib.split("\n").map(Number)) / 1024));
-        report(`minute ${samples.length}: ${samples.at(-1)} MiB`);
+        const uses = await cluster.first.shell(USES);
+        report(`minute ${samples.length}: ${samples.at(-1)} MiB (${uses.trim()})`);
         if (samples.length === MINUTES) break;
         await shell("kubectl rollout restart deployment changing");
+        await scene.stopWriting();
       }
       const [third, fourth] = [samples.slice(MINUTES / 2, -MINUTES / 4), samples.slice(-MINUTES / 4)];
       expect(sum(fourth) / sum(third)).toBeLessThan(GROWTH_MAX);

@@ -8,7 +8,7 @@ missing=()
 ((EUID == 0)) || missing+=("root")
 [[ -d /sys/fs/cgroup/memory ]] || missing+=("cgroup v1")
 [[ -x /usr/lib/cni/ptp ]] || missing+=("the CNI plugins in /usr/lib/cni")
-for program in docker containerd ctr runc ip iptables catatonit dnsmasq etcd helm kubeadm kubectl kubelet \
+for program in docker containerd ctr runc ip iptables catatonit curl dnsmasq etcd helm kubeadm kubectl kubelet \
   kube-{apiserver,controller-manager,scheduler,proxy}; do
   command -v "$program" >/dev/null || missing+=("$program")
 done

@@ -1,4 +1,5 @@
 import { textOf } from "@quorate/base";
+import { bytesKeptBy } from "@quorate/testing";
 import { MvccFixture } from "../testing/mvcc-fixture";
 import { bytes } from "../testing/requests";
 import { ValueCache } from "./value-cache";
@@ -23,6 +24,11 @@ function read(view: ValueCache, names: string): string {
 }
 
 describe("ValueCache", () => {
+  it("keeps only a row's own bytes alive", () => {
+    const cache = new ValueCache(rows(), 1 << 20);
+    expect(bytesKeptBy([cache.get("event", bytes("a"))!])).toBe(ROW_BYTES);
+  });
+
   it("looks up each row once, all missing ones together", () => {
     const store = rows();
     const cache = new ValueCache(store, 1 << 20);

@@ -74,7 +74,8 @@ export class ValueCache implements ReadView {
     if (row === undefined || row.length > CACHED_ROW_BYTES_MAX) return row;
     const known = this.#use(name); // one call may ask for a row twice
     if (known !== undefined) return known;
-    const kept = { name, row: copyOf(row), isUsed: false };
+    // A copy in Node's pool would keep 64 KiB alive.
+    const kept = { name, row: new Uint8Array(row), isUsed: false };
     this.#rows.set(name, kept);
     this.#ages.push(kept);
     this.#bytes += ROW_BYTES + row.length;

@@ -1,4 +1,4 @@
-import { invariant } from "@quorate/base";
+import { ByteArena, invariant } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { endOfRevision } from "./replay";
 import type { WatchEvent } from "./types";
@@ -8,6 +8,7 @@ import type { WatchEvent } from "./types";
  * request to a raft node.
  */
 export class EventWindow {
+  readonly #memory = new ByteArena();
   #events: WatchEvent[] = [];
   /** The index of the first event in the window. Entries before it are removed in batches. */
   #head = 0;
@@ -41,16 +42,15 @@ export class EventWindow {
   /** Adds the events of the revisions up to `revision`, and drops the oldest revisions above the limit. */
   append(events: readonly WatchEvent[], revision: Revision): void {
     for (const event of events) {
-      this.#events.push(event);
+      this.#events.push({ ...event, bytes: this.#memory.keep(event.bytes) });
       this.#bytes += weightOf(event);
     }
     this.#revision = revision;
     while (this.#bytes > this.bytesMax) this.#dropOldestRevision();
-    // Dropped events keep their memory until they leave the array.
-    if (this.#droppedBytes > this.bytesMax / 8) {
-      this.#events = this.#events.slice(this.#head);
-      this.#head = this.#droppedBytes = 0;
-    }
+  }
+
+  dropBefore(revision: Revision): void {
+    while ((this.#events[this.#head]?.main ?? revision) < revision) this.#dropOldestRevision();
   }
 
   /** Empties the window after a gap in the feed that ends at `revision`. */
@@ -98,6 +98,11 @@ export class EventWindow {
       this.#head += 1;
     }
     this.#start = (main + 1) as Revision;
+    // Dropped events keep their memory until they leave the array.
+    if (this.#droppedBytes > this.#bytes / 8) {
+      this.#events = this.#events.slice(this.#head);
+      this.#head = this.#droppedBytes = 0;
+    }
   }
 }
 
@@ -109,5 +114,5 @@ function withoutPrevious(event: WatchEvent): WatchEvent {
 const OVERHEAD_BYTES = 200;
 
 function weightOf(event: WatchEvent): number {
-  return event.bytes.length + OVERHEAD_BYTES;
+  return event.bytes.length + event.key.length + OVERHEAD_BYTES;
 }

@@ -1,9 +1,10 @@
-import { invariant } from "@quorate/base";
+import { ByteArena, invariant } from "@quorate/base";
 import type { Entry, LogIndex } from "../types";
 import { countWithin, entrySize } from "./entry-size";
 
 /** The newest entries of the log in memory, without a gap up to the last one. */
 export class EntryCache {
+  readonly #memory = new ByteArena();
   #entries: Entry[] = [];
   /**
    * The number of evicted entries at the front of the array. They are removed in bulk, so eviction is O(1) amortised.
@@ -11,6 +12,7 @@ export class EntryCache {
   #head = 0;
   #first: LogIndex;
   #bytes = 0;
+  #evictedBytes = 0;
   /** The chain hash at `first - 1`. Unknown after a start that loaded only a part of the log. */
   #chainBefore: number | undefined;
 
@@ -39,7 +41,8 @@ export class EntryCache {
 
   append(entry: Entry): void {
     invariant(entry.index === this.last + 1, "the log has no gaps", { last: this.last, index: entry.index });
-    this.#entries.push(entry);
+    const { term, index, type, data, chain } = entry;
+    this.#entries.push({ term, index, type, data: this.#memory.keep(data), chain });
     this.#bytes += entrySize(entry);
   }
 
@@ -81,13 +84,15 @@ export class EntryCache {
     while (this.#bytes > bytesMax && this.#first <= upTo) {
       const oldest = this.#entries[this.#head]!;
       this.#bytes -= entrySize(oldest);
+      this.#evictedBytes += entrySize(oldest);
       this.#chainBefore = oldest.chain;
       this.#head += 1;
       this.#first = (this.#first + 1) as LogIndex;
     }
-    if (this.#head > 64 && this.#head * 2 >= this.#entries.length) {
+    // Evicted entries keep their memory until they leave the array.
+    if (this.#evictedBytes > this.#bytes / 8) {
       this.#entries = this.#entries.slice(this.#head);
-      this.#head = 0;
+      this.#head = this.#evictedBytes = 0;
     }
   }
 }
