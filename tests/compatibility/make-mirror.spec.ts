@@ -9,7 +9,8 @@ import { whereEtcdIsInstalled } from "./etcd-installed";
 const EVERYTHING = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
 const FIRST = 1500;
 const WHILE_IT_RUNS = 300;
-const WITHIN_MS = 30_000;
+/** The mirror waits for each of its 2000 writes before it sends the next one. */
+const WITHIN_MS = 120_000;
 
 const key = (at: number): Buffer => Buffer.from(`mirror/${String(at).padStart(5, "0")}`);
 const put = (at: number, value: string) => ({ requestPut: { key: key(at), value: Buffer.from(value) } });
@@ -73,11 +74,19 @@ whereEtcdIsInstalled("etcdctl make-mirror", () => {
 
   afterAll(() => Promise.all([etcd[Symbol.asyncDispose](), quorate[Symbol.asyncDispose]()]), 30_000);
 
-  it("copies the keys of etcd to Quorate, with writes made meanwhile", async () => {
-    await mirror(etcd.address, quorate.address());
-  }, 90_000);
+  it(
+    "copies the keys of etcd to Quorate, with writes made meanwhile",
+    async () => {
+      await mirror(etcd.address, quorate.address());
+    },
+    3 * WITHIN_MS,
+  );
 
-  it("copies the keys back to etcd", async () => {
-    await mirror(quorate.address(), etcd.address);
-  }, 90_000);
+  it(
+    "copies the keys back to etcd",
+    async () => {
+      await mirror(quorate.address(), etcd.address);
+    },
+    3 * WITHIN_MS,
+  );
 });

@@ -97,6 +97,10 @@ describe("a revision that is larger than any message", () => {
       // The gateway may return a timeout before the answer. Only the events matter here.
       const isTimeout = { text: expect.stringContaining("timed out") as string };
       await client.deleteRange(range).catch((error: unknown) => expect(error).toMatchObject(isTimeout));
+      await eventually("the deletion to be applied", { withinMs: LIMIT_MS / 2 }, async () => {
+        const { kvs } = await client.range({ key: Buffer.from(names[0]!) });
+        return kvs.length === 0;
+      });
       await client.put({ key: Buffer.from(`${folder}~`), value: Buffer.from("after") });
 
       const expected = [...names, `${folder}~`];

@@ -128,7 +128,8 @@ function configurationOf(
         // The smallest TTL that Patroni accepts.
         ttl: 20,
         loop_wait: 1,
-        retry_timeout: 3,
+        // The longest that fits this TTL; the default is 10. The primary steps down if an election in the store takes longer.
+        retry_timeout: 9,
         postgresql: { use_pg_rewind: true },
       },
       initdb: [{ encoding: "UTF8" }, "data-checksums"],

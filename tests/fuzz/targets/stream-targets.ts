@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { Duplex } from "node:stream";
-import { ChunkPool, concatBytes, utf8, VirtualTime } from "@quorate/base";
+import { ChunkPool, concatBytes, readUint32, utf8, VirtualTime } from "@quorate/base";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "@quorate/backup";
 import { encodeHeaders, Http2Connection, PREFACE, type Http2Stream } from "@quorate/grpc";
 import { decodeData, encodeData } from "../../../libs/backup/src/data-file";
@@ -81,7 +81,7 @@ function chained(input: Uint8Array, headBytes: number): Uint8Array {
   const parts = [head];
   let chain = createHash("sha256").update(head).digest();
   for (let at = headBytes; at + FRAME_HEAD_BYTES <= input.length;) {
-    const end = at + FRAME_HEAD_BYTES + Buffer.from(input).readUInt32BE(at + 5);
+    const end = at + FRAME_HEAD_BYTES + readUint32(input, at + 5);
     const part = input.subarray(at, end);
     chain = createHash("sha256").update(chain).update(part).digest();
     parts.push(part, chain);
