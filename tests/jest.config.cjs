@@ -69,9 +69,8 @@ const reporters = [
 
 module.exports = {
   testSequencer: join(__dirname, "longest-first.cjs"),
-  // Three even on two cores, where jest would take one: many suites wait for processes, elections and the ends of leases.
-  // A fourth one waits for the long simulation, which uses the processor time that the others leave.
-  maxWorkers: Math.max(runs(tier, "tests/simulation/cluster.spec.ts") ? 4 : 3, availableParallelism() - 1),
+  // Two even on two cores, where jest would take one, since many suites wait for elections. With more, the clusters miss their deadlines.
+  maxWorkers: Math.max(2, availableParallelism() - 1),
   // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
   testTimeout: 60_000,
   ...(reporters.length > 0 && { reporters: ["default", ...reporters] }),

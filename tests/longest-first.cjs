@@ -7,7 +7,6 @@ const { default: Sequencer } = require("@jest/test-sequencer");
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
-  "tests/simulation/first-seeds.spec.ts",
   "tests/e2e/quorum.spec.ts",
   "tests/copies/",
   "tests/e2e/walk-throughs.spec.ts",

@@ -9,7 +9,7 @@ const TIERS = {
     "tests/past-bugs/",
     "tests/structure/",
     "tests/docs/links.spec.ts",
-    "tests/simulation/first-seeds.spec.ts",
+    "tests/simulation/cluster.spec.ts",
     "tests/e2e/essentials.spec.ts",
   ],
   /** `npm run test:integration`. */
@@ -26,9 +26,6 @@ const TIERS = {
   kubernetes: ["tests/kubernetes/"],
 };
 
-/** Its seeds are the first of cluster.spec.ts. */
-const REPEATED = "tests/simulation/first-seeds.spec.ts";
-
 const tierOf = (path) =>
   Object.keys(TIERS).find((tier) => TIERS[tier].some((start) => path.startsWith(start))) ?? "system";
 
@@ -40,5 +37,5 @@ const tierOf = (path) =>
  */
 exports.runs = (tier, path) => {
   if (tierOf(path) === "kubernetes") return tier === "kubernetes";
-  return tier === undefined || (tier === "all" ? path !== REPEATED : tierOf(path) === tier);
+  return tier === undefined || tier === "all" || tierOf(path) === tier;
 };

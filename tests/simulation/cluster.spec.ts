@@ -1,18 +1,34 @@
+import { join } from "node:path";
+import { run, succeed } from "../harness/child-process";
+import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
 import { runSeed } from "./run-seed";
 import type { Schedule } from "./schedule";
-import { SEEDS_MS_MAX, simulateSeeds } from "./simulate-seeds";
 import { Simulation } from "./simulation";
 
-// Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks, see
-// simulation.ts. QUORATE_SEED=<seed> repeats one failing seed; QUORATE_SEEDS=<count> runs more of them. `npm run
-// simulate` does the same outside of jest.
-const first = Number(process.env["QUORATE_SEED"] ?? 1);
-const count = process.env["QUORATE_SEED"] === undefined ? Number(process.env["QUORATE_SEEDS"] ?? 400) : 1;
+const SEEDS = 20;
+const SEEDS_MS_MAX = 15 * 60_000;
 
+// Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks, see
+// simulation.ts. `npm run simulate` plays any seeds, and CI plays 400.
 describe("a simulated cluster", () => {
   it(
-    `keeps all guarantees with ${count} seeds from ${first} on`,
-    () => simulateSeeds(first, count),
+    `keeps all guarantees with the first ${SEEDS} seeds`,
+    async () => {
+      // Runs a bundle in its own process, because jest's module loader makes it take about twice the time.
+      await using folder = await temporaryFolder("simulation");
+      await succeed(nodeExecutable, [
+        join(repositoryRoot, "infra/scripts/bundle-simulation.mjs"),
+        folder.path,
+      ]);
+      const program = ["--max-semi-space-size=64", join(folder.path, "simulate.bundle.js")];
+      const seeds = ["--first", "1", "--seeds", `${SEEDS}`, "--jobs", "1"];
+      const { exitCode, signal, stdout, stderr } = await run(nodeExecutable, [...program, ...seeds], {
+        timeoutMs: SEEDS_MS_MAX,
+      });
+      if (exitCode !== 0)
+        throw new Error(`The simulation ended with ${exitCode ?? signal}.\n${stderr}\n${stdout}`);
+    },
     SEEDS_MS_MAX,
   );
 
