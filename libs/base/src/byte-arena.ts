@@ -1,8 +1,6 @@
 import { EMPTY_BYTES } from "./bytes";
 
 const CHUNK_BYTES = 32 << 10;
-/** Longer bytes get memory of their own. */
-const SHARED_BYTES_MAX = CHUNK_BYTES / 4;
 
 /** Provides zeroed bytes. */
 export interface Allocator {
@@ -22,7 +20,7 @@ export class ByteArena implements Allocator {
   #used = 0;
 
   take(length: number): Uint8Array {
-    if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
+    if (length > CHUNK_BYTES / 4) return new Uint8Array(length);
     if (this.#used + length > this.#chunk.length) {
       this.#chunk = new Uint8Array(CHUNK_BYTES);
       this.#used = 0;
@@ -39,11 +37,12 @@ export class ByteArena implements Allocator {
   }
 
   /**
-   * Returns the bytes in a form that a cache may count by its length. A view keeps all of its buffer alive, such as 64 KiB of Node's
-   * pool, so it is copied unless it nearly fills that buffer. The cache must own this arena, and drop its oldest bytes first.
+   * Returns the bytes for a cache. A view keeps all of its buffer alive, such as 64 KiB of Node's pool. So the view is copied unless the
+   * cache counts nearly that much. The cache must own this arena, and drop its oldest bytes first.
+   *
+   * @param countedBytes What the cache counts for all its views of that buffer.
    */
-  keep(bytes: Uint8Array): Uint8Array {
-    const fillsBuffer = bytes.length > SHARED_BYTES_MAX && bytes.length > 0.9 * bytes.buffer.byteLength;
-    return fillsBuffer ? bytes : this.copy(bytes);
+  keep(bytes: Uint8Array, countedBytes: number): Uint8Array {
+    return countedBytes > 0.9 * bytes.buffer.byteLength ? bytes : this.copy(bytes);
   }
 }

@@ -41,10 +41,11 @@ export class EventWindow {
 
   /** Adds the events of the revisions up to `revision`, and drops the oldest revisions above the limit. */
   append(events: readonly WatchEvent[], revision: Revision): void {
-    for (const event of events) {
-      this.#events.push({ ...event, bytes: this.#memory.keep(event.bytes) });
-      this.#bytes += weightOf(event);
-    }
+    // The events of one batch are views of one message.
+    const weight = events.reduce((sum, event) => sum + weightOf(event), 0);
+    for (const event of events)
+      this.#events.push({ ...event, bytes: this.#memory.keep(event.bytes, weight) });
+    this.#bytes += weight;
     this.#revision = revision;
     while (this.#bytes > this.bytesMax) this.#dropOldestRevision();
   }

@@ -108,6 +108,14 @@ describe("WatchHub", () => {
       expect(bench.hub.unsyncedCount).toBe(0);
     });
 
+    it("keeps the window for the others through a further compaction", () => {
+      const bench = start();
+      bench.feed([event("old/1", 13), event("old/1", 14)]);
+      bench.hub.compacted(revision(14));
+      bench.history(11, 13, [event("old/1", 11, "delete")]);
+      expect(bench.told().join()).toMatch(/@11.*@13.*@14/);
+    });
+
     it("ends the others if the node has not kept their events", () => {
       const bench = start();
       bench.hub.historyCompacted(revision(12), bench.hub.nextHistoryQuery()!);

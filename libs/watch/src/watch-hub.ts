@@ -551,8 +551,9 @@ export class WatchHub {
   #compacted(compactRevision: Revision): void {
     if (compactRevision <= this.#compactRevision) return;
     this.#compactRevision = compactRevision;
-    // No new watcher can ask for compacted events. A watcher that lags may still be owed them: see `wasSynced`.
-    if (this.#lagging.size === 0) this.#window.dropBefore(compactRevision);
+    const needsCompactedEvents = ({ unsynced }: HubStream): boolean =>
+      [...unsynced].some(({ wasSynced }) => wasSynced);
+    if (![...this.#lagging].some(needsCompactedEvents)) this.#window.dropBefore(compactRevision);
     this.#catchUpAll();
   }
 

@@ -42,7 +42,7 @@ export class EntryCache {
   append(entry: Entry): void {
     invariant(entry.index === this.last + 1, "the log has no gaps", { last: this.last, index: entry.index });
     const { term, index, type, data, chain } = entry;
-    this.#entries.push({ term, index, type, data: this.#memory.keep(data), chain });
+    this.#entries.push({ term, index, type, data: this.#memory.keep(data, entrySize(entry)), chain });
     this.#bytes += entrySize(entry);
   }
 
