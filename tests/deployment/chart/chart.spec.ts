@@ -344,6 +344,15 @@ describe("the backup agents of the chart", () => {
     });
   });
 
+  it.each([
+    ["backups", SECURE],
+    ["backups", EXTERNAL],
+    ["member", RESTORING],
+  ])("share the files of their Secret with the container %s (%#)", (name, values) => {
+    const { volumeMounts } = containerNamed(podsOf(renderChart(values)), name);
+    expect(volumeMounts).toContainEqual(expect.objectContaining({ mountPath: "/credentials" }));
+  });
+
   it("are separate pods in the external topology", () => {
     const options = agentOf(EXTERNAL);
     expect([options.natsUrl.length, options.brokerCredentials, options.target]).toEqual([
@@ -446,6 +455,11 @@ describe.each(CASES)("the manifests of the chart, %s,", (_, values) => {
 });
 
 (findProgram("helm") === undefined ? describe.skip : describe)("helm itself", () => {
+  it("renders the stacked topology from values that have deleted the brokers", async () => {
+    const args = ["template", chartFolder, "--set", "tls.insecure=true,brokers=null"];
+    expect(await run("helm", args, { timeoutMs: 30_000 })).toMatchObject({ exitCode: 0, stderr: "" });
+  });
+
   it.each(CASES)("accepts the chart and renders the same as these tests: %s", async (_, values) => {
     await using folder = await temporaryFolder("helm");
     const file = join(folder.path, "values.json");

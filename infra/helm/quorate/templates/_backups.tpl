@@ -90,11 +90,6 @@ volumeMounts:
   - name: data
     mountPath: /data
     readOnly: true
-  {{- if $backups.credentialsSecret }}
-  - name: backup-credentials
-    mountPath: /credentials
-    readOnly: true
-  {{- end }}
   {{- end }}
   {{- with include "quorate.brokerMounts" .root }}
   {{- trim . | nindent 2 }}
@@ -102,11 +97,16 @@ volumeMounts:
   {{- include "quorate.backupMounts" .root | nindent 2 }}
 {{- end -}}
 
-{{- /* The claim and the key of the backups, for an agent or for a member that restores. */ -}}
+{{- /* The claim and the Secrets of the backups, for an agent or for a member that restores. */ -}}
 {{- define "quorate.backupMounts" -}}
 {{- if .Values.backups.claimName }}
 - name: backups
   mountPath: /backups
+{{- end }}
+{{- if .Values.backups.credentialsSecret }}
+- name: backup-credentials
+  mountPath: /credentials
+  readOnly: true
 {{- end }}
 {{- if .Values.backups.encryptionSecret }}
 - name: encryption
@@ -120,6 +120,13 @@ volumeMounts:
 - name: backups
   persistentVolumeClaim:
     claimName: {{ . }}
+{{- end }}
+{{- with .Values.backups.credentialsSecret }}
+- name: backup-credentials
+  secret:
+    secretName: {{ . }}
+    defaultMode: 0440
+    optional: true
 {{- end }}
 {{- with .Values.backups.encryptionSecret }}
 - name: encryption

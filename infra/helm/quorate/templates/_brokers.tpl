@@ -16,7 +16,7 @@
 
 {{- /* The login at the brokers: a dictionary with root, user, and format, which makes a line of a flag's name and value. */ -}}
 {{- define "quorate.brokerLogin" -}}
-{{- $brokers := .root.Values.brokers -}}
+{{- $brokers := default (dict) .root.Values.brokers -}}
 {{- $lines := list -}}
 {{- if $brokers.usersSecret -}}
 {{- $lines = append $lines (printf .format "broker-credentials" (printf "/brokers/users/%s-all.nkey" .user)) -}}
@@ -34,17 +34,18 @@
 {{- end -}}
 
 {{- define "quorate.brokerMounts" -}}
-{{- if .Values.brokers.usersSecret }}
+{{- $brokers := default (dict) .Values.brokers -}}
+{{- if $brokers.usersSecret }}
 - name: broker-users
   mountPath: /brokers/users
   readOnly: true
 {{- end }}
-{{- if .Values.brokers.tlsSecret }}
+{{- if $brokers.tlsSecret }}
 - name: broker-ca
   mountPath: /brokers/ca
   readOnly: true
 {{- end }}
-{{- if .Values.brokers.clientCertSecret }}
+{{- if $brokers.clientCertSecret }}
 - name: broker-client
   mountPath: /brokers/client
   readOnly: true
@@ -53,7 +54,7 @@
 
 {{- /* A pod gets only the secrets of its own users, and not the brokers' key: a dictionary with root and users. */ -}}
 {{- define "quorate.brokerVolumes" -}}
-{{- $brokers := .root.Values.brokers -}}
+{{- $brokers := default (dict) .root.Values.brokers -}}
 {{- if $brokers.usersSecret }}
 - name: broker-users
   secret:

@@ -7,7 +7,7 @@
 {{- if and (eq .Values.topology "stacked") (not $tls.insecure) (not $tls.peer.secretName) -}}
 {{- fail "tls.peer.secretName: name the Secret with the members' certificate (tls.crt, tls.key, ca.crt), or set tls.insecure to true where the network is trusted" -}}
 {{- end -}}
-{{- $brokers := .Values.brokers -}}
+{{- $brokers := default (dict) .Values.brokers -}}
 {{- if eq .Values.topology "external" -}}
 {{- if and (not $tls.insecure) (not $brokers.tlsSecret) (contains "nats://" (include "quorate.brokerUrls" .)) -}}
 {{- fail "brokers.tlsSecret: without it, external speaks to brokers in the clear. Name the Secret with their certificate, or set tls.insecure to true where the network is trusted" -}}

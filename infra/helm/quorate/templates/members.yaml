@@ -86,7 +86,7 @@ spec:
             {{- end }}
             # For `kubectl exec {{ $name }}-0 -- quorate member list`; the member itself does not read it.
             - name: QUORATE_CLUSTER
-              value: {{ .Values.cluster.token }}
+              value: {{ .Values.cluster.token | quote }}
             {{- if eq .Values.topology "external" }}
             - name: QUORATE_NATS_URL
               value: {{ include "quorate.brokerUrls" . }}
@@ -170,13 +170,6 @@ spec:
         {{- if $hasAgent }}
         - name: scratch
           emptyDir: {}
-        {{- with .Values.backups.credentialsSecret }}
-        - name: backup-credentials
-          secret:
-            secretName: {{ . }}
-            defaultMode: 0440
-            optional: true
-        {{- end }}
         {{- end }}
         {{- if or $hasAgent $restores }}
         {{- include "quorate.backupVolumes" . | nindent 8 }}

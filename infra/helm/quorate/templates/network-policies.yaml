@@ -77,7 +77,7 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
-    {{- if .Values.brokers.urls }}
+    {{- if and $isExternal .Values.brokers.urls }}
     # A policy can't name hosts, so only the ports of the brokers count.
     - ports:
         {{- range $url := .Values.brokers.urls }}

@@ -62,6 +62,11 @@ describe("the settings of the AWS tools", () => {
     expect((await credentialsOf(environment)).accessKeyId).toBe(accessKeyId);
   });
 
+  it("give keys without their last newline", async () => {
+    const keys = { AWS_ACCESS_KEY_ID: "k\n", AWS_SECRET_ACCESS_KEY: "s\r\n", AWS_SESSION_TOKEN: "t\n" };
+    expect(await credentialsOf(keys)).toEqual({ accessKeyId: "k", secretAccessKey: "s", sessionToken: "t" });
+  });
+
   // No credentials are asked for here, so nothing is dialed.
   it.each<[Environment, string | undefined]>([
     [{}, "true"],

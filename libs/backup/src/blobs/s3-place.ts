@@ -103,8 +103,10 @@ async function readProfile(shown: string): Promise<Readonly<Record<string, strin
  */
 function credentialsIn(region: string, connections: Connections): S3Place["credentials"] {
   const { env } = process;
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
-  const sessionToken = env["AWS_SESSION_TOKEN"];
+  // A Secret of Kubernetes that was made from a file often ends with a newline.
+  const accessKeyId = env["AWS_ACCESS_KEY_ID"]?.trim();
+  const secretAccessKey = env["AWS_SECRET_ACCESS_KEY"]?.trim();
+  const sessionToken = env["AWS_SESSION_TOKEN"]?.trim();
   if (accessKeyId && secretAccessKey)
     return async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) });
   // Only STS and SSO get these options. The SDK asks the container and the machine without a proxy.
