@@ -35,14 +35,4 @@ export class ByteArena implements Allocator {
     copy.set(bytes);
     return copy;
   }
-
-  /**
-   * Returns the bytes for a cache. A view keeps all of its buffer alive, such as 64 KiB of Node's pool. So the view is copied unless the
-   * cache counts nearly that much. The cache must own this arena, and drop its oldest bytes first.
-   *
-   * @param countedBytes What the cache counts for all its views of that buffer.
-   */
-  keep(bytes: Uint8Array, countedBytes: number): Uint8Array {
-    return countedBytes > 0.9 * bytes.buffer.byteLength ? bytes : this.copy(bytes);
-  }
 }

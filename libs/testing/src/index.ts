@@ -14,4 +14,4 @@ export {
 export * from "./nats-server";
 export { TraceCollector, type ExportedSpan } from "./trace-collector";
 export { testCertificate, testKey, type TestCertificateName } from "./test-certificates";
-export { aloneInSlab, bytesKeptBy } from "./kept-bytes";
+export { bytesKeptBy, useUpPool } from "./kept-bytes";

@@ -5,7 +5,7 @@ export function bytesKeptBy(views: readonly Uint8Array[]): number {
   return bytes;
 }
 
-/** Bytes as they arrive at a quiet member: in a slab of Node's pool whose rest is garbage. */
-export function aloneInSlab(length: number, fill: number): Uint8Array {
-  return new Uint8Array(Buffer.poolSize).subarray(0, length).fill(fill);
+/** Fills a slab of Node's pool with garbage, as a quiet member does between two writes. */
+export function useUpPool(): void {
+  for (let part = 0; part < 4; part += 1) Buffer.allocUnsafe(Buffer.poolSize / 4);
 }

@@ -1,4 +1,4 @@
-import { copyOf } from "@quorate/base";
+import { copyOf, type ByteArena } from "@quorate/base";
 
 /**
  * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
@@ -157,10 +157,14 @@ export interface ServiceHandle {
   stop(): Promise<void>;
 }
 
-/** Returns the payload for use after the handler has returned. Copies it only if its memory may change. */
-export function lastingPayload({
-  payload,
-  isLasting = false,
-}: Pick<InboundMessage, "payload" | "isLasting">): Uint8Array {
-  return isLasting ? payload : copyOf(payload);
+/**
+ * Returns the payload for use after the handler has returned. Copies it only if its memory may change.
+ *
+ * @param arena Takes the copy, if a cache will keep it. Otherwise the copy lies in Node's pool, and keeps 64 KiB of that alive.
+ */
+export function lastingPayload(
+  { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
+  arena?: ByteArena,
+): Uint8Array {
+  return isLasting ? payload : (arena?.copy(payload) ?? copyOf(payload));
 }

@@ -1,4 +1,4 @@
-import { ByteArena, invariant } from "@quorate/base";
+import { invariant } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { endOfRevision } from "./replay";
 import type { WatchEvent } from "./types";
@@ -8,7 +8,6 @@ import type { WatchEvent } from "./types";
  * request to a raft node.
  */
 export class EventWindow {
-  readonly #memory = new ByteArena();
   #events: WatchEvent[] = [];
   /** The index of the first event in the window. Entries before it are removed in batches. */
   #head = 0;
@@ -41,11 +40,10 @@ export class EventWindow {
 
   /** Adds the events of the revisions up to `revision`, and drops the oldest revisions above the limit. */
   append(events: readonly WatchEvent[], revision: Revision): void {
-    // The events of one batch are views of one message.
-    const weight = events.reduce((sum, event) => sum + weightOf(event), 0);
-    for (const event of events)
-      this.#events.push({ ...event, bytes: this.#memory.keep(event.bytes, weight) });
-    this.#bytes += weight;
+    for (const event of events) {
+      this.#events.push(event);
+      this.#bytes += weightOf(event);
+    }
     this.#revision = revision;
     while (this.#bytes > this.bytesMax) this.#dropOldestRevision();
   }

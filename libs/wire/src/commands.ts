@@ -37,6 +37,7 @@ export interface RawRead {
   readonly caller?: Caller | undefined;
 }
 
+/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
 const entryMemory = new ByteArena();
 
 /**

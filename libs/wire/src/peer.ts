@@ -51,6 +51,7 @@ export interface PeerEnvelope {
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
+/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
 const entryMemory = new ByteArena();
 
 /** Returns new bytes. */

@@ -1,4 +1,4 @@
-import { aloneInSlab, around, bytesKeptBy } from "@quorate/testing";
+import { around } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "../options";
 import { logOf } from "../../testing/log-fixtures";
 import type { Entry, LogIndex } from "../types";
@@ -17,15 +17,6 @@ function entriesOf(bytes: number): Entry[] {
 }
 
 describe("EntryCache", () => {
-  it.each([500, 20_000])("keeps little more than its entries of %i bytes alive", (length) => {
-    const cache = new EntryCache(at(1), 0);
-    for (const entry of logOf(Array<number>(200).fill(1)))
-      cache.append({ ...entry, data: aloneInSlab(length, entry.index) });
-    const kept = cache.slice(at(1), at(200), Infinity).map(({ data }) => data);
-    expect(bytesKeptBy(kept)).toBeLessThan(1.5 * 200 * length);
-    expect(kept[6]).toEqual(aloneInSlab(length, 7));
-  });
-
   it.each(around(RAFT_DEFAULTS.cacheBytesMax))(
     "keeps a total of %i bytes if that is its size limit",
     (bytes) => {

@@ -1,10 +1,9 @@
-import { ByteArena, invariant } from "@quorate/base";
+import { invariant } from "@quorate/base";
 import type { Entry, LogIndex } from "../types";
 import { countWithin, entrySize } from "./entry-size";
 
 /** The newest entries of the log in memory, without a gap up to the last one. */
 export class EntryCache {
-  readonly #memory = new ByteArena();
   #entries: Entry[] = [];
   /**
    * The number of evicted entries at the front of the array. They are removed in bulk, so eviction is O(1) amortised.
@@ -41,8 +40,7 @@ export class EntryCache {
 
   append(entry: Entry): void {
     invariant(entry.index === this.last + 1, "the log has no gaps", { last: this.last, index: entry.index });
-    const { term, index, type, data, chain } = entry;
-    this.#entries.push({ term, index, type, data: this.#memory.keep(data, entrySize(entry)), chain });
+    this.#entries.push(entry);
     this.#bytes += entrySize(entry);
   }
 

@@ -1,6 +1,7 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
+import { bytesKeptBy, useUpPool } from "@quorate/testing";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   backlogHeaders,
@@ -53,9 +54,9 @@ function build(startedIn = 2) {
   );
   server.open();
   const gateway = network.connect("gateway");
-  const propose = (batch: Uint8Array): NodeAnswer | undefined => {
+  const propose = (batch: Uint8Array, sequence = 1): NodeAnswer | undefined => {
     let answer: NodeAnswer | undefined;
-    const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence: 1, batch });
+    const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence, batch });
     gateway.request(subjects.node(MEMBER, "propose"), payload, { timeoutMs: 100 }, (result) => {
       if (result.kind === "answer") answer = decodeNodeAnswer(result.payload);
     });
@@ -92,6 +93,17 @@ describe("NodeServer", () => {
     const { told, propose } = build();
     propose(PUT);
     expect(told).toMatchObject([{ kind: "propose", expectedTerm: 3, data: PUT }]);
+  });
+
+  it("gives Raft entries that keep little other memory alive", () => {
+    const { told, propose } = build();
+    for (let sequence = 1; sequence <= 50; sequence += 1) {
+      useUpPool();
+      propose(PUT, sequence);
+    }
+    const entries = told.flatMap((message) => (message.kind === "propose" ? [message.data] : []));
+    expect(entries).toHaveLength(50);
+    expect(bytesKeptBy(entries)).toBeLessThanOrEqual(64 * 1024);
   });
 
   it("asks for smaller batches only while they take long", () => {

@@ -1,4 +1,4 @@
-import type { ActorRef, Clock } from "@quorate/base";
+import { ByteArena, type ActorRef, type Clock } from "@quorate/base";
 import { BATCH_COST, BatchLimit } from "@quorate/fair";
 import type { NoteContents } from "@quorate/inspection";
 import type { MemberId, Term } from "@quorate/raft";
@@ -70,6 +70,8 @@ export interface NodeServerOptions {
 
 /** Receives the requests of gateways, fan-outs and agents. */
 export class NodeServer {
+  /** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+  readonly #entryMemory = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
   readonly #batchLimit = new BatchLimit();
   readonly #notes: Notes;
@@ -132,7 +134,7 @@ export class NodeServer {
       expectedTerm: request.expectedTerm,
       data: isTraced
         ? withTraces(batch, traces)
-        : lastingPayload({ payload: batch, isLasting: message.isLasting }),
+        : lastingPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
       requester: { answer: requester.answer, span: requester.span, answerAs: request.answerAs },
     });
   }

@@ -1,4 +1,4 @@
-import { textOf, utf8 } from "@quorate/base";
+import { ByteArena, textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type {
@@ -226,6 +226,9 @@ function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, rec
   return true;
 }
 
+/** Only the feed lies here, so that the events in a fan-out's window keep no answers in memory. */
+const eventMemory = new ByteArena();
+
 function readFeed(record: RecordReader): ApplierReport {
   const span = {
     prevRevision: record.number() as Revision,
@@ -238,7 +241,7 @@ function readFeed(record: RecordReader): ApplierReport {
   let traces: Map<number, string> | undefined;
   for (let left = record.number(); left > 0; left -= 1)
     (traces ??= new Map()).set(record.number(), textOf(record.bytes()));
-  const batch = record.number() === 1 ? record.bytes() : undefined;
+  const batch = record.number() === 1 ? record.bytes(eventMemory) : undefined;
   return { kind: "feed", span, batch, withoutPrevious, ...(traces !== undefined && { traces }) };
 }
 

@@ -1,4 +1,5 @@
 import { RAFT_DEFAULTS } from "@quorate/raft";
+import { bytesKeptBy } from "@quorate/testing";
 import { APPLIER_CODECS } from "./applier-port";
 import { type LaneCodec, LaneReceiver, LaneSender, openLane } from "./lane";
 import { LOG_WRITER_CODECS } from "./log-writer-port";
@@ -106,4 +107,17 @@ describe("messages between threads", () => {
     expect(carry(fromApplier as LaneCodec<never>, message).arrived).toEqual(shown(answers(100_000)));
     expect(message.answers[0]!.bytes).toHaveLength(0);
   });
+});
+
+it("keeps no answers alive through the feed batches between them", () => {
+  const { sending, receiving } = openLane();
+  const batches: Uint8Array[] = [];
+  const receiver = new LaneReceiver(receiving, fromApplier, (reports) => {
+    for (const report of reports) if (report.kind === "feed") batches.push(report.batch!);
+  });
+  const pair = [{ kind: "feed", span, batch: bytes(100), withoutPrevious: false }, answers(4000)];
+  new LaneSender(sending, fromApplier).send(Array.from({ length: 50 }, () => pair).flat() as never[]);
+  receiver.close();
+  expect(batches).toHaveLength(50);
+  expect(bytesKeptBy(batches)).toBeLessThanOrEqual(64 * 1024);
 });

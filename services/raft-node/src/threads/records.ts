@@ -110,12 +110,16 @@ export class RecordReader {
     return high === undefined ? undefined : (BigInt(high) << 32n) | BigInt(this.number());
   }
 
-  /** Returns bytes that never change. Those in shared memory are copied, because the next record overwrites them. */
-  bytes(): Uint8Array {
+  /**
+   * Returns bytes that never change. Those in shared memory are copied, because the next record overwrites them.
+   *
+   * @param arena Takes the copy, if a cache will keep it.
+   */
+  bytes(arena = this.#arena): Uint8Array {
     const length = this.number();
     const start = this.at * NUMBER_BYTES;
     this.at += Math.ceil(length / NUMBER_BYTES);
     const view = this.memory.bytes.subarray(start, start + length);
-    return this.#arena?.copy(view) ?? view;
+    return arena?.copy(view) ?? view;
   }
 }

@@ -1,7 +1,10 @@
-import { seededPrng, VirtualTime } from "@quorate/base";
+import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { SILENT_LOGGER } from "@quorate/service";
+import { bytesKeptBy, useUpPool } from "@quorate/testing";
 import {
+  decodeFeedRequest,
+  encodeFeedBatch,
   encodeFeedPosition,
   encodeLeaderNotice,
   parseClusterName,
@@ -22,15 +25,22 @@ function start(senders: readonly MemberId[]) {
   const nodes = network.connect("nodes");
   const term = 1 as LeaderNotice["term"];
   const leader = { isSilent: false, names: LEADER };
+  const events: Uint8Array[] = [];
+  let feedSubject = "";
   const follower = new FeedFollower({
     transport: network.connect("fanout"),
     subjects,
     clock: time,
     logger: SILENT_LOGGER,
-    fanout: { tell: () => undefined },
+    fanout: {
+      tell: (message) => {
+        if (message.kind === "feed") events.push(...message.batch.events.map(({ bytes }) => bytes));
+      },
+    },
   });
   for (const memberId of [LEADER, OTHER])
-    nodes.subscribe(subjects.node(memberId, "feed"), ({ reply }) => {
+    nodes.subscribe(subjects.node(memberId, "feed"), ({ payload, reply }) => {
+      feedSubject = decodeFeedRequest(payload).ownSubject!;
       if (memberId === LEADER && leader.isSilent) return;
       const revision = 1 as Revision;
       const position = {
@@ -47,7 +57,26 @@ function start(senders: readonly MemberId[]) {
     const all = Array.from({ length: seconds * 10 }, () => (time.advance(100), follower.followed));
     return all.filter((member, at) => at === 0 || member !== all[at - 1]);
   };
-  return { leader, followedWithin };
+  const feed = (revision: Revision): void => {
+    const span = {
+      prevRevision: (revision - 1) as Revision,
+      revision,
+      compactRevision: 1 as Revision,
+      term,
+      bare: false,
+    };
+    const kv = {
+      key: utf8("k"),
+      value: utf8("v"),
+      createRevision: revision,
+      modRevision: revision,
+      version: 1,
+      lease: 0n,
+    };
+    nodes.publish(feedSubject, encodeFeedBatch(span, [{ event: { kind: "put", kv } } as never]));
+    time.advance(10);
+  };
+  return { leader, followedWithin, feed, events };
 }
 
 /** A fan-out that has left the leader, because that was silent. */
@@ -60,6 +89,17 @@ function afterSilence() {
 }
 
 describe("FeedFollower", () => {
+  it("passes on events that keep little other memory alive", () => {
+    const { followedWithin, feed, events } = start([LEADER]);
+    followedWithin(1);
+    for (let revision = 2; revision < 52; revision += 1) {
+      useUpPool();
+      feed(revision as Revision);
+    }
+    expect(events).toHaveLength(50);
+    expect(bytesKeptBy(events)).toBeLessThanOrEqual(64 * 1024);
+  });
+
   it("follows the leader even if it hears of it from another node", () => {
     expect(start([OTHER]).followedWithin(5)).toEqual([LEADER]);
   });

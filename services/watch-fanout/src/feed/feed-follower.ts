@@ -1,4 +1,4 @@
-import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
+import { ByteArena, type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
 import { traceContextOf, type Logger, type TraceContext } from "@quorate/service";
 import {
   lastingPayload,
@@ -54,6 +54,8 @@ export interface FeedFollowerDependencies {
  * the last batch means that batches were lost.
  */
 export class FeedFollower {
+  /** Only the feed lies here, so that the events in the window keep no other data in memory. */
+  readonly #eventMemory = new ByteArena();
   readonly #directory: NodeDirectory;
   readonly #status: Subscription;
   #followed: MemberId | undefined;
@@ -276,8 +278,7 @@ export class FeedFollower {
   }
 
   readonly #hear = (message: InboundMessage): void => {
-    // The events stay in memory.
-    const batch = tryDecode(decodeFeedBatch, lastingPayload(message));
+    const batch = tryDecode(decodeFeedBatch, lastingPayload(message, this.#eventMemory));
     if (batch === undefined) return this.dependencies.logger.warn("ignored a malformed feed batch", {});
     this.dependencies.fanout.tell({ kind: "feed", batch, trace: traceContextOf(message.headers) });
   };
