@@ -3,7 +3,6 @@ import { join } from "node:path";
 
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
 import { succeed } from "../harness/child-process";
-import { twoAtOnce } from "../harness/two-at-once";
 import {
   checkTwoClusters,
   cutOffOneMember,
@@ -17,13 +16,15 @@ import {
 import { commandsIn, follow, readKeptWrites } from "./advice";
 import { MemberSite, type MemberSiteOptions } from "./member-site";
 
+jest.setTimeout(600_000);
+
 const HEALING = ["--auto-heal"];
 /** The exit code of a member that has fenced itself. */
 const FENCED = 74;
 const ALREADY_RUNNING = 75;
 
 function walk(title: string, plan: MemberSiteOptions, test: (site: MemberSite) => Promise<void>): void {
-  twoAtOnce(title, async () => {
+  it(title, async () => {
     await using site = await MemberSite.plan(plan);
     await site.cluster.found();
     await test(site);

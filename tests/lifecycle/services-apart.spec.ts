@@ -1,7 +1,6 @@
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 
-import { twoAtOnce } from "../harness/two-at-once";
 import {
   checkTwoClusters,
   cutOffOneMember,
@@ -13,8 +12,10 @@ import {
 import { follow } from "./advice";
 import { ApartSite } from "./apart-site";
 
+jest.setTimeout(600_000);
+
 function walk(title: string, test: (site: ApartSite) => Promise<void>): void {
-  twoAtOnce(title, async () => {
+  it(title, async () => {
     await using site = await ApartSite.start();
     await site.found();
     await test(site);

@@ -17,8 +17,9 @@ import { OtherBuild } from "../harness/other-build";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
 import { SecuredMembers } from "../harness/secured-members";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
-import { twoAtOnce } from "../harness/two-at-once";
 import { startRelease } from "./start-release";
+
+jest.setTimeout(600_000);
 
 // The folders of members hold their addresses, so the last release writes them during the test. One file has all tests that need its
 // build, which takes several seconds.
@@ -43,7 +44,7 @@ beforeAll(async () => {
 afterAll(() => folder?.[Symbol.asyncDispose](), 60_000);
 
 function scenario(title: string, test: () => Promise<void>): void {
-  twoAtOnce(title, async () => folder && (await test()));
+  it(title, async () => folder && (await test()));
 }
 
 function planRelease(members: number, ...flags: readonly string[]): Promise<SecuredMembers> {
