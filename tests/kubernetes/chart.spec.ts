@@ -1,6 +1,6 @@
-import { chartFolder } from "../deployment/chart/render-chart";
 import { startNameServer, startProxies } from "./add-ons";
 import { QUORATE } from "./kubernetes";
+import { CHART_MANUAL } from "./manual";
 import { NAME, Release } from "./release";
 import { Scene } from "./scene";
 import { shell, until } from "./shell";
@@ -10,6 +10,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
   const { cluster } = scene;
   let release = new Release(scene, topology, "store");
   let founders: string[];
+  let backup: string;
   let giveUpWritesSinceBackup: () => Promise<void>;
 
   /** Each pod must have left before it is gone. Otherwise the majority would count a member that never answers again. */
@@ -92,6 +93,15 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     await expectLeaving(3);
   });
 
+  scene.step("pauses at 0 pods, and keeps its members", async () => {
+    // The writer has no time limit for connecting. It would wait two minutes for a pod that is gone.
+    await scene.stopWriting();
+    await release.kubectl(`scale statefulset ${NAME} --replicas 0`);
+    await until("the end of all members", async () => (await release.pods("member")).length === 0);
+    await release.kubectl(`scale statefulset ${NAME} --replicas 3`);
+    expect(await release.untilSettled(3)).toEqual(founders.slice(0, 3));
+  });
+
   scene.step("keeps its members when a node is drained", async () => {
     expect((await release.pods("member")).map(({ spec }) => spec.nodeName)).toContain("node2");
     await shell("kubectl drain node2 --delete-emptydir-data; kubectl uncordon node2");
@@ -100,24 +110,25 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
 
   scene.step("is restored into an empty namespace by one command", async () => {
     giveUpWritesSinceBackup = await scene.mark();
-    await until("a backup by the next agent", () => release.quorate("backup now"));
-    const agent = topology === "stacked" ? `${NAME}-0` : `deployment/${NAME}-backups`;
-    const inStore = (words: string): Promise<string> =>
-      release.kubectl(
-        `exec ${agent} -c backups -- quorate backup ${words} --from /backups --encryption-key-file /encryption/key`,
-      );
-    const backup = (await inStore("list"))
+    const apart = { "--data-dir /data/quorate": "", [`${NAME}-0 -c backups`]: `deployment/${NAME}-backups` };
+    const [now = "", list = ""] = CHART_MANUAL.quote("backup now", topology === "stacked" ? {} : apart).split(
+      "\n",
+    );
+    await until("a backup by the next agent", () => release.follow(now));
+    backup = (await release.follow(list))
       .match(/\w+-\d+-(?:full|incr)-[0-9a-f]+/g)!
       .sort()
-      .at(-1);
-    await inStore(`verify ${backup}`);
+      .at(-1)!;
+    await release.follow(list.replace("list", `verify ${backup}`));
     await giveUpWritesSinceBackup();
-    await shell("helm uninstall store -n store");
+    await release.remove();
     release = new Release(scene, topology, "restored");
     await release.prepare();
-    await release.install(
-      `members.resources.requests.memory=1100Mi,backups.claimName=backups,backups.restore=${backup}`,
-    );
+    if (topology === "external")
+      await release.follow(/^kubectl .*/m.exec(CHART_MANUAL.quote("broker-config"))![0]);
+    // The new release sets only a memory request, which is above the default limit.
+    await release.follow("sed -i 's/limits:/requests:/; s/768Mi/1100Mi/' values.yaml");
+    await release.restore(backup, "--set backups.credentialsSecret=");
     founders = await release.untilSettled(3);
   });
 
@@ -132,13 +143,12 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
     const key = Buffer.from("after the backup");
     await scene.call((client) => client.put({ key }));
     await giveUpWritesSinceBackup();
-    await shell(`cd ${cluster.folder}
-      helm get values store -n restored -o yaml > values.yaml
-      helm uninstall store -n restored
-      kubectl -n restored delete pvc -l app.kubernetes.io/instance=store,app.kubernetes.io/component=member
-      helm install store ${chartFolder} -n restored -f values.yaml`);
-    await release.connect();
-    await release.untilSettled(3);
+    await release.remove();
+    await release.restore(backup);
+    founders = await release.untilSettled(3);
+    await scene.write();
+    await release.upgrade("backups.restore=");
+    expect(await release.untilSettled(3)).toEqual(founders);
     expect((await scene.call((client) => client.range({ key }))).kvs).toEqual([]);
   });
 });

@@ -2,10 +2,11 @@ import { credentials } from "@grpc/grpc-js";
 
 import { isReady, type Kubernetes } from "./kubernetes";
 import type { Machine } from "./machine";
+import { KUBEADM_MANUAL } from "./manual";
 import type { Scene } from "./scene";
 import { shell, until } from "./shell";
 
-// What an operator does with the store of a control plane. The commands are those of infra/kubeadm/README.md.
+// What an operator does with the store of a control plane.
 
 const PKI = "/etc/kubernetes/pki/etcd";
 const ETCDCTL = `etcdctl --endpoints https://127.0.0.1:2379 --cacert ${PKI}/ca.crt --cert ${PKI}/server.crt --key ${PKI}/server.key`;
@@ -64,9 +65,9 @@ export async function whileStopped(cluster: Kubernetes, lines: string): Promise<
 }
 
 export async function backUp({ first }: Kubernetes): Promise<void> {
-  await etcdctl(first, "snapshot save /var/lib/etcd/snapshot.db");
-  const status = await inPod(first, "etcdutl snapshot status /var/lib/etcd/snapshot.db -w json");
-  expect((JSON.parse(status) as { totalKey: number }).totalKey).toBeGreaterThan(100);
+  const output = await shell(KUBEADM_MANUAL.quote("snapshot save", { NODE: first.name }));
+  const [, , keys] = output.split("\n").at(-1)!.split(", ");
+  expect(Number(keys)).toBeGreaterThan(100);
 }
 
 export async function restore(cluster: Kubernetes): Promise<void> {
@@ -74,15 +75,12 @@ export async function restore(cluster: Kubernetes): Promise<void> {
   const members = machines.map(({ name, address }) => `${name}=https://${address}:2380`).join();
   for (const machine of machines) {
     if (machine !== first) await machine.shell(`cp ${first.disk}/var/lib/etcd/snapshot.db /var/lib/etcd`);
-    await inPod(
-      machine,
-      `etcdutl snapshot restore /var/lib/etcd/snapshot.db --data-dir /var/lib/etcd/restored --name ${machine.name} \\
-        --initial-cluster ${members} --initial-advertise-peer-urls https://${machine.address}:2380 \\
-        --bump-revision 1000000000 --mark-compacted`,
-    );
+    const filled = { "NODE=https://ADDRESS:2380,…": members, NODE: machine.name, ADDRESS: machine.address };
+    const command = KUBEADM_MANUAL.quote("snapshot restore", filled);
+    const onNode = { REGISTRY: "docker.io/quorate", "…": command.split("etcdutl ")[1]! };
+    await (machine === first
+      ? shell(command)
+      : machine.shell(KUBEADM_MANUAL.quote("restore etcdutl", onNode)));
   }
-  await whileStopped(
-    cluster,
-    "mv /var/lib/etcd /var/lib/etcd.old; mv /var/lib/etcd.old/restored /var/lib/etcd",
-  );
+  await whileStopped(cluster, KUBEADM_MANUAL.quote("mv /var/lib/etcd "));
 }

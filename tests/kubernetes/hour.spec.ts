@@ -32,8 +32,11 @@ describe("a control plane that runs for an hour", () => {
       await scene.stopWriting();
       const samples: number[] = [];
       for await (const _ of setInterval(60_000)) {
-        // The member and its broker. The command fails if the member has restarted.
-        const kib = await cluster.first.shell(`ps -o rss= --pid ${pid} && ps -o rss= -C nats-server`);
+        // The member and its broker, without the pages of their code, which the kernel drops and reads again as it likes.
+        // The command fails if the member has restarted.
+        const kib = await cluster.first.shell(
+          `awk '/^RssAnon/ { print $2 }' /proc/{${pid},$(pgrep -x nats-server)}/status`,
+        );
         samples.push(Math.round(sum(kib.split("\n").map(Number)) / 1024));
         const uses = await cluster.first.shell(USES);
         report(`minute ${samples.length}: ${samples.at(-1)} MiB (${uses.trim()})`);

@@ -7,10 +7,15 @@ import { json } from "node:stream/consumers";
 import { parse, stringify } from "yaml";
 
 import { Machine, PAUSE_IMAGE, ROUTER } from "./machine";
+import { KUBEADM_MANUAL } from "./manual";
 import { shell, until } from "./shell";
 
-/** The two lines of infra/kubeadm/README.md. */
-export const QUORATE = { imageRepository: "quorate", imageTag: "0.1.0" };
+/** The two lines of the README. */
+export const QUORATE = (
+  parse(KUBEADM_MANUAL.quote("imageRepository: REGISTRY", { REGISTRY: "quorate" })) as {
+    etcd: { local: typeof ETCD };
+  }
+).etcd.local;
 /** The same images under a higher version, as the target of an upgrade. */
 export const NEXT_TAG = "0.1.1";
 /** The etcd of this machine. The tag only tells kubeadm which flags to give it. */
@@ -116,10 +121,14 @@ export class Kubernetes implements AsyncDisposable {
     writeFileSync(process.env["KUBECONFIG"]!, this.first.read("admin.conf"));
   }
 
-  /** Joins all other machines, one after the other. */
-  async join(role: "control plane" | "worker", patches?: string): Promise<void> {
+  /** Joins machines one after the other, by default all but the first. */
+  async join(
+    role: "control plane" | "worker",
+    patches?: string,
+    machines = this.machines.slice(1),
+  ): Promise<void> {
     const apiServerEndpoint = `${this.first.address}:6443`;
-    for (const machine of this.machines.slice(1))
+    for (const machine of machines)
       await this.#kubeadm(machine, "join", {
         kind: "JoinConfiguration",
         discovery: {

@@ -1,19 +1,19 @@
 import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 
-import { chartFolder } from "../deployment/chart/render-chart";
 import { etcdMethods } from "../harness/etcd-client";
-import { nodeExecutable, serviceMain } from "../harness/repository";
+import { repositoryRoot } from "../harness/repository";
 import { TestAuthority } from "../harness/test-authority";
 import { create, volume } from "./add-ons";
 import { isReady, type Pod } from "./kubernetes";
+import { CHART_MANUAL } from "./manual";
 import type { Scene } from "./scene";
 import { shell, until } from "./shell";
 
 export const NAME = "store-quorate";
 const VOLUMES = 12;
 
-/** The chart in one namespace, with TLS and encrypted backups. The commands are those of its README. */
+/** The chart in one namespace, with TLS and encrypted backups. */
 export class Release {
   readonly #authority = new TestAuthority("store");
 
@@ -46,22 +46,32 @@ export class Release {
       volume(`${namespace}-backups`, join(folder, "backups"), "ReadWriteMany"),
       { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "backups" }, spec: claim },
     );
-    await shell(`cd "$(mktemp -d -p ${folder})"
-      ${nodeExecutable} ${serviceMain("quorate")} broker-config --cluster quorate --out users --members 'all=*' --gateways all \\
-        --fanouts all --backups all --admins all
-      kubectl -n ${namespace} create secret generic store-users --from-file users/permissions.conf --from-file users/credentials
-      kubectl -n ${namespace} create secret generic store-key --from-literal key=${"5a".repeat(32)}`);
+    await this.kubectl(`create secret generic store-key --from-literal key=${"5a".repeat(32)}`);
+    await shell(`ln -sfn ${repositoryRoot}/infra ${folder}/infra`);
+  }
+
+  /** Runs commands of the README, in this release's namespace. */
+  follow(lines: string): Promise<string> {
+    return shell(`cd ${this.scene.cluster.folder}; PATH=${repositoryRoot}/services/quorate/bin:$PATH
+      ${lines.replaceAll(/(-n|--namespace) store\b/g, `$1 ${this.namespace}`)}`);
   }
 
   async install(values: string): Promise<void> {
-    const own =
-      this.topology === "stacked"
-        ? "tls.peer.secretName=store-peer"
-        : "topology=external,brokers.tlsSecret=store-brokers,brokers.usersSecret=store-users,brokers.image=quorate:0.1.0";
-    // Two small machines hold all pods.
-    await shell(`helm install store ${chartFolder} -n ${this.namespace} --set tls.client.secretName=store-client,${own} \\
+    const words = this.topology === "stacked" ? "--create-namespace" : "broker-config";
+    // Two small machines hold all pods, and have no image of NATS.
+    await this.follow(`${CHART_MANUAL.quote(words, { "REGISTRY/": "" })} --set brokers.image=quorate:0.1.0 \\
       --set members.antiAffinity=preferred --set={brokers,gateways,fanouts}.resources.requests.cpu=50m \\
       --set backups.enabled=true,backups.encryptionSecret=store-key --set '${values}'`);
+    await this.connect();
+  }
+
+  /** Removes the release with its data, and keeps its values for `restore`. */
+  async remove(): Promise<void> {
+    await this.follow(CHART_MANUAL.quote("helm uninstall"));
+  }
+
+  async restore(backup: string, flags = ""): Promise<void> {
+    await this.follow(`${CHART_MANUAL.quote("backups.restore=ID", { ID: backup })} ${flags}`);
     await this.connect();
   }
 
@@ -78,9 +88,7 @@ export class Release {
   }
 
   upgrade(values: string, flags = ""): Promise<string> {
-    return shell(
-      `helm upgrade store ${chartFolder} -n ${this.namespace} --reuse-values ${flags} --set '${values}'`,
-    );
+    return this.follow(`${CHART_MANUAL.quote("--reuse-values", { "members.replicas=5": values })} ${flags}`);
   }
 
   kubectl(words: string): Promise<string> {

@@ -3,23 +3,20 @@ import { join } from "node:path";
 
 import { connectToStore, untilStoreRuns, whileStopped } from "./control-plane";
 import { ETCD, QUORATE } from "./kubernetes";
+import { KUBEADM_MANUAL } from "./manual";
 import { Scene } from "./scene";
 import { shell } from "./shell";
 
 const ETCD_IMAGE = `${ETCD.imageRepository}/etcd:${ETCD.imageTag}`;
 const QUORATE_IMAGE = `${QUORATE.imageRepository}/etcd:${QUORATE.imageTag}`;
-const GIVE_NAME_BACK = 'ctr -n k8s.io images tag --force "$old-kept" "$old"';
+const GIVE_NAME_BACK = KUBEADM_MANUAL.quote('--force "$old-kept"');
 
 // The steps are those of infra/kubeadm/README.md.
 describe("three control planes with etcd", () => {
   const scene = new Scene();
   const { cluster } = scene;
   const onAll = (lines: string) =>
-    Promise.all(
-      cluster.machines.map((machine) =>
-        machine.shell(`old=docker.io/${ETCD_IMAGE} new=docker.io/${QUORATE_IMAGE}\n${lines}`),
-      ),
-    );
+    Promise.all(cluster.machines.map((machine) => machine.shell(`old=docker.io/${ETCD_IMAGE}\n${lines}`)));
   let giveUpWritesOfQuorate: () => Promise<void>;
 
   scene.step("start", async () => {
@@ -40,14 +37,13 @@ describe("three control planes with etcd", () => {
   });
 
   scene.step("are taken over without new pods", async () => {
-    await onAll(`
-      ctr -n k8s.io run --rm --net-host --mount type=bind,src=/var/lib/etcd,dst=/var/lib/etcd,options=rbind \\
-        "$new" prepare quorate takeover prepare --data-dir /var/lib/etcd
-      cp /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.kept
-      ctr -n k8s.io images tag "$old" "$old-kept"
-      ctr -n k8s.io images tag --force "$new" "$old"`);
+    const filled = {
+      "registry.k8s.io/etcd:VERSION": `docker.io/${ETCD_IMAGE}`,
+      REGISTRY: "docker.io/quorate",
+    };
+    await onAll(KUBEADM_MANUAL.quote("takeover prepare", filled));
     giveUpWritesOfQuorate = await scene.mark();
-    await onAll("pkill -KILL -x etcd");
+    await onAll(KUBEADM_MANUAL.quote("pkill"));
     await untilStoreRuns(cluster, ETCD_IMAGE);
     await onAll("test -f /var/lib/etcd/proxy");
     await cluster.deploy("on-quorate");

@@ -21,6 +21,15 @@ describe("three control planes", () => {
     expect(await etcdctl(cluster.first, "alarm list")).toBe("");
   });
 
+  scene.step("lose a member by kubeadm reset, and get it back by join", async () => {
+    const machine = cluster.machines[2]!;
+    await machine.shell("env -u KUBECONFIG kubeadm reset --force; pkill -x kubelet || true");
+    expect(await etcdctl(cluster.first, "member list")).not.toContain(machine.address);
+    await shell(`kubectl delete node ${machine.name}`);
+    await cluster.join("control plane", undefined, [machine]);
+    await untilStoreRuns(cluster, `quorate/etcd:${QUORATE.imageTag}`);
+  });
+
   scene.step("report a smaller size after a compaction and a defragmentation", async () => {
     const status = async () => {
       const text = await etcdctl(cluster.first, "endpoint status -w json");
