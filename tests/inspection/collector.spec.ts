@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { run, succeed } from "../harness/child-process";
+import { succeed } from "../harness/child-process";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
@@ -26,10 +26,9 @@ describeWith(["otel-tui", "tmux"], "the OpenTelemetry Collector", () => {
       `--grpc=${grpc}`,
       "--disable-internal-metrics",
     ];
-    await tmux("new-session", "-d", "-x", "300", "-y", "80", ...viewer);
-    scene.owned.defer(
-      async () => void (await run("tmux", [...socket, "kill-server"], { timeoutMs: withinMs })),
-    );
+    const pid = await tmux("new-session", "-dP", "-F", "#{pane_pid}", "-x", "300", "-y", "80", ...viewer);
+    // The collector would outlive tmux, because it takes SIGHUP as a reload. tmux ends with its only program.
+    scene.owned.defer(() => void process.kill(parseInt(pid), "SIGKILL"));
     await eventually("the collector", patience, () => new HttpCaller(`127.0.0.1:${http}`).get("/"));
     const environment = {
       OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${http}`,
