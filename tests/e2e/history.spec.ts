@@ -84,7 +84,8 @@ describe("a cluster in which nobody compacts", () => {
     const failure = await eventually("the store to be full", { withinMs: 40_000 }, async () => {
       for (; ; count += 1) {
         const refusal = await failureOf(other.put({ key: Buffer.from(`/live/${count}`), value: VALUE }));
-        if (refusal !== undefined) return !refusal.text.includes("too much") && refusal;
+        // Refusals because of history pass, once the history of the test before is old enough to be compacted.
+        if (refusal !== undefined) return !refusal.text.includes("Try again in") && refusal;
       }
     });
     expect(failure).toMatchObject({ code: 8, text: "etcdserver: mvcc: database space exceeded" });

@@ -22,8 +22,12 @@ function etcdctl(members: MemberCluster, name: string, ...args: string[]): Promi
   });
 }
 
+/** Tells the listed members by their peer URLs, because a new member may serve before it has published its name. */
 async function namesAt(members: MemberCluster, name: string): Promise<string[]> {
-  return ((await etcdctl(members, name, "member", "list")).match(/(?<=started, )m\d/g) ?? []).sort();
+  const rows = (await etcdctl(members, name, "member", "list")).trim().split("\n");
+  return rows
+    .map((row) => members.founders.find((one) => row.includes(`${members.planOf(one).peerUrl},`)) ?? row)
+    .sort();
 }
 
 function says(members: MemberCluster, name: string, text: string): Promise<unknown> {
