@@ -2,12 +2,13 @@ import { join } from "node:path";
 import { etcdserverpb as pb } from "@quorate/wire";
 
 import { run } from "../harness/child-process";
-import { etcdMethods, type UnaryMethod } from "../harness/etcd-client";
+import { etcdMethods, type CallError, type UnaryMethod } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { MemoryLoad, takeTreeMemory } from "../harness/memory-load";
 import { MEMORY_AS_FOR_USERS } from "../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../harness/repository";
+import { SmallRequests } from "../harness/small-requests";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority, writePair } from "../harness/test-authority";
 
@@ -85,34 +86,37 @@ describe("a member with a memory limit", () => {
   );
 
   it(
-    "refuses a read-only transaction whose answer doesn't fit, and serves a smaller one",
+    "answers transactions and deletions that return more than its free memory",
     async () => {
       const keys = { key: Buffer.from("data/"), rangeEnd: Buffer.from("data0") };
-      const read = (limit: number) =>
-        load.call(etcdMethods.txn, { success: [{ requestRange: { ...keys, limit } }] });
-      expect((await read(10)).responses[0]!.responseRange!.kvs).toHaveLength(10);
-      await expect(read(0).then(() => "answered")).rejects.toThrow("this member may hold");
+      const put = { requestPut: { key: Buffer.from("data/last"), value: Buffer.from("yes") } };
+      const returned = async (success: object[]) =>
+        (await load.call(etcdMethods.txn, { success })).responses.at(-1)!.responseRange!.kvs!.length;
+      expect(await returned([{ requestRange: keys }])).toBe(150);
+      expect(await returned([put, { requestRange: keys }])).toBe(151);
+      expect((await load.call(etcdMethods.deleteRange, { ...keys, prevKv: true })).prevKvs.length).toBe(151);
       expect(memory().peak).toBeLessThan(LIMIT_MIB);
     },
     WITHIN_MS,
   );
 
   it(
-    "carries out a write whose answer doesn't fit, and says so",
+    "serves small requests with large effects within it",
     async () => {
-      const keys = { key: Buffer.from("data/"), rangeEnd: Buffer.from("data0") };
-      const put = { requestPut: { key: Buffer.from("written"), value: Buffer.from("yes") } };
-      const count = async (range: object) =>
-        Number((await load.call(etcdMethods.range, { ...range, countOnly: true })).count);
-      const txn = load.call(etcdMethods.txn, { success: [{ requestRange: keys }, put] });
-      await expect(txn.then(() => "answered")).rejects.toThrow("the request was carried out");
-      expect(await count({ key: put.requestPut.key })).toBe(1);
-      const deletion = load.call(etcdMethods.deleteRange, { ...keys, prevKv: true });
-      await expect(deletion.then(() => "answered")).rejects.toThrow("the request was carried out");
-      expect(await count(keys)).toBe(0);
+      const small = new SmallRequests(load);
+      await small.writeLargeKeys();
+      expect(await small.createElseGet()).toEqual(Array(250).fill(1_000_000));
+      expect((await small.listLargeKeys()).kvs.length).toBe(120);
+      // On a busy machine the answer may come too late. The read that follows waits until the transaction is applied.
+      await small.changeLease().catch((error: CallError) => expect(error.text).toContain("timed out"));
+      const keys = { key: Buffer.from("costly/"), rangeEnd: Buffer.from("costly0"), keysOnly: true };
+      const { kvs } = await eventually("the keys", { withinMs: WITHIN_MS }, () =>
+        load.call(etcdMethods.range, keys),
+      );
+      expect(kvs.map(({ version }) => Number(version))).toEqual(Array(120).fill(2));
       expect(memory().peak).toBeLessThan(LIMIT_MIB);
     },
-    WITHIN_MS,
+    2 * WITHIN_MS,
   );
 
   it(

@@ -175,7 +175,7 @@ function ended(stream: ClientHttp2Stream, path: string, take: (chunk: Buffer) =>
   });
 }
 
-function keyOf(prefix: string, at: number): Buffer {
+export function keyOf(prefix: string, at: number): Buffer {
   return Buffer.from(prefix + String(at).padStart(9, "0"));
 }
 

@@ -90,9 +90,9 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "lease-keys-in-many-revisions",
     breaks: "the keys of a lease vanish at one revision",
     file: "libs/state-machine/src/lease-commands.ts",
-    find: "session.deleteKeys(leases.beginEnd(id));",
+    find: "for (const names of leases.beginEnd(id)) session.deleteKeys(names);",
     replace:
-      "for (const key of leases.beginEnd(id)) {\n    session.deleteKeys([key]);\n    session.end();\n  }",
+      "for (const key of [...leases.beginEnd(id)].flat()) {\n    session.deleteKeys([key]);\n    session.end();\n  }",
     suites: ["simulation", "unit:state-machine/lease-commands"],
   },
   {

@@ -5,6 +5,7 @@ import { EtcdServer } from "../harness/etcd-server";
 import { MemoryLoad, takeTreeMemory } from "../harness/memory-load";
 import { processUsage } from "../harness/process-usage";
 import { processTree } from "../harness/process-tree";
+import { SmallRequests } from "../harness/small-requests";
 import { startStackedMembers } from "./stacked-members";
 import { textTable } from "./text-table";
 
@@ -15,20 +16,24 @@ const usage = `Measures the memory of a member with its broker, at rest and unde
   --program DIR        measures another built checkout instead
   --members N          (1); the table shows the largest
   --data-mib N         size of the data that is written and read (1024)
-  --only STEP,…        rest, leases, write, pages, snapshot, puts, lists, watchers, readers, connections, afterwards`;
+  --only STEP,…        rest, leases, write, pages, snapshot, puts, lists, watchers, readers, connections,
+                       large-keys, and after that: keep-value, create-else-get, change-lease, large-range, random; afterwards
+  --seed N             of the step "random" (1)`;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const VALUE_BYTES = 10 * KIB;
 const PAGE_KEYS = 500;
+const RANDOM_ROUNDS = 20;
 const REST_MS = 12_000;
 const QUOTA_FLAGS = ["--quota-backend-bytes", String(64 * 1024 * MIB)];
 
-function stepsOf(load: MemoryLoad, dataMib: number): Record<string, () => Promise<unknown>> {
+function stepsOf(load: MemoryLoad, dataMib: number, seed: number): Record<string, () => Promise<unknown>> {
   const keys = Math.ceil((dataMib * MIB) / VALUE_BYTES);
   const pages = Math.ceil(keys / PAGE_KEYS);
   const list = (pages: number, callers: number) =>
     load.list("data/", { keys, limit: PAGE_KEYS, pages, callers });
+  const small = new SmallRequests(load);
   return {
     rest: () => pause(REST_MS),
     leases: () => load.grantLeases(10_000, 100),
@@ -52,6 +57,12 @@ function stepsOf(load: MemoryLoad, dataMib: number): Record<string, () => Promis
       await list(10, 2);
       load.closeStalled();
     },
+    "large-keys": () => small.writeLargeKeys(),
+    "keep-value": () => small.keepValue(),
+    "create-else-get": () => small.createElseGet(),
+    "change-lease": () => small.changeLease(),
+    "large-range": () => small.listLargeKeys(),
+    random: () => small.sendRandom(seed, RANDOM_ROUNDS, (what) => process.stderr.write(`${what}\n`)),
     afterwards: () => pause(REST_MS),
   };
 }
@@ -64,6 +75,7 @@ async function main(): Promise<void> {
       program: { type: "string" },
       members: { type: "string", default: "1" },
       "data-mib": { type: "string", default: "1024" },
+      seed: { type: "string", default: "1" },
       only: { type: "string" },
     },
   });
@@ -74,7 +86,7 @@ async function main(): Promise<void> {
     ? await startEtcd(cleanUp, members)
     : await startQuorate(cleanUp, { members, flags: [...QUOTA_FLAGS, ...limit], build: values.program });
   using load = new MemoryLoad(`http://${address}`);
-  const steps = stepsOf(load, Number(values["data-mib"]));
+  const steps = stepsOf(load, Number(values["data-mib"]), Number(values.seed));
   const cpuSeconds = (): number => processUsage(pids.flatMap(processTree)).cpuSeconds;
   const rows: string[][] = [];
   for (const name of values.only?.split(",") ?? Object.keys(steps)) {

@@ -28,6 +28,7 @@ const SEEDS_BY_MARK = {
   "repair mode was entered": SOME,
   "repair mode was left": SOME,
   "the expiry of a lease was dropped because it was granted again or had ended": MANY,
+  "a member started with the steps of an unfinished entry": SOME,
   "NOSPACE was raised": SOME,
   "NOSPACE was cleared": SOME,
   "a fan-out continued with history after a gap in its feed": SOME,

@@ -74,7 +74,10 @@ export class QuorumChecker {
     const kind = /\.node\..*\.(read|lease)$/.exec(subject)?.[1] as PendingRequest["kind"] | undefined;
     if (kind === undefined || reply === undefined) return;
     const { leader, term } = node!.status();
-    if (leader !== id || (kind === "read" && decodeReadRequest(payload).serializable)) return;
+    if (leader !== id) return;
+    // A part belongs to an answer that has had its quorum.
+    const read = kind === "read" ? decodeReadRequest(payload) : undefined;
+    if (read !== undefined && (read.serializable || read.part !== undefined)) return;
     const key = `${id} ${reply}`;
     // A request that is delivered twice gets two answers, and the first may belong to the first delivery.
     if (this.#requests.has(key)) return;
@@ -96,7 +99,7 @@ export class QuorumChecker {
     const hasSpoken = this.#since(this.#spokenAt, id, askedAt);
     if (node!.status().term !== term || request.isQuorum(hasSpoken)) return;
     if (this.dependencies.commits.isQuorum(hasSpoken)) return;
-    const answer = kind === "read" ? decodeNodeAnswer(payload) : decodeNodeAnswer(payload);
+    const answer = decodeNodeAnswer(payload);
     if (answer.kind === "results")
       throw new HistoryViolation(
         `${name} answers a ${kind} of ${askedAt} as the leader of term ${term}, but has not heard from a quorum since`,

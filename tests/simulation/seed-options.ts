@@ -80,12 +80,17 @@ export function drawSeedOptions(seed: number): SeedOptions {
     quota: quota ?? { quotaBytes: Infinity, alarmClearing: "auto" },
     mixesBuilds,
   };
+  const memory = streamOf(seed, "memory of the applier");
   const memberOptions = (): MemberOptions => {
     const cacheBytesMax = randomPick(prng, [1, 300, 1024 * 1024]);
     const { inlineBytesMax } = limits;
     return {
       ...ofMembers,
       cacheBytesMax,
+      applyMemory: {
+        applyStepBytes: randomPick(memory, [0, 400, Infinity]),
+        applyAnswerBytes: randomPick(memory, [100, 1024 * 1024, 1024 * 1024]),
+      },
       state: { scannedBytesMax: 10 * cacheBytesMax, inlineBytesMax, countedRows: 1 },
     };
   };

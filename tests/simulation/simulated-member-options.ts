@@ -30,6 +30,8 @@ export interface SimulatedMemberOptions {
     readonly largeSliceBytesMax: number;
     readonly sliceRowsMax: number;
   };
+  /** Default: no limits. */
+  readonly applyMemory?: { readonly applyStepBytes: number; readonly applyAnswerBytes: number };
   readonly snapshotChunkBytes: number;
   readonly quota: QuotaOptions;
   /** True if each start chooses between this version and the previous one, until that one is found to be too old. */

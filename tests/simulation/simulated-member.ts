@@ -1,7 +1,12 @@
 import type { Prng, VirtualTime } from "@quorate/base";
 import { readEvents, type Event, type Revision } from "@quorate/mvcc";
 import type { EntryId, MemberId, Term } from "@quorate/raft";
-import { UnsupportedVersionError, type AppliedPosition, type StateColumn } from "@quorate/state-machine";
+import {
+  isUnfinished,
+  UnsupportedVersionError,
+  type AppliedPosition,
+  type StateColumn,
+} from "@quorate/state-machine";
 import { StorageWriteError } from "@quorate/storage";
 import type { MemorySnapshotStorage } from "../../libs/storage/testing/memory-snapshot-storage";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
@@ -368,6 +373,8 @@ export class SimulatedMember implements CheckedMember {
     this.#build.draw();
     try {
       const { clusterVersionMax } = this.#build;
+      if (isUnfinished(storage.store))
+        this.dependencies.marks?.sometimes("a member started with the steps of an unfinished entry");
       return new AppliedState({ storage }, { ...this.options.state, clusterVersionMax });
     } catch (error) {
       if (!(error instanceof UnsupportedVersionError)) throw error;

@@ -214,6 +214,7 @@ export class SimulatedProcess {
       { chunkBytesMax: snapshotChunkBytes, windowChunks: limits.snapshotWindowChunks },
       { state, reports, clock },
     );
+    const written = (): void => this.dependencies.crashPoint.cross("apply");
     const actor = new ApplierActor(
       {
         clusterId,
@@ -222,10 +223,11 @@ export class SimulatedProcess {
         syncEntries: Math.min(50, logKeepEntries),
         syncBytes: 100_000,
         ...slice,
+        ...this.options.applyMemory,
         mayHaveAppliedUpTo,
-        firstAnswerId: 1n,
+        firstAnswerId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
-      { state, snapshots, marks, deaths: NO_DEATHS, reports, clock },
+      { state, snapshots, marks, deaths: NO_DEATHS, reports, clock, written },
     );
     return this.#slowLane(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
   }

@@ -1,13 +1,9 @@
 import { isSingleKey } from "./key-range";
 import { openStoredVersions } from "./open-versions";
-import { isFiltered, passes } from "./range-rows";
-import type { TxnPath } from "./txn";
-import type { StoredVersion } from "./stored-version";
-import type { KeyRange, RangeRequest, RequestOp, Revision, TxnRequest } from "./types";
+import { isFiltered, KEY_VALUE_BYTES, passes, sizeOf } from "./range-rows";
+import { operationsOf, type TxnPath } from "./txn";
+import type { KeyRange, RangeRequest, Revision, TxnRequest } from "./types";
 import type { ReadView } from "./view";
-
-/** Maximum bytes of a key-value in an answer, without its key and value. */
-const KEY_VALUE_BYTES = 64;
 
 export interface AnswerLimits {
   readonly view: ReadView;
@@ -30,11 +26,9 @@ export function isDeletionTooLarge(measure: AnswerLimits, keys: KeyRange): boole
 
 /** True if the answer to a transaction along `path` would be too large. */
 export function isTxnTooLarge(measure: AnswerLimits, txn: TxnRequest, path: TxnPath): boolean {
-  const operations: RequestOp[] = [];
-  addOperations(operations, txn, path, 0);
   const returned: Returned[] = [];
   let putBytes = 0;
-  for (const op of operations) {
+  for (const op of operationsOf(txn, path)) {
     if (op.kind === "put") {
       const { key, value, prevKv } = op.request;
       putBytes += key.length + value.length + KEY_VALUE_BYTES;
@@ -91,24 +85,4 @@ function bytesOf({ view, revision }: AnswerLimits, { keys, range }: Returned, en
   } finally {
     versions.close();
   }
-}
-
-/** The most bytes of a key-value in an answer. */
-export function sizeOf({ key, value }: StoredVersion, keysOnly: boolean): number {
-  return key.length + (keysOnly ? 0 : value.length) + KEY_VALUE_BYTES;
-}
-
-/**
- * Adds the operations that run, in order, including those of nested transactions. Not a generator inside this function: V8 makes a type
- * for each one, which keeps the whole request in memory until the next full garbage collection.
- *
- * @param step The place of `txn` in `path`. @returns The place after its last nested transaction.
- */
-function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, step: number): number {
-  let next = step + 1;
-  for (const op of path[step] === true ? txn.success : txn.failure) {
-    if (op.kind === "txn") next = addOperations(operations, op.request, path, next);
-    else operations.push(op);
-  }
-  return next;
 }

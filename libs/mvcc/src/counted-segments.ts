@@ -15,6 +15,9 @@ export interface Segment extends Amount {
   readonly readCount?: number;
 }
 
+/** The part of a range that has its last keys. */
+export type Tail = Readonly<Pick<Segment, "from" | "to" | "count">>;
+
 /** A segment, or a part of the key space that isn't counted yet. */
 export interface Place {
   readonly from: Uint8Array;
@@ -91,6 +94,21 @@ export class CountedSegments {
       from = segment.to;
       bytes -= segment.bytes;
     }
+  }
+
+  /** Returns the least run of segments with the last `keys` keys of a range; `undefined` unless segments cover exactly this range. */
+  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
+    if (this.sum(from, to) === undefined) return undefined;
+    const tail = { from, to, count: 0 };
+    const [first, end] = [this.#indexAt(from), to === undefined ? this.#segments.length : this.#indexAt(to)];
+    for (let index = end - 1; index >= first && tail.count < keys; index -= 1) {
+      const segment = this.#segments[index]!;
+      if (segment.count === 0) continue;
+      if (tail.count === 0) tail.to = segment.to;
+      tail.from = segment.from;
+      tail.count += segment.count;
+    }
+    return tail;
   }
 
   /** Adds neighbours in key order. They must not overlap other segments. */

@@ -58,9 +58,10 @@ export class CountedView implements ReadView {
     return this.view.readNamed?.(column, scan);
   }
 
-  countKeys(from: Uint8Array, to: Uint8Array | undefined, { at, readMax }: CountOptions): KeyCount {
+  countKeys(from: Uint8Array, to: Uint8Array | undefined, { at, readMax, lastKeys }: CountOptions): KeyCount {
     const counts = at === undefined ? this.#present : this.#countsAt(at);
-    return counts.count(from, to, readMax);
+    const counted = counts.count(from, to, readMax);
+    return lastKeys === undefined ? counted : { ...counted, tail: counts.tail(from, to, lastKeys) };
   }
 
   /** Counts the current keys of a range, with their bytes. Stops after about `readMax` read keys. */

@@ -1,4 +1,7 @@
 export { isDeletionTooLarge, isTxnTooLarge, type AnswerLimits } from "./answer-bytes";
+export { AnswerRoom } from "./answer-room";
+export { ByteReader } from "./byte-reader";
+export { ByteWriter } from "./byte-writer";
 export {
   checkCompact,
   checkHash,
@@ -37,7 +40,9 @@ export { SortedRange, type SortedRangeResult } from "./sorted-range";
 export { storedChange } from "./stored-key-value";
 export { UnreadValue, versionInLatest, withValues, type StoredVersion } from "./stored-version";
 export { rollbackTo } from "./rollback";
-export { checkTxn, choosePath, runTxn, withoutPrevKv, type TxnPath, type TxnStore } from "./txn";
+export { checkTxn, choosePath, runTxn, type TxnPath } from "./txn";
+export { Operations, withoutPrevKv, type TxnStore } from "./operations";
+export { UnreadRanges, unreadResponse, type CurrentStore } from "./unread-range";
 export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./txn-kind";
 export * from "./types";
 export {
@@ -62,6 +67,7 @@ export * from "./view";
 export {
   WriteSession,
   type ChangeCounts,
+  type KeptValue,
   type KeySizes,
   type LeaseAttachments,
   type WriteSessionDependencies,

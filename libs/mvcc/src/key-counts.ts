@@ -1,5 +1,5 @@
 import { binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
-import { CountedSegments, type Amount, type Place, type Segment } from "./counted-segments";
+import { CountedSegments, type Amount, type Place, type Segment, type Tail } from "./counted-segments";
 import { isBefore } from "./key-range";
 import type { RemovedSpan } from "./removed-keys";
 
@@ -18,6 +18,8 @@ export interface KeyCount {
   readonly read: number;
   /** Where the uncounted rest begins. */
   readonly next: Uint8Array | undefined;
+  /** Where the last keys of the range are, if that was asked for and is known. */
+  readonly tail?: Tail | undefined;
 }
 
 /** Also has the bytes of the counted keys and their values. */
@@ -98,6 +100,11 @@ export class KeyCounts {
     const counted = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
     this.#segments.makeRoom();
     return counted;
+  }
+
+  /** See {@link CountedSegments.tail}. */
+  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
+    return this.#segments.tail(from, to, keys);
   }
 
   /** Returns the key with which a range that was measured exceeds `bytes`; `undefined` if that would take many reads. */

@@ -191,13 +191,18 @@ export class OverlayView implements ReadView {
   #removed = new RemovedKeys();
   /** By how many bytes the store grows through the early writes. */
   #earlyGrowth = 0;
-  readonly cost: BatchCost = { rows: 0, bytes: 0 };
 
   /**
    * @param cache Rows of `latest` as they are in `base`. It is updated.
    * @param early Default: nothing is written before `flush`.
+   * @param cost Grows with each row.
    */
-  constructor(base: ReadView, cache?: RowCache, early?: EarlyWrites) {
+  constructor(
+    base: ReadView,
+    cache?: RowCache,
+    early?: EarlyWrites,
+    readonly cost: BatchCost = { rows: 0, bytes: 0 },
+  ) {
     this.#base = base;
     this.#cache = cache;
     this.#early = early;
@@ -319,10 +324,19 @@ export class OverlayView implements ReadView {
     return Math.max(this.#early.afterKeys - this.#deletedKeys, 0);
   }
 
-  /** Deletes all keys from `from` (included) to `to` (excluded), in order. */
-  deleteRange(from: Uint8Array, to: Uint8Array | undefined, deletion: Deletion): void {
+  /**
+   * Deletes the keys from `from` (included) to `to` (excluded), in order, until `mustPause` says otherwise.
+   *
+   * @returns Where the rest begins, if there is one.
+   */
+  deleteRange(
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    deletion: Deletion,
+    mustPause: () => boolean,
+  ): Uint8Array | undefined {
     let next = this.#deleteFirst(from, to, deletion);
-    for (let keysOnly = this.#cache !== undefined; next !== undefined;) {
+    for (let keysOnly = this.#cache !== undefined; next !== undefined && !mustPause();) {
       const isChanged = this.#removed.overlaps(next, to) || this.#hasChangeIn(next, to);
       const scan = { from: next, to, sharedBytes: 0, keysOnly, rowsMax: LOOKUPS_MAX };
       const { names, values, isLast } = readNamed<MvccColumn>(isChanged ? this : this.#base, "latest", scan);
@@ -332,6 +346,7 @@ export class OverlayView implements ReadView {
       next = isLast ? undefined : successorOf(keyOfName(names.at(-1)!, SCRATCH_USER_KEY));
     }
     this.#removed.finish(deletion.main);
+    return next;
   }
 
   /** Deletes the first keys of a range by entries of their own. @returns Where the rest begins, if there is one. */
@@ -590,8 +605,8 @@ export class OverlayView implements ReadView {
     this.#recall(from, to);
     const stored = this.#base.countKeys?.(from, to, options);
     this.cost.rows += stored?.read ?? 0;
-    if (stored === undefined || at !== undefined) return stored;
-    return { ...stored, count: stored.count + this.#growthOf(from, stored.next ?? to) };
+    if (stored === undefined || at !== undefined || !this.#hasChangeIn(from, to)) return stored;
+    return { ...stored, tail: undefined, count: stored.count + this.#growthOf(from, stored.next ?? to) };
   }
 
   /** By how many keys a range grows through the changes; may be negative. */

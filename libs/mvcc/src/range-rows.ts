@@ -2,8 +2,8 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { StoredVersion } from "./stored-version";
 import type { KeyValue, RangeRequest } from "./types";
 
-/** The cost of a row besides its key and value. */
-const ROW_BYTES = 64;
+/** Maximum bytes of a key-value in an answer, without its key and value. It decides whether a command runs, so it must not change. */
+export const KEY_VALUE_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {
   return (
@@ -23,8 +23,13 @@ export function passes(request: RangeRequest, kv: Omit<KeyValue, "value">): bool
 }
 
 /** The memory of a row, which also counts against the budget. */
-export function bytesOf({ key, value }: StoredVersion): number {
-  return key.length + value.length + ROW_BYTES;
+export function bytesOf(version: StoredVersion): number {
+  return sizeOf(version, false);
+}
+
+/** The most bytes of a key-value in an answer. */
+export function sizeOf({ key, value }: StoredVersion, keysOnly: boolean): number {
+  return key.length + (keysOnly ? 0 : value.length) + KEY_VALUE_BYTES;
 }
 
 /** True if the request doesn't need values. */

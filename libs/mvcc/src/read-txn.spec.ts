@@ -8,6 +8,7 @@ import {
   revision,
   txnRequest,
 } from "../testing/requests";
+import { AnswerRoom } from "./answer-room";
 import { ReadTxn, type ReadTxnResult } from "./read-txn";
 import { choosePath, runTxn } from "./txn";
 import type { RangeRequest, RequestOp, TxnRequest } from "./types";
@@ -29,7 +30,6 @@ function begin(store: MvccFixture, txn: TxnRequest, answerBytesMax = Infinity): 
     view: store,
     lastingView: store,
     revisions: () => store,
-    storedBytes: 1e9,
     answerBytesMax,
   });
 }
@@ -73,7 +73,7 @@ describe("ReadTxn", () => {
             throw new Error("it only reads");
           };
           const whole = { view: store, visibleRevision: at, put: refuse, deleteRange: refuse };
-          const response = runTxn(whole, txn, choosePath(store, txn, at));
+          const response = runTxn(whole, txn, choosePath(store, txn, at), new AnswerRoom(Infinity));
           let changes = 0;
           const { result } = finish(begin(store, txn), rows, () => {
             const key = `k${(changes += 3) % 25}`;
@@ -107,10 +107,11 @@ describe("ReadTxn", () => {
     expect(result).toMatchObject({ error: { code: "compacted" } });
   });
 
-  it("refuses an answer above the limit, before it has read most of it", () => {
-    const txn = txnRequest({ success: Array.from({ length: 100 }, () => opOf()) });
-    const large = finish(begin(filled(10, "x".repeat(100_000)), txn, 90e6), 10_000, () => undefined);
-    expect([large.result, large.steps < 10]).toEqual([{ error: { code: "answer-too-large" } }, true]);
-    expect(begin(filled(10), txn, 1000).step({ bytes: 1e6, rows: 1e6 })).toEqual(large.result);
+  it("leaves the ranges unread for which the answer has no room", () => {
+    const txn = txnRequest({ success: Array.from({ length: 5 }, () => opOf()) });
+    const result = begin(filled(10), txn, 1000).step({ bytes: 1e6, rows: 1e6 });
+    const read = { response: { count: 10 } };
+    const unread = { response: { kvs: [], unread: { request: { revision: 11 } } } };
+    expect(result).toMatchObject({ response: { responses: [read, read, unread, unread, unread] } });
   });
 });

@@ -1,15 +1,13 @@
 import { invariant } from "@quorate/base";
-import { sizeOf } from "./answer-bytes";
 import { checkRangeOfTxn, type StoreRevisions } from "./checks";
 import { holdsFor, holdsForMissing } from "./compare";
 import type { MvccError } from "./errors";
 import { isSingleKey } from "./key-range";
-import { openStoredVersions, openVersions } from "./open-versions";
+import { openVersions } from "./open-versions";
 import { rangeSlice } from "./range";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { passes } from "./range-rows";
+import { bytesOf } from "./range-rows";
 import { SortedRange } from "./sorted-range";
-import { sortingOf } from "./sorting";
 import type {
   Compare,
   KeyValue,
@@ -21,7 +19,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "./types";
-import type { Versions } from "./versions";
+import { unreadResponse } from "./unread-range";
 import type { ReadView } from "./view";
 
 export interface ReadTxnSource {
@@ -30,24 +28,19 @@ export interface ReadTxnSource {
   readonly lastingView: ReadView;
   /** Returns the revisions of the views, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
-  /** An upper bound for the bytes of all keys and values. */
-  readonly storedBytes: number;
+  /** Once the answer has so many bytes, its further ranges are left unread. */
   readonly answerBytesMax: number;
 }
 
-export type ReadTxnResult =
-  { readonly response: TxnResponse } | { readonly error: MvccError | { readonly code: "answer-too-large" } };
+export type ReadTxnResult = { readonly response: TxnResponse } | { readonly error: MvccError };
 
 /** Work that pauses whenever the budget of a step is spent. */
 type Steps<Result> = Generator<void, Result, void>;
 
 /** Opening a range takes as long as reading this many rows. */
 const SEEK_ROWS = 8;
-/** From this size on, an answer is measured before more values are read. So one that is refused takes little memory. */
-const UNMEASURED_BYTES_MAX = 8 * 1024 * 1024;
 /** Compactions may make a transaction start again this often. Then it is read in one step. */
 const RESTARTS_MAX = 2;
-const TOO_LARGE: ReadTxnResult = { error: { code: "answer-too-large" } };
 
 /** True if a read-only transaction names a range of keys, so that it may read any number of rows. */
 export function readsRanges({ compare, success, failure }: TxnRequest): boolean {
@@ -85,7 +78,7 @@ export class ReadTxn implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#steps.return(TOO_LARGE);
+    this.#steps[Symbol.dispose]();
   }
 
   *#run(): Steps<ReadTxnResult> {
@@ -104,22 +97,10 @@ export class ReadTxn implements Disposable {
     for (const request of requests) this.#oldest = Math.min(this.#oldest, request.revision);
     // A compaction during the compares may have removed a revision that a range names. The next step starts again then.
     if (this.source.revisions().compactRevision > this.#oldest) yield;
-    const { storedBytes, answerBytesMax } = this.source;
-    let isMeasured = 2 * storedBytes * requests.length <= answerBytesMax;
     const responses: ResponseOp[] = [];
     for (const request of requests) {
-      using range = this.#range(request);
-      let read = range.next();
-      for (; read.done !== true; read = range.next()) {
-        if (this.#answerBytes > answerBytesMax) return TOO_LARGE;
-        if (!isMeasured && this.#answerBytes > UNMEASURED_BYTES_MAX) {
-          isMeasured = true;
-          if (yield* this.#isTooLarge(requests)) return TOO_LARGE;
-        }
-        yield;
-      }
-      if (read.value === undefined || this.#answerBytes > answerBytesMax) return TOO_LARGE;
-      responses.push({ kind: "range", response: { ...read.value, revision } });
+      const response = (yield* this.#range(request)) ?? unreadResponse(request, revision);
+      responses.push({ kind: "range", response: { ...response, revision } });
     }
     return { response: { revision, succeeded, responses } };
   }
@@ -127,70 +108,42 @@ export class ReadTxn implements Disposable {
   *#holds(compare: Compare, at: Revision): Steps<boolean> {
     const wantsValues = compare.target.kind === "value";
     let holds: boolean | undefined;
-    yield* this.#visit(
-      compare.key,
-      (key, current) =>
-        openVersions(this.source.view, { ...compare, key }, at, current, undefined, wantsValues),
-      (kv) => {
-        this.#budget.bytes -= kv.value.length;
-        holds = holdsFor(compare, kv);
-        return holds && !isSingleKey(compare);
-      },
-    );
-    return holds ?? holdsForMissing(compare);
-  }
-
-  /** Measures the ranges in key order, without their large values. */
-  *#isTooLarge(requests: readonly RangeRequest[]): Steps<boolean> {
-    let left = this.source.answerBytesMax;
-    for (const request of requests) {
-      if (request.countOnly || sortingOf(request) !== undefined) continue;
-      let count = 0;
-      yield* this.#visit(
-        request.key,
-        (key, current) =>
-          openStoredVersions(this.source.view, { ...request, key }, request.revision, current),
-        (found) => {
-          if (!passes(request, found)) return !isSingleKey(request);
-          left -= sizeOf(found, request.keysOnly);
-          count += 1;
-          return left >= 0 && count !== request.limit && !isSingleKey(request);
-        },
-      );
-      if (left < 0) return true;
-    }
-    return false;
-  }
-
-  /** Visits versions until `goesOn` returns false. No scan stays open between two steps. */
-  *#visit<Version>(
-    first: Uint8Array,
-    open: (from: Uint8Array, current: Revision) => Versions<Version>,
-    goesOn: (version: Version) => boolean,
-  ): Steps<void> {
-    for (let from: Uint8Array | undefined = first; from !== undefined;) {
+    // No scan stays open between two steps.
+    for (let { key } = compare; ;) {
       if (isSpent(this.#budget)) yield;
-      const versions: Versions<Version> = open(from, this.source.revisions().revision);
+      const { view, revisions } = this.source;
+      const versions = openVersions(
+        view,
+        { ...compare, key },
+        at,
+        revisions().revision,
+        undefined,
+        wantsValues,
+      );
       this.#budget.rows -= SEEK_ROWS;
       try {
         do {
-          const version = versions.next();
+          const kv = versions.next();
           this.#budget.rows -= 1;
-          if (version === undefined || !goesOn(version)) return;
+          if (kv === undefined) return holds ?? holdsForMissing(compare);
+          this.#budget.bytes -= kv.value.length;
+          holds = holdsFor(compare, kv);
+          if (!holds || isSingleKey(compare)) return holds;
         } while (!isSpent(this.#budget));
-        from = versions.nextKey;
+        key = versions.nextKey;
       } finally {
         versions.close();
       }
     }
   }
 
-  /** @returns `undefined` if a sorted range is too large. */
+  /** @returns `undefined` if the answer has no room for the range. */
   *#range(request: RangeRequest): Steps<RangeResponse | undefined> {
     const { limit } = request;
     const kvs: KeyValue[] = [];
     let [count, more] = [0, false];
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
+      if (this.#answerBytes >= this.source.answerBytesMax) return undefined;
       while (isSpent(this.#budget)) yield;
       // After the limit, one more key tells `more`. The rest is only counted.
       const isProbe = limit > 0 && kvs.length >= limit;
@@ -224,7 +177,7 @@ export class ReadTxn implements Disposable {
   }
 
   #counted(kv: KeyValue): KeyValue {
-    this.#answerBytes += sizeOf(kv, false);
+    this.#answerBytes += bytesOf(kv);
     return kv;
   }
 }

@@ -1,13 +1,11 @@
 import { invariant } from "@quorate/base";
 import type { RangeTooLargeError } from "./errors";
-import { upperEndOf } from "./key-range";
 import { openVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { bytesOf, needsNoValues, isFiltered, passes, withoutValue } from "./range-rows";
+import { bytesOf, needsNoValues, passes, withoutValue } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
 import type { KeyValue, RangeRequest, RangeResponse, Revision } from "./types";
 import { historyPrefix } from "./history-row";
-import { type StoredVersion, versionInLatest, withoutLargeValue, withValues } from "./stored-version";
 import type { Versions } from "./versions";
 import type { ReadView } from "./view";
 import { FixedValuesView } from "./fixed-values-view";
@@ -118,44 +116,6 @@ export class SortedRange implements Disposable {
       count: this.#count,
     };
   }
-}
-
-/**
- * Reads the last keys of a range backwards.
- *
- * @returns `undefined` if the request is of another kind or exceeds the budget.
- */
-export function lastKeys(
-  view: ReadView,
-  request: RangeRequest,
-  current: Revision,
-  budget: RangeBudget,
-): RangeResponse | undefined {
-  const { key, limit, sortOrder, sortTarget } = request;
-  const isPast = request.revision > 0 && request.revision < current;
-  if (sortOrder !== "descend" || sortTarget !== "key" || isPast || isFiltered(request)) return undefined;
-  if (limit <= 0 || limit >= budget.rows) return undefined;
-  const to = upperEndOf(request);
-  const counted = view.countKeys?.(key, to, { readMax: budget.rows });
-  if (counted === undefined) return undefined;
-  budget.rows -= counted.read;
-  if (counted.next !== undefined) return undefined;
-  const versions: StoredVersion[] = [];
-  using rows = view.scan("latest", key, to, { reverse: true, expect: limit });
-  while (versions.length < limit && !isSpent(budget)) {
-    const row = rows.next();
-    if (row === undefined) break;
-    const version = versionInLatest(row.key, row.value);
-    versions.push(version);
-    budget.rows -= 1;
-    budget.bytes -= bytesOf(version);
-  }
-  const { count } = counted;
-  if (versions.length < Math.min(limit, count)) return undefined;
-  const kvs = request.keysOnly
-    ? versions.map((version) => withoutValue(withoutLargeValue(version)))
-    : withValues(view, versions);
-  return { revision: current, kvs, more: count > limit, count };
 }
 
 /** For keys-only requests sorted by value: the values were needed for sorting only. */

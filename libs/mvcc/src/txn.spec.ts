@@ -1,4 +1,5 @@
 import { textOf } from "@quorate/base";
+import { AnswerRoom } from "./answer-room";
 import { checkTxn, choosePath, runTxn } from "./txn";
 import { MvccFixture } from "../testing/mvcc-fixture";
 import {
@@ -34,7 +35,9 @@ function run(parts: Partial<TxnRequest>, store = prepared()): TxnResponse | Mvcc
   let result: TxnResponse | MvccError | undefined;
   store.write((session) => {
     const path = choosePath(session.view, request, session.revision);
-    result = checkTxn(session.view, request, path, session, leases) ?? runTxn(session, request, path);
+    result =
+      checkTxn(session.view, request, path, session, leases) ??
+      runTxn(session, request, path, new AnswerRoom(Infinity));
   });
   return result!;
 }

@@ -1,30 +1,12 @@
-import { assertNever, invariant } from "@quorate/base";
+import { assertNever, binaryString, invariant } from "@quorate/base";
+import type { AnswerRoom } from "./answer-room";
 import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
 import { holds } from "./compare";
 import type { MvccError } from "./errors";
-import { range } from "./range";
-import type {
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  KeyRange,
-  PutRequest,
-  PutResponse,
-  RequestOp,
-  ResponseOp,
-  Revision,
-  TxnRequest,
-  TxnResponse,
-} from "./types";
+import { rangeContains } from "./key-range";
+import { Operations, withoutPrevKv, type TxnStore } from "./operations";
+import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "./types";
 import type { ReadView } from "./view";
-
-/** The store on which the operations of a transaction run. */
-export interface TxnStore {
-  readonly view: ReadView;
-  /** The revision that a read sees now. It rises by one after the first change of the transaction. */
-  readonly visibleRevision: Revision;
-  put(request: PutRequest): PutResponse;
-  deleteRange(request: DeleteRangeRequest): DeleteRangeResponse;
-}
 
 /**
  * The branches that a transaction takes: one flag for itself, then the flags of nested transactions in the taken branch, depth
@@ -117,22 +99,35 @@ class PathCheck {
 /**
  * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
  *
- * @param isAnswered False: nothing is read for the response, and it has no responses of operations.
+ * @param room `undefined`: nobody waits for the answer. Nothing is read for it, and it has no responses of operations.
  */
-export function runTxn(store: TxnStore, txn: TxnRequest, path: TxnPath, isAnswered = true): TxnResponse {
-  const run = new PathRun(store, path);
-  const { succeeded, responses } = isAnswered ? run.run(txn) : run.change(txn);
+export function runTxn(
+  store: TxnStore,
+  txn: TxnRequest,
+  path: TxnPath,
+  room: AnswerRoom | undefined,
+): TxnResponse {
+  if (room === undefined) makeChanges(store, operationsOf(txn, path));
+  const responses =
+    room === undefined ? [] : new PathRun(new Operations(store, room), path).run(txn).responses;
   // Only the outermost response has the store's revision in its header. In nested ones it is empty.
-  return { revision: store.visibleRevision, succeeded, responses };
+  return { revision: store.visibleRevision, succeeded: path[0] === true, responses };
+}
+
+function makeChanges(store: TxnStore, operations: readonly RequestOp[]): void {
+  for (const op of operations) {
+    if (op.kind === "put") store.put(withoutPrevKv(op.request));
+    else if (op.kind === "delete-range") store.deleteRange(withoutPrevKv(op.request));
+  }
 }
 
 class PathRun {
-  readonly #store: TxnStore;
+  readonly #operations: Operations;
   readonly #path: TxnPath;
   #step = 0;
 
-  constructor(store: TxnStore, path: TxnPath) {
-    this.#store = store;
+  constructor(operations: Operations, path: TxnPath) {
+    this.#operations = operations;
     this.#path = path;
   }
 
@@ -143,26 +138,14 @@ class PathRun {
     return { revision: 0 as Revision, succeeded: this.#path[step] === true, responses };
   }
 
-  /** Makes only the changes. */
-  change(txn: TxnRequest): TxnResponse {
-    const step = this.#step++;
-    for (const op of takenBranch(txn, this.#path, step)) {
-      if (op.kind === "put") this.#store.put(withoutPrevKv(op.request));
-      else if (op.kind === "delete-range") this.#store.deleteRange(withoutPrevKv(op.request));
-      else if (op.kind === "txn") this.change(op.request);
-    }
-    return { revision: 0 as Revision, succeeded: this.#path[step] === true, responses: [] };
-  }
-
   #runOp(op: RequestOp): ResponseOp {
-    const store = this.#store;
     switch (op.kind) {
       case "range":
-        return { kind: "range", response: range(store.view, op.request, store.visibleRevision) };
+        return { kind: "range", response: this.#operations.range(op.request) };
       case "put":
-        return { kind: "put", response: store.put(op.request) };
+        return { kind: "put", response: this.#operations.put(op.request) };
       case "delete-range":
-        return { kind: "delete-range", response: store.deleteRange(op.request) };
+        return { kind: "delete-range", response: this.#operations.deleteRange(op.request) };
       case "txn":
         return { kind: "txn", response: this.run(op.request) };
       case "none":
@@ -173,9 +156,39 @@ class PathRun {
   }
 }
 
-/** The same change, for an answer that nobody waits for. */
-export function withoutPrevKv<Request extends PutRequest | DeleteRangeRequest>(request: Request): Request {
-  return request.prevKv ? { ...request, prevKv: false } : request;
+/** True if a transaction puts a key and also deletes it or puts it again. As in etcd, validation lets a few of these pass. */
+export function changesKeyTwice(txn: TxnRequest, path: TxnPath): boolean {
+  const put: Uint8Array[] = [];
+  const deleted: KeyRange[] = [];
+  for (const op of operationsOf(txn, path)) {
+    if (op.kind === "put") put.push(op.request.key);
+    else if (op.kind === "delete-range") deleted.push(op.request);
+  }
+  if (new Set(put.map(binaryString)).size < put.length) return true;
+  return deleted.some((keys) => put.some((key) => rangeContains(keys, key)));
+}
+
+/** The operations that run, in order, including those of nested transactions. */
+export function operationsOf(txn: TxnRequest, path: TxnPath): readonly RequestOp[] {
+  if (path.length === 1) return takenBranch(txn, path, 0);
+  const operations: RequestOp[] = [];
+  addOperations(operations, txn, path, 0);
+  return operations;
+}
+
+/**
+ * Not a generator inside {@link operationsOf}: V8 makes a type for each one, which keeps the whole request in memory until the next full
+ * garbage collection.
+ *
+ * @param step The place of `txn` in `path`. @returns The place after its last nested transaction.
+ */
+function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, step: number): number {
+  let next = step + 1;
+  for (const op of takenBranch(txn, path, step)) {
+    if (op.kind === "txn") next = addOperations(operations, op.request, path, next);
+    else operations.push(op);
+  }
+  return next;
 }
 
 function takenBranch(txn: TxnRequest, path: TxnPath, step: number): readonly RequestOp[] {

@@ -107,20 +107,33 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 
+/** Key-values of a response that are too large for memory. They are read from the history while the response is sent. */
+export interface UnreadRange {
+  /** Its revision is above 0. */
+  readonly request: RangeRequest;
+  /** The keys that earlier operations of the same transaction have put or deleted. The range shows them as of the next revision. */
+  readonly changed: readonly KeyRange[];
+}
+
+interface PartlyRead {
+  /** If this is set, the response lacks its key-values. The response to a range also lacks `more` and `count`. */
+  readonly unread?: UnreadRange;
+}
+
 /** `revision` in each response is the revision in its header. */
-export interface RangeResponse {
+export interface RangeResponse extends PartlyRead {
   readonly revision: Revision;
   readonly kvs: readonly KeyValue[];
   readonly more: boolean;
   readonly count: number;
 }
 
-export interface PutResponse {
+export interface PutResponse extends PartlyRead {
   readonly revision: Revision;
   readonly prevKv: KeyValue | undefined;
 }
 
-export interface DeleteRangeResponse {
+export interface DeleteRangeResponse extends PartlyRead {
   readonly revision: Revision;
   readonly deleted: number;
   /** In key order. Empty unless the request asks for them. */

@@ -46,6 +46,8 @@ export interface CountOptions {
   readonly at?: Revision | undefined;
   /** Stops after about this many read keys. */
   readonly readMax: number;
+  /** Asks for `tail` of the result, for so many keys. */
+  readonly lastKeys?: number;
 }
 
 export interface ScanOptions {

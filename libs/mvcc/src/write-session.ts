@@ -1,4 +1,5 @@
-import { binaryString, ByteArena, copyOf, pushAll } from "@quorate/base";
+import { binaryString, ByteArena, copyOf, invariant, pushAll } from "@quorate/base";
+import { changedPrefixes } from "./changed-prefixes";
 import type { StoreRevisions } from "./checks";
 import type { EventRecorder } from "./event-recorder";
 import { decodeEventRow, tombstone } from "./event-row";
@@ -14,11 +15,12 @@ import {
   versionOfLatest,
 } from "./latest-row";
 import type { BatchCost } from "./merged-rows";
+import type { TxnStore } from "./operations";
 import { OverlayView, type Deletion, type EarlyWrites, type LatestEntry } from "./overlay-view";
 import type { RemovedSpan } from "./removed-keys";
 import type { RowCache } from "./row-cache";
 import type { ChangedLatestRow } from "./sorted-rows";
-import type { TxnStore } from "./txn";
+import { changesKeyTwice, type TxnPath } from "./txn";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
@@ -29,6 +31,7 @@ import {
   type PutRequest,
   type PutResponse,
   type Revision,
+  type TxnRequest,
 } from "./types";
 import { type StoredVersion, versionInLatest, withValue, withValues } from "./stored-version";
 import type { ValueLayout } from "./value-layout";
@@ -67,7 +70,26 @@ export interface WriteSessionDependencies {
    * written before `flush`.
    */
   readonly early?: EarlyWrites;
+  /** Default: all changes stay in memory until `flush`. */
+  readonly steps?: WriteSteps | undefined;
 }
+
+/** Lets a session write its changes in steps, also in the middle of a command. */
+export interface WriteSteps {
+  /** The memory for the changes of one step. */
+  readonly bytesMax: number;
+  /** Must call `flush` of the session, and write that batch to the store. */
+  write(): void;
+}
+
+/** A value that a put with `ignore_value` has written again. */
+export interface KeptValue {
+  readonly key: Uint8Array;
+  readonly bytes: number;
+}
+
+/** The memory of a change besides its key, its event and the row that it supersedes. */
+const CHANGE_BYTES = 128;
 
 /** How many changes of each kind a batch makes. */
 export interface ChangeCounts {
@@ -79,10 +101,11 @@ export interface ChangeCounts {
  * The changes of one apply batch. Commands run one after another, each between `begin` and `end`. A command that changes something
  * takes the next main revision, and numbers its changes with sub revisions from 0.
  *
- * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`, except by large deletions.
+ * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`, except by large deletions
+ * and by {@link WriteSteps}.
  */
 export class WriteSession implements TxnStore, StoreRevisions {
-  readonly #overlay: OverlayView;
+  #overlay: OverlayView;
   readonly #recorder: EventRecorder;
   readonly #attachments: LeaseAttachments;
   readonly #events: Event[] = [];
@@ -96,8 +119,19 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #changes = 0;
   /** Hears of the changes from now on. */
   sizes: KeySizes | undefined;
+  /** Collects the kept values, until the owner of the session unsets it. */
+  keptValues: KeptValue[] | undefined;
+  /** The memory of the changes since the last step, without their events. */
+  #changedBytes = 0;
+  /** What is left in memory of the steps that were written. */
+  #written: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
+  /** The running transaction. Most are never divided, so `changesKeyTwice` is found out only when it is needed. */
+  #txn: { readonly request: TxnRequest; readonly path: TxnPath; changesKeyTwice?: boolean } | undefined;
 
-  constructor(start: StoreRevisions, dependencies: WriteSessionDependencies) {
+  constructor(
+    start: StoreRevisions,
+    private readonly dependencies: WriteSessionDependencies,
+  ) {
     this.#overlay = new OverlayView(dependencies.view, dependencies.cache, dependencies.early);
     this.#recorder = dependencies.recorder;
     this.#attachments = dependencies.attachments ?? NO_ATTACHMENTS;
@@ -123,8 +157,25 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#changes > 0 ? this.#nextRevision : this.#revision;
   }
 
+  get isDivisible(): boolean {
+    const txn = this.#txn;
+    if (txn === undefined || this.#changes === 0) return true;
+    return !(txn.changesKeyTwice ??= changesKeyTwice(txn.request, txn.path));
+  }
+
+  /** True if a step was written. The events are only in the store then. */
+  get hasSteps(): boolean {
+    return this.#written !== undefined;
+  }
+
+  /** The memory of the changes that are not written yet. */
+  get unwrittenBytes(): number {
+    return this.#changedBytes + this.#recorder.length;
+  }
+
   /** All changes, ordered by (main, sub). Those of a large deletion are known only after `flush`, and decoded at each call. */
   get events(): readonly Event[] {
+    invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
     if (this.#earlyDeletes === 0) return this.#events;
     return this.#eventRows.flatMap(({ key, value }) => decodeEventRow(key, value));
   }
@@ -135,9 +186,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   get counts(): ChangeCounts {
-    let puts = 0;
-    for (const { kind } of this.#events) if (kind === "put") puts += 1;
-    return { puts, deletes: this.#events.length - puts + this.#earlyDeletes };
+    let { puts, deletes } = this.#written?.counts ?? { puts: 0, deletes: 0 };
+    for (const { kind } of this.#events) {
+      if (kind === "put") puts += 1;
+      else deletes += 1;
+    }
+    return { puts, deletes: deletes + this.#earlyDeletes };
   }
 
   /** What the commands have cost so far. */
@@ -156,11 +210,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#overlay.removedSpans;
   }
 
-  /** All keys that have changed, as binary strings. */
-  get changedNames(): readonly string[] {
+  /** A few prefixes, as binary strings, so that each changed key starts with one of them. */
+  get changedPrefixes(): readonly string[] {
     const names = this.changedRows.map(({ key }) => binaryString(key));
     for (const span of this.removedSpans) pushAll(names, span.names);
-    return names;
+    pushAll(names, this.#written?.prefixes ?? []);
+    return changedPrefixes(names);
   }
 
   /** Where values are stored that are put from now on. */
@@ -175,6 +230,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   begin(): void {
     this.#changes = 0;
+    this.#txn = undefined;
+  }
+
+  /** Must be called before the first change of a transaction. */
+  beginTxn(request: TxnRequest, path: TxnPath): void {
+    this.#txn = { request, path };
   }
 
   end(): void {
@@ -184,6 +245,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   /** The request must have passed `checkPut`. */
   put(request: PutRequest): PutResponse {
+    this.#makeRoom();
     const main = this.#nextRevision;
     const entry = this.#overlay.entry(request.key);
     const old = entry.row;
@@ -194,6 +256,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const asksForOld = request.prevKv || request.ignoreValue;
     const oldKv = old !== undefined && asksForOld ? this.#keyValue(entry.key, old) : undefined;
     const value = oldKv !== undefined && request.ignoreValue ? oldKv.value : request.value;
+    if (request.ignoreValue) (this.keptValues ??= []).push({ key: entry.key, bytes: value.length });
 
     const kv = { key: entry.key, createRevision: create, modRevision: main, version, value, lease };
     kv.value = this.#overlay.put(entry, kv, this.#changes);
@@ -205,6 +268,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
+    this.#makeRoom();
     const previous: StoredVersion[] = [];
     let deleted = 0;
     const remove = (entry: LatestEntry): void => {
@@ -223,13 +287,18 @@ export class WriteSession implements TxnStore, StoreRevisions {
         this.#deletedEarly(key, row);
         deleted += 1;
       };
-      this.#overlay.deleteRange(request.key, upperEndOf(request), this.#deletion(remove, stored));
+      const deletion = this.#deletion(remove, stored);
+      for (let from: Uint8Array | undefined = request.key; from !== undefined;) {
+        this.#makeRoom();
+        from = this.#overlay.deleteRange(from, upperEndOf(request), deletion, () => this.#isStepDue);
+      }
     }
     return { revision: this.visibleRevision, deleted, prevKvs: withValues(this.#overlay, previous) };
   }
 
   /** Deletes the keys with these binary strings, which are in order. Ignores missing ones. */
   deleteKeys(names: readonly string[]): void {
+    this.#makeRoom();
     const remove = (entry: LatestEntry): void => {
       if (entry.row !== undefined) this.#delete(entry, entry.row);
     };
@@ -249,12 +318,31 @@ export class WriteSession implements TxnStore, StoreRevisions {
   /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
   flush(batch: WriteBatch): number {
     const growth = this.#overlay.flush(batch);
-    if (this.#earlyDeletes === 0) return growth + this.#recorder.flush(batch);
+    if (this.#earlyDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
     const put = (column: "event", key: Uint8Array, value: Uint8Array): void => {
       this.#eventRows.push({ key: copyOf(key), value: copyOf(value) });
       batch.put(column, key, value);
     };
     return growth + this.#recorder.flush({ put });
+  }
+
+  get #isStepDue(): boolean {
+    const { steps } = this.dependencies;
+    return steps !== undefined && this.unwrittenBytes > steps.bytesMax && this.isDivisible;
+  }
+
+  /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
+  #makeRoom(): void {
+    if (!this.#isStepDue) return;
+    const { steps, view, cache, early } = this.dependencies;
+    const { cost } = this;
+    const { layout } = this.#overlay;
+    this.#written = { counts: this.counts, prefixes: this.changedPrefixes };
+    steps!.write();
+    this.#overlay = new OverlayView(view, cache, early, cost);
+    this.#overlay.layout = layout;
+    this.#events.length = this.#supersededRows.length = 0;
+    this.#earlyDeletes = this.#changedBytes = 0;
   }
 
   get #nextRevision(): Revision {
@@ -282,6 +370,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     if (isLeased(row)) this.#attachments.moved(key, leaseOfLatest(row), NO_LEASE);
     this.sizes?.resized(key, liveBytesOf(key, row), 0, this);
     this.#recorder.appendDelete(key, place);
+    this.#changedBytes += CHANGE_BYTES + key.length + row.length;
     this.#earlyDeletes += 1;
     this.#changes += 1;
   }
@@ -298,6 +387,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#events.push(event);
     this.#supersededRows.push(entry.supersededRow);
     this.#recorder.append(event, entry);
+    this.#changedBytes += CHANGE_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
     this.#changes += 1;
   }
 }

@@ -98,3 +98,4 @@ export { NO_TRACER, type Span, type Tracer } from "./telemetry/tracer";
 export { explained, systemReason } from "./options/system-reason";
 export { openFilesMax, PROCESS_FILES } from "./metrics/open-files";
 export { processFacts } from "./process-facts";
+export type { HeapKeeper } from "./memory/heap-keeper";

@@ -38,10 +38,6 @@ const mixed: Command = {
     ],
   }),
 };
-const read = {
-  kind: "txn",
-  request: txnRequest({ success: [{ kind: "range", request: rangeRequest("a", "z") }] }),
-} as const;
 const TOO_LARGE = { ok: false, error: { code: "answer-too-large" } };
 
 describe("a write whose answer is too large", () => {
@@ -62,11 +58,5 @@ describe("a write whose answer is too large", () => {
   it("is done under an earlier cluster version, as earlier builds do it", () => {
     const state = prepared(SINCE.answerLimit - 1);
     expect(applied(state, mixed, returning).map(({ ok }) => ok)).toEqual([true, true]);
-  });
-});
-
-describe("a read-only transaction whose answer is too large", () => {
-  it("is refused", () => {
-    expect(prepared(1).machine.read(read)).toEqual(TOO_LARGE);
   });
 });

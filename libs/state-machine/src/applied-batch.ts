@@ -10,6 +10,8 @@ import type { ApplyResult, CommandOutcome, LeaseChange } from "./types";
  */
 export class AppliedBatch implements ApplyResult {
   readonly outcomes: readonly (readonly CommandOutcome[])[];
+  readonly costs: ApplyResult["costs"];
+  readonly hasSteps: boolean;
   readonly leases: readonly LeaseChange[];
   readonly effectHashes: readonly number[];
   readonly counts: ChangeCounts;
@@ -19,13 +21,16 @@ export class AppliedBatch implements ApplyResult {
   constructor(
     {
       outcomes,
+      costs,
       leases,
       effectHashes,
       membership,
-    }: Omit<ApplyResult, "events" | "supersededRows" | "counts" | "changed">,
+    }: Pick<ApplyResult, "outcomes" | "costs" | "leases" | "effectHashes" | "membership">,
     session: WriteSession,
   ) {
     this.outcomes = outcomes;
+    this.costs = costs;
+    this.hasSteps = session.hasSteps;
     this.leases = leases;
     this.effectHashes = effectHashes;
     this.counts = session.counts;
@@ -33,8 +38,8 @@ export class AppliedBatch implements ApplyResult {
     this.#session = session;
   }
 
-  get changed(): ApplyResult["changed"] {
-    return this.#session.changedNames;
+  get changedPrefixes(): ApplyResult["changedPrefixes"] {
+    return this.#session.changedPrefixes;
   }
 
   get supersededRows(): ApplyResult["supersededRows"] {

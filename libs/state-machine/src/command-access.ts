@@ -64,6 +64,7 @@ export function refusalOfRead(
     case "range":
     case "page":
     case "slice":
+    case "unread":
       return access.refusalOfRead(caller, command.request);
     case "txn":
       return refusalOfTxn(by, command.request);

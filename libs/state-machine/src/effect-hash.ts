@@ -9,7 +9,9 @@ export interface EntryEffects {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly outcomes: readonly CommandOutcome[];
-  /** The encoded events of the entry. */
+  /** The first events of the entry, if steps have written them. */
+  readonly writtenEvents?: Checksum | undefined;
+  /** The encoded events of the entry, after `writtenEvents`. */
   readonly events: Uint8Array;
   /** The encoded changes of leases and of alarms. */
   readonly leases: Uint8Array;
@@ -18,6 +20,16 @@ export interface EntryEffects {
   readonly alarms: Uint8Array;
   /** All users and roles, if they changed. */
   readonly auth: Uint8Array;
+}
+
+/** Stands for bytes that are no longer in memory. */
+export interface Checksum {
+  readonly crc: number;
+  readonly length: number;
+}
+
+export function extendChecksum(before: Checksum | undefined, bytes: Uint8Array): Checksum {
+  return { crc: withBytes(bytes, before?.crc ?? 0), length: (before?.length ?? 0) + bytes.length };
 }
 
 const HEADER_BYTES = 24;
@@ -34,12 +46,24 @@ export function chainEffects(before: number, effects: EntryEffects): number {
   writeUint64(frame, 8, effects.revision);
   writeUint64(frame, 16, effects.compactRevision + 1);
   for (let at = 0; at < outcomes.length; at += 1) frame[HEADER_BYTES + at] = outcomeCode(outcomes[at]!);
-  const data = withBytes(effects.leases, withBytes(effects.events, crc32(frame, before)));
+  const events = withBytes(effects.events, withChecksum(effects.writtenEvents, crc32(frame, before)));
+  const data = withBytes(effects.leases, events);
   return withBytes(effects.auth, withBytes(effects.membership, withBytes(effects.alarms, data)));
 }
 
 function withBytes(bytes: Uint8Array, chained: number): number {
   return bytes.length === 0 ? chained : crc32(bytes, chained);
+}
+
+/** Gives the result of `withBytes` without the bytes. A CRC is linear: the seed changes it alike for all bytes of one length. */
+function withChecksum(checksum: Checksum | undefined, chained: number): number {
+  if (checksum === undefined) return chained;
+  const zeros = new Uint8Array(Math.min(checksum.length, 64 * 1024));
+  // `crc32` inverts its seed and its result. Without that, zeros leave only the effect of the seed.
+  let inverted = ~chained >>> 0;
+  for (let left = checksum.length; left > 0; left -= zeros.length)
+    inverted = crc32(zeros.subarray(0, left), inverted);
+  return (~inverted ^ checksum.crc) >>> 0;
 }
 
 /** Members of different versions compare these numbers. Never reuse or change one. */

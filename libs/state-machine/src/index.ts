@@ -23,7 +23,8 @@ export {
 export { comparedValue } from "./compared-value";
 export { RESTORED_REVISION_MAX } from "./last-revision";
 export { leaseInRow } from "./lease-rows";
-export { loadPosition, STATE_FORMAT, STATE_FORMATS } from "./meta-rows";
+export { loadPosition, STATE_FORMAT, STATE_FORMATS, UNFINISHED_FORMAT } from "./meta-rows";
+export { isUnfinished, undoLastStep } from "./undo-log";
 export { changeMembership } from "./membership/change-membership";
 export * from "./membership/membership";
 export { PrefixTable, type PrefixEntry } from "./quotas/prefix-table";

@@ -135,11 +135,11 @@ describe("a deletion of thousands of keys", () => {
         ];
         while (!state.machine.isCounted) state.machine.countAhead(1000);
         read();
-        const { outcomes, changed } = state.apply([state.entry(...commands)]);
+        const { outcomes, changedPrefixes } = state.apply([state.entry(...commands)]);
         const found = [
           read(),
           state.machine.position,
-          [...changed].sort(),
+          keys.filter((key) => changedPrefixes.some((prefix) => key.startsWith(prefix))),
           state.rows("history"),
           state.rows("lease"),
         ];

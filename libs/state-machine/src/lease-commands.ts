@@ -72,5 +72,5 @@ export function checkpointLeases(
 
 /** Deletes the attached keys in key order, all at one revision. Without keys no revision is used. */
 function deleteKeys({ session, leases }: LeaseStore, { id }: LeaseRecord): void {
-  session.deleteKeys(leases.beginEnd(id));
+  for (const names of leases.beginEnd(id)) session.deleteKeys(names);
 }

@@ -1,4 +1,4 @@
-import { assertNever, binaryString, EMPTY_BYTES, writeUint64 } from "@quorate/base";
+import { assertNever, binaryString, EMPTY_BYTES, pushAll, writeUint64 } from "@quorate/base";
 import { NO_LEASE, writeLease, type LeaseId, type LeaseRecord } from "@quorate/lease";
 import type { LeaseAttachments, LeaseTable, Revision } from "@quorate/mvcc";
 import {
@@ -9,7 +9,7 @@ import {
   recordKey,
   recordOf,
 } from "./lease-rows";
-import { keysOfNames, storedLeaseNames } from "./leases";
+import { keysOfNames, storedLeaseNames, storedLeasePages } from "./leases";
 import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
@@ -27,7 +27,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   /** The keys that the batch has attached (true) or detached (false), as binary strings, by lease. */
   readonly #attachments = new Map<LeaseId, Map<string, boolean>>();
   /** Stored keys of ended leases, as binary strings. A new lease with the same id begins without them. */
-  readonly #endedAttachments = new Map<LeaseId, readonly string[]>();
+  readonly #endedAttachments = new Map<LeaseId, string[]>();
   /** The lease whose keys are being deleted. */
   #ending = NO_LEASE;
   readonly #changes: LeaseChange[] = [];
@@ -64,17 +64,21 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   }
 
   /**
-   * Detaches all keys of a lease at once, which is much faster than one by one.
+   * Detaches all keys of a lease page by page, which is much faster than one by one.
    *
-   * @returns The attached keys as binary strings, ascending. The caller must delete all of them and then call `end`.
+   * @returns The attached keys as binary strings, ascending. The caller must delete each page before it takes the next, and then call `end`.
    */
-  beginEnd(id: LeaseId): readonly string[] {
-    const stored = this.#storedKeysOf(id);
+  *beginEnd(id: LeaseId): Generator<readonly string[], void, void> {
     const moved = this.#attachments.get(id);
     this.#attachments.delete(id);
-    if (!this.#endedAttachments.has(id)) this.#endedAttachments.set(id, stored);
     this.#ending = id;
-    return withMoved(stored, moved);
+    for (const page of this.#endedAttachments.has(id) ? [] : storedLeasePages(this.#view, id)) {
+      const ended = this.#endedAttachments.get(id) ?? [];
+      pushAll(ended, page);
+      this.#endedAttachments.set(id, ended);
+      yield withMoved(page, moved && takeUpTo(moved, page.at(-1)!));
+    }
+    if (moved !== undefined) yield withMoved([], moved);
   }
 
   /** There must be no lease with this id. */
@@ -115,7 +119,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     }
   }
 
-  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  /** Puts the changes since the last call into `batch`, which must be written next. @returns By how many bytes the store grows; may be negative. */
   flush(batch: StateBatch): number {
     // Deletes come first, because a new lease with the same id may have some of the keys again.
     for (const [id, keys] of this.#endedAttachments) {
@@ -135,7 +139,11 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
         else batch.del("lease", row);
       }
     }
-    return this.#growth;
+    const growth = this.#growth;
+    this.#growth = 0;
+    for (const flushed of [this.#endedAttachments, this.#changed, this.#attachments])
+      if (flushed.size > 0) flushed.clear();
+    return growth;
   }
 
   #set(id: LeaseId, record: LeaseRecord | undefined): void {
@@ -163,6 +171,13 @@ function withMoved(
   }
   // Binary strings have the order of their bytes.
   return [...names].sort((a, b) => (a < b ? -1 : 1));
+}
+
+/** Removes the keys up to `last` from `moved`, and returns them. */
+function takeUpTo(moved: Map<string, boolean>, last: string): ReadonlyMap<string, boolean> {
+  const taken = new Map([...moved].filter(([name]) => name <= last));
+  for (const name of taken.keys()) moved.delete(name);
+  return taken;
 }
 
 const CHANGE_BYTES = 25;

@@ -1,6 +1,6 @@
-import { binaryString, ByteArena, OWN_MEMORY, pushAll } from "@quorate/base";
+import { binaryString, ByteArena, OWN_MEMORY } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
-import { keyOfName, readNamed } from "@quorate/mvcc";
+import { keyOfName, readNamed, type NamedRows } from "@quorate/mvcc";
 import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf } from "./lease-rows";
 import type { StateView } from "./columns";
 
@@ -32,22 +32,35 @@ export function keysOfNames(names: readonly string[]): Uint8Array[] {
 
 /** The same keys as binary strings. */
 export function storedLeaseNames(view: StateView, id: LeaseId): string[] {
+  return [...storedLeasePages(view, id)].flat();
+}
+
+/** The same names in pages, none of which is empty. No scan stays open between two pages. */
+export function* storedLeasePages(view: StateView, id: LeaseId): Generator<readonly string[], void, void> {
   const { from: prefix, to } = attachmentsOf(id);
-  const names: string[] = [];
-  {
-    // One scan is the cheapest way to all keys of a small lease.
-    using rows = view.scan("lease", prefix, to, { keysOnly: true });
-    while (names.length < FEW_KEYS) {
-      const row = rows.next();
-      if (row === undefined) return names;
-      names.push(binaryString(row.key.subarray(prefix.length)));
-    }
-  }
   const scan = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };
-  for (;;) {
-    const from = keyOfName(`${names.at(-1)!}\0`, OWN_MEMORY, prefix);
-    const part = readNamed(view, "lease", { ...scan, from });
-    pushAll(names, part.names);
-    if (part.isLast) return names;
+  for (let page = firstPage(view, prefix, to); page.names.length > 0;) {
+    yield page.names;
+    if (page.isLast) return;
+    page = readNamed(view, "lease", {
+      ...scan,
+      from: keyOfName(`${page.names.at(-1)!}\0`, OWN_MEMORY, prefix),
+    });
   }
+}
+
+/** One scan is the cheapest way to all keys of a small lease. */
+function firstPage(
+  view: StateView,
+  prefix: Uint8Array,
+  to: Uint8Array | undefined,
+): Omit<NamedRows, "values"> {
+  const names: string[] = [];
+  using rows = view.scan("lease", prefix, to, { keysOnly: true });
+  while (names.length < FEW_KEYS) {
+    const row = rows.next();
+    if (row === undefined) return { names, isLast: true };
+    names.push(binaryString(row.key.subarray(prefix.length)));
+  }
+  return { names, isLast: false };
 }

@@ -34,6 +34,7 @@ import type { StateBatch, StateView } from "./columns";
  *   membership  see membership-row.ts
  *   auth        see auth-row.ts
  *   quota...    see quota-rows.ts
+ *   undo...     only while an entry is written in steps: see undo-log.ts
  */
 
 /** A format of the state, and the cluster version from which on members write it. */
@@ -70,6 +71,9 @@ export function valueLayoutOf(format: number, inlineBytesMax?: number): ValueLay
 /** The newest format that this build reads. */
 export const STATE_FORMAT = maxOf([...STATE_FORMATS.keys()]);
 
+/** Stands in the row "format" while an entry is written in steps. So builds that can't undo the steps refuse the store. */
+export const UNFINISHED_FORMAT = 1001;
+
 const FORMAT = utf8("format");
 const APPLIED = utf8("applied");
 const COMPACTION = utf8("compaction");
@@ -104,7 +108,7 @@ export function loadFormat(view: StateView, formatMax = STATE_FORMAT): number | 
   const row = view.get("meta", FORMAT);
   if (row === undefined) return undefined;
   const format = readUint64(row, 0);
-  assertKnownFormat("the state", format, formatMax);
+  if (format !== UNFINISHED_FORMAT) assertKnownFormat("the state", format, formatMax);
   return format;
 }
 

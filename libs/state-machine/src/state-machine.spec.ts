@@ -65,7 +65,8 @@ describe("StateMachine", () => {
     expect(state.apply([first])).toEqual({
       outcomes: [[]],
       events: [],
-      changed: [],
+      changedPrefixes: [],
+      hasSteps: false,
       counts: { puts: 0, deletes: 0 },
       leases: [],
       effectHashes: [],

@@ -2,9 +2,8 @@ import { authVersionOf, type AuthState } from "@quorate/auth";
 import { assertNever, invariant, maxOf } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import {
-  checkCompact,
+  AnswerRoom,
   checkHash,
-  checkPut,
   checkRange,
   checkTxn,
   choosePath,
@@ -12,9 +11,7 @@ import {
   CountedView,
   EVENT_ROW_BYTES,
   EventRecorder,
-  isDeletionTooLarge,
   isReadOnlyTxn,
-  isTxnTooLarge,
   KeyValueHash,
   prefixSizes,
   range,
@@ -27,18 +24,16 @@ import {
   SortedRange,
   type RangeBudget,
   runTxn,
-  withoutPrevKv,
   WriteSession,
-  type AnswerLimits,
   type CompactionProgress,
-  type DeleteRangeRequest,
   type HashRun,
-  type PutRequest,
   type ReadView,
   type RangeRequest,
   type Revision,
   type TxnRequest,
   type TxnStore,
+  unreadResponse,
+  type CurrentStore,
   UPDATES_IN_EVENTS,
   ValueCache,
   type ValueLayout,
@@ -46,14 +41,11 @@ import {
   type Steps,
 } from "@quorate/mvcc";
 import { Alarms } from "./alarms";
-import { ANSWER_LIMITS } from "./answer-limits";
 import { AppliedBatch } from "./applied-batch";
 import { Auth } from "./auth-row";
 import { CLUSTER_VERSION_MAX, SINCE } from "./cluster-version";
-import { refusalOfCommand, refusalOfRead, type CallerAccess } from "./command-access";
-import { chainEffects } from "./effect-hash";
-import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
-import { lastRevisionRefusal } from "./last-revision";
+import { refusalOfRead } from "./command-access";
+import { chainEffects, extendChecksum, type Checksum } from "./effect-hash";
 import { encodeLeaseChanges, LeaseSession } from "./lease-session";
 import { storedLeaseKeys, storedLeases } from "./leases";
 import type { Membership } from "./membership/membership";
@@ -71,29 +63,27 @@ import {
   storePosition,
   storeStoredBytes,
   type StateFormats,
+  UNFINISHED_FORMAT,
   valueLayoutOf,
 } from "./meta-rows";
 import { pointKeysOf } from "./point-keys";
-import type { QuotaCommand } from "./quotas/quota";
 import { quotaPage } from "./quotas/quota-page";
 import { Quotas } from "./quotas/quotas";
-import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
+import { runCommand, type CommandStore } from "./run-command";
 import { StoreHash } from "./store-hash";
 import { countStoredBytes } from "./stored-bytes";
 import type {
   AppliedPosition,
   ApplyOptions,
   ApplyResult,
-  Command,
   CommandOutcome,
-  CommandResponse,
   CommittedEntry,
   ReadCommand,
   ReadOutcome,
   KeyValueHashStart,
-  StateError,
   StoreCondition,
 } from "./types";
+import { UndoLog } from "./undo-log";
 import type { StateBatch, StateView } from "./columns";
 
 export interface StateMachineOptions {
@@ -117,10 +107,15 @@ export interface StateMachineOptions {
   readonly earlyWritesAfter?: number;
 }
 
+/** A read-only transaction may read so many bytes at once, even if the reads before it have spent the budget. */
+const TXN_BYTES_MIN = 8 * 1024;
+
 const NOTHING_APPLIED = {
   events: [],
   supersededRows: [],
-  changed: [],
+  changedPrefixes: [],
+  costs: undefined,
+  hasSteps: false,
   counts: { puts: 0, deletes: 0 },
   leases: [],
   effectHashes: [],
@@ -195,6 +190,21 @@ export class StateMachine {
     return this.#position;
   }
 
+  /** True if this was opened while another thread writes an entry in steps. It can then only read slices, as of before that entry. */
+  get isUnfinished(): boolean {
+    return this.#format === UNFINISHED_FORMAT;
+  }
+
+  /** The store for `UnreadRanges`. Their rows pass the caches by, because they would only displace others. */
+  get current(): ReturnType<CurrentStore> {
+    return { view: this.#counted, revision: this.#position.revision };
+  }
+
+  /** True if this member has deleted no row that a read at `revision` needs, whatever the compact revision is. */
+  hasRowsAt(revision: Revision): boolean {
+    return this.#compaction.target <= revision;
+  }
+
   /** The users and roles after the last filled batch. */
   get auth(): AuthState {
     return this.#auth.state;
@@ -232,17 +242,31 @@ export class StateMachine {
    * written.
    */
   apply(entries: readonly CommittedEntry[], batch: StateBatch, options: ApplyOptions = {}): ApplyResult {
-    const { costMax, answered, answerBytesMax = Infinity } = options;
+    const { answered, answerBytesMax = Infinity, steps } = options;
+    invariant(!this.isUnfinished, "the steps of an unfinished entry are undone before it is applied again");
     const first = entries.findIndex((entry) => entry.index > this.#position.index);
     if (first === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
     const leases = new LeaseSession(this.#view);
+    const undoLog = new UndoLog(this.#view, batch);
+    const room = new AnswerRoom(answerBytesMax);
+    // The events of the running entry are those that steps have written, and those in the recorder from `eventsFrom` on.
+    let writtenEvents: Checksum | undefined;
+    let eventsFrom = 0;
+    const writeStep = (): void => {
+      writtenEvents = extendChecksum(writtenEvents, this.#recorder.encoded(eventsFrom));
+      eventsFrom = 0;
+      this.#flushKeys(session, leases, undoLog);
+      undoLog.endStep();
+      steps!.write();
+    };
     const session = new WriteSession(this.#position, {
       view: this.#counted,
       cache: this.#cache,
       recorder: this.#recorder,
       attachments: leases,
-      early: { batch, afterKeys: this.#earlyWritesAfter },
+      early: { batch: undoLog, afterKeys: this.#earlyWritesAfter },
+      steps: steps && { bytesMax: steps.bytesMax, write: writeStep },
     });
     const quotas = this.#quotas;
     if (quotas.prefixes.size > 0) session.sizes = quotas;
@@ -258,8 +282,8 @@ export class StateMachine {
       quotas,
       storedBytes: this.#readableBytes,
       entry: entries[first]!,
-      isAnswered: true,
-      answerBytesMax,
+      room,
+      costs: undefined,
     };
     let position = this.#position;
     let prefetchedTo = first;
@@ -274,14 +298,14 @@ export class StateMachine {
         applied: position.index,
         index: entry.index,
       });
-      const eventsFrom = this.#recorder.length;
+      eventsFrom = this.#recorder.length;
       const leasesFrom = leases.changes.length;
       const alarmsFrom = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
       session.layout = this.#valueLayout(membership.membership);
       store.entry = entry;
-      store.isAnswered = answered?.has(entry.index) ?? true;
-      const entryOutcomes = entry.commands.map((command) => run(store, command));
+      store.room = answered?.has(entry.index) === false ? undefined : room;
+      const entryOutcomes = entry.commands.map((command) => runCommand(store, command));
       outcomes.push(entryOutcomes);
       const { index, term } = entry;
       const { revision, compactRevision } = session;
@@ -290,6 +314,7 @@ export class StateMachine {
         revision,
         compactRevision,
         outcomes: entryOutcomes,
+        writtenEvents,
         events: this.#recorder.encoded(eventsFrom),
         leases: encodeLeaseChanges(leases.changes.slice(leasesFrom)),
         alarms: this.#alarms.encodedChanges(alarmsFrom),
@@ -298,13 +323,10 @@ export class StateMachine {
       });
       position = { index, term, revision, compactRevision, effectHash };
       effectHashes.push(effectHash);
-      const { rows, bytes } = session.cost;
-      if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) break;
+      if (isBatchFull(session, room, options)) break;
     }
-    this.#storedBytes += session.flush(batch) + leases.flush(batch);
-    const { changedRows, removedSpans } = session;
-    this.#counted.changed(changedRows, removedSpans);
-    this.#scanned.changed(changedRows, removedSpans);
+    this.#flushKeys(session, leases, batch);
+    undoLog.finish();
     this.#alarms.flush(batch);
     this.#auth.flush(batch);
     quotas.flush(batch, position.compactRevision);
@@ -314,11 +336,19 @@ export class StateMachine {
     this.#position = position;
     this.#membership = membership.membership;
     this.#markFormat(batch);
+    if (session.hasSteps) storeFormat(batch, this.#format!);
     const { reported } = membership;
     return new AppliedBatch(
-      { outcomes, leases: leases.changes, effectHashes, membership: reported },
+      { outcomes, costs: store.costs, leases: leases.changes, effectHashes, membership: reported },
       session,
     );
+  }
+
+  #flushKeys(session: WriteSession, leases: LeaseSession, batch: StateBatch): void {
+    this.#storedBytes += session.flush(batch) + leases.flush(batch);
+    const { changedRows, removedSpans } = session;
+    this.#counted.changed(changedRows, removedSpans);
+    this.#scanned.changed(changedRows, removedSpans);
   }
 
   /** Puts the current position into `batch`, for a synced batch without other changes. */
@@ -330,10 +360,9 @@ export class StateMachine {
   /**
    * Answers from the store at the current position. The caller may keep the result.
    *
-   * @param budget For slices, which reduce it. Default: unlimited.
-   * @param txnBytesMax The largest answer to a transaction that this member has memory for.
+   * @param budget For slices and transactions, which reduce it. Default: unlimited.
    */
-  read(command: ReadCommand, budget: RangeBudget = unlimited(), txnBytesMax = Infinity): ReadOutcome {
+  read(command: ReadCommand, budget: RangeBudget = unlimited()): ReadOutcome {
     if (this.#auth.state.isEnabled) {
       const keysOfLease = (id: LeaseId): readonly Uint8Array[] => this.leaseKeys(id);
       const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
@@ -346,9 +375,10 @@ export class StateMachine {
         return this.#slice(command.request, budget);
       case "range":
       case "page":
-        return this.#range(command.request, command.kind === "range");
+      case "unread":
+        return this.#range(command.request, command.kind);
       case "txn":
-        return this.#readTxn(command.request, budget, txnBytesMax);
+        return this.#readTxn(command.request, budget);
       case "leases": {
         // In the order of grants. etcd lists the lease that ends first, which only a leader knows here.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
@@ -487,10 +517,14 @@ export class StateMachine {
     this.#format = format;
   }
 
-  #range(request: RangeRequest, counting: boolean): ReadOutcome {
+  #range(request: RangeRequest, kind: "range" | "page" | "unread"): ReadOutcome {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
-    const response = range(this.#scanned, request, this.#position.revision, counting);
+    const { revision } = this.#position;
+    const response =
+      kind === "unread"
+        ? unreadResponse(request, revision)
+        : range(this.#scanned, request, revision, kind === "range");
     return { ok: true, kind: "range", response };
   }
 
@@ -498,7 +532,12 @@ export class StateMachine {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
     const current = this.#position.revision;
-    const slice = rangeSlice(this.#scanned, request, current, budget);
+    const slice = (this.isUnfinished ? sliceBeforeSteps : rangeSlice)(
+      this.#scanned,
+      request,
+      current,
+      budget,
+    );
     if (slice === undefined) {
       const run = new SortedRange(request, { view: this.#counted, current });
       return { ok: true, kind: "sorted-range", run };
@@ -510,18 +549,18 @@ export class StateMachine {
       : { ok: true, kind: "range", response, next };
   }
 
-  #readTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
+  #readTxn(txn: TxnRequest, budget: RangeBudget): ReadOutcome {
     invariant(isReadOnlyTxn(txn), "a transaction that may write goes through the log");
+    const bytesMax = Math.max(budget.bytes, TXN_BYTES_MIN);
     if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginTxn(txn, budget, bytesMax);
     const { revision } = this.#position;
     const path = choosePath(this.#scanned, txn, revision);
     const error = checkTxn(this.#scanned, txn, path, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
-    const measure = { ...ANSWER_LIMITS, view: this.#scanned, revision, storedBytes: this.#storedBytes };
-    const answerBytesMax = Math.min(bytesMax, measure.answerBytesMax);
-    if (isTxnTooLarge({ ...measure, answerBytesMax }, txn, path))
-      return { ok: false, error: { code: "answer-too-large" } };
-    return { ok: true, kind: "txn", response: runTxn(readOnly(this.#scanned, revision), txn, path) };
+    const room = new AnswerRoom(bytesMax);
+    const response = runTxn(readOnly(this.#scanned, revision), txn, path, room);
+    budget.bytes -= room.askedBytes;
+    return { ok: true, kind: "txn", response };
   }
 
   #beginTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
@@ -529,8 +568,7 @@ export class StateMachine {
       view: this.#scanned,
       lastingView: this.#counted,
       revisions: () => this.#position,
-      storedBytes: this.#storedBytes,
-      answerBytesMax: Math.min(bytesMax, ANSWER_LIMITS.answerBytesMax),
+      answerBytesMax: bytesMax,
     });
     const result = run.step(budget);
     if (result === undefined) return { ok: true, kind: "long-txn", run };
@@ -538,155 +576,29 @@ export class StateMachine {
   }
 }
 
-/** The store on which a command runs, inside one revision of `session`. */
-interface CommandStore extends LeaseStore {
-  readonly alarms: Alarms;
-  readonly auth: Auth;
-  readonly membership: MembershipSession;
-  /** At least the bytes of all keys and values that the session can read. */
-  readonly storedBytes: () => number;
-  entry: CommittedEntry;
-  /** Somebody waits for the answer. Whether a command fails must not depend on this. */
-  isAnswered: boolean;
-  readonly answerBytesMax: number;
+/** A batch ends when half of a limit of memory is used, so that the next entry usually needs no steps and leaves nothing unread. */
+function isBatchFull(session: WriteSession, room: AnswerRoom, { costMax, steps }: ApplyOptions): boolean {
+  const { rows, bytes } = session.cost;
+  if (costMax !== undefined && (rows >= costMax.rows || bytes >= costMax.bytes)) return true;
+  if (steps !== undefined && (session.hasSteps || session.unwrittenBytes > steps.bytesMax / 2)) return true;
+  return room.askedBytes > room.bytesMax / 2;
+}
+
+/** Steps have written rows of later revisions, so even the revision `applied` is read as a past one. */
+function sliceBeforeSteps(
+  view: ReadView,
+  request: RangeRequest,
+  applied: Revision,
+  budget: RangeBudget,
+): ReturnType<typeof rangeSlice> {
+  const past = request.revision > 0 ? request : { ...request, revision: applied };
+  const slice = rangeSlice(view, past, (applied + 1) as Revision, budget);
+  if (slice === undefined || "error" in slice) return slice;
+  return { ...slice, response: { ...slice.response, revision: applied } };
 }
 
 function unlimited(): RangeBudget {
   return { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
-}
-
-function run(store: CommandStore, command: Command): CommandOutcome {
-  // These commands take no revision.
-  if (command.kind === "membership") return store.membership.run(command.request);
-  if (command.kind === "voided") return failed({ code: "voided", index: command.request.index });
-  if (command.kind === "apply-report")
-    return { ok: true, response: { kind: "apply-report", response: { revision: store.session.revision } } };
-  const { membership } = store.membership;
-  const at = { revision: store.session.revision, clusterVersion: membership.clusterVersion };
-  const refusal =
-    store.alarms.refusalOf(command, membership) ??
-    (store.auth.state.isEnabled ? refusalOfCommand(accessOf(store, command), command) : undefined) ??
-    lastRevisionRefusal(command, at);
-  if (refusal !== undefined) return failed(refusal);
-  store.session.begin();
-  const outcome = runBegun(store, command);
-  store.session.end();
-  return outcome;
-}
-
-function accessOf({ auth, leases }: CommandStore, { caller }: Command): CallerAccess {
-  return { access: auth.access, caller, keysOfLease: (id) => leases.keysOf(id) };
-}
-
-type RevisedCommand = Exclude<Command, { kind: "membership" | "voided" | "apply-report" }>;
-
-function runBegun(store: CommandStore, command: RevisedCommand): CommandOutcome {
-  const { session } = store;
-  switch (command.kind) {
-    case "put":
-      return runPut(store, command.request);
-    case "delete-range":
-      return runDeleteRange(store, command.request);
-    case "txn":
-      return runWriteTxn(store, command.request);
-    case "compact":
-      return runCompact(session, command.request.revision);
-    case "lease-grant":
-      return grantLease(store, command.request, command.caller?.user);
-    case "lease-revoke":
-      return revokeLease(store, command.request);
-    case "lease-expire":
-      return expireLease(store, command.request);
-    case "lease-checkpoint":
-      return checkpointLeases(store, command.request);
-    case "alarm": {
-      const alarms = store.alarms.change(command.request);
-      return { ok: true, response: { kind: "alarm", response: { revision: session.revision, alarms } } };
-    }
-    case "auth": {
-      const error = store.auth.change(command.request);
-      if (error !== undefined) return failed(error);
-      if (command.request.action === "user-delete") store.quotas.userDeleted(command.request.name);
-      return { ok: true, response: { kind: "auth", response: { revision: session.revision } } };
-    }
-    case "quota":
-      return runQuota(store, command.request);
-    default:
-      return assertNever(command);
-  }
-}
-
-function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand): CommandOutcome {
-  const quota = quotas.change(command, session, auth.state);
-  if (quota !== undefined && "code" in quota) return failed(quota);
-  session.sizes = quotas;
-  return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
-}
-
-function runPut({ session, leases, quotas, isAnswered }: CommandStore, request: PutRequest): CommandOutcome {
-  const error =
-    checkPut(session.view, request, leases) ??
-    (session.sizes && refusalOfPut(quotas.prefixes, session, request));
-  if (error !== undefined) return failed(error);
-  const response = session.put(isAnswered ? request : withoutPrevKv(request));
-  return { ok: true, response: { kind: "put", response } };
-}
-
-function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
-  const size = request.prevKv ? answerSizeOf(store, (limits) => isDeletionTooLarge(limits, request)) : "fits";
-  if (size === "refused") return failed({ code: "answer-too-large" });
-  const isCut = size === "cut";
-  const response = store.session.deleteRange(store.isAnswered && !isCut ? request : withoutPrevKv(request));
-  return succeeded({ kind: "delete-range", response }, isCut);
-}
-
-/** All members refuse a command above the limit of the cluster. Above its own, the member that answers leaves out the key-values. */
-function answerSizeOf(
-  store: CommandStore,
-  isTooLarge: (limits: AnswerLimits) => boolean,
-): "fits" | "cut" | "refused" {
-  const { session, isAnswered, answerBytesMax } = store;
-  const exceeds = (bytesMax: number): boolean =>
-    isTooLarge({
-      view: session.view,
-      revision: session.revision,
-      storedBytes: store.storedBytes(),
-      keyValueBytesMax: ANSWER_LIMITS.keyValueBytesMax,
-      answerBytesMax: bytesMax,
-    });
-  const hasOwnLimit = isAnswered && answerBytesMax < ANSWER_LIMITS.answerBytesMax;
-  if (hasOwnLimit && !exceeds(answerBytesMax)) return "fits";
-  const hasSharedLimit = store.membership.membership.clusterVersion >= SINCE.answerLimit;
-  if (hasSharedLimit && exceeds(ANSWER_LIMITS.answerBytesMax)) return "refused";
-  return hasOwnLimit ? "cut" : "fits";
-}
-
-function succeeded(response: CommandResponse, isCut: boolean): CommandOutcome {
-  return isCut ? { ok: true, response, isCut } : { ok: true, response };
-}
-
-function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
-  const { session, leases, quotas } = store;
-  const path = choosePath(session.view, txn, session.revision);
-  const error =
-    checkTxn(session.view, txn, path, session, leases) ??
-    (session.sizes && refusalOfTxn(quotas.prefixes, session, txn, path));
-  if (error !== undefined) return failed(error);
-  const size = answerSizeOf(store, (limits) => isTxnTooLarge(limits, txn, path));
-  if (size === "refused") return failed({ code: "answer-too-large" });
-  const isCut = size === "cut";
-  return succeeded({ kind: "txn", response: runTxn(session, txn, path, store.isAnswered && !isCut) }, isCut);
-}
-
-function runCompact(session: WriteSession, revision: Revision): CommandOutcome {
-  const error = checkCompact(revision, session);
-  if (error !== undefined) return failed(error);
-  session.compact(revision);
-  return { ok: true, response: { kind: "compact", response: { revision: session.revision } } };
-}
-
-function failed(error: StateError): CommandOutcome {
-  return { ok: false, error };
 }
 
 function readOnly(view: ReadView, visibleRevision: Revision): TxnStore {

@@ -6,6 +6,7 @@ import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
   Event,
+  KeptValue,
   HashRun,
   MvccError,
   PutRequest,
@@ -189,8 +190,7 @@ export interface AnswerTooLargeError {
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
 export type CommandOutcome =
-  /** `isCut`: the command has run, but the key-values of its response exceed `ApplyOptions.answerBytesMax` and are left out. */
-  | { readonly ok: true; readonly response: CommandResponse; readonly isCut?: true }
+  | { readonly ok: true; readonly response: CommandResponse }
   | { readonly ok: false; readonly error: StateError };
 
 export interface ApplyOptions {
@@ -198,20 +198,40 @@ export interface ApplyOptions {
   readonly costMax?: Readonly<BatchCost>;
   /** The indexes of the entries whose answers somebody waits for. The outcomes of others hold no key-values. Default: all. */
   readonly answered?: ReadonlySet<number>;
-  /** The largest answer that this member has memory for. Members may differ, because it changes no effect. */
+  /** The bytes of key-values that the batch reads for its answers. Further ones are left unread. Default: no limit. */
   readonly answerBytesMax?: number | undefined;
+  /** Lets the changes of a large entry be written in steps. Members may differ, because steps change no effect. */
+  readonly steps?: ApplySteps | undefined;
+}
+
+export interface ApplySteps {
+  /** The memory for the changes of one step. */
+  readonly bytesMax: number;
+  /** Writes the batch, and empties it. If `apply` throws afterwards, the caller must undo the steps: see `undoLastStep`. */
+  readonly write: () => void;
+}
+
+/** What a command has made the store do. */
+export interface CommandCost {
+  /** The bytes that it has read, written or asked for in its answer, and a fixed amount for each row. */
+  readonly bytes: number;
+  readonly keptValues: readonly KeptValue[];
 }
 
 export interface ApplyResult {
   /** One list per entry that the batch has taken, one outcome per command, in order. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
+  /** The costs of those answered commands that have cost much, or have written values that their requests lack. */
+  readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
+  /** True if the batch was written in steps. Then `events` and `supersededRows` must not be used. */
+  readonly hasSteps: boolean;
   /** All changes of the batch, ordered by (main, sub). Those of a large deletion are decoded at each access. */
   readonly events: readonly Event[];
   /** See `WriteSession.supersededRows`. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
   readonly counts: ChangeCounts;
-  /** The keys that have changed, as binary strings in no particular order. Cheaper than `events`. */
-  readonly changed: readonly string[];
+  /** See `WriteSession.changedPrefixes`. Cheaper than `events`. */
+  readonly changedPrefixes: readonly string[];
   /** All lease changes, in order. The events show the attached keys. */
   readonly leases: readonly LeaseChange[];
   /** The effect hash after each newly applied entry. The last one belongs to the new position. */
@@ -262,6 +282,8 @@ export type ReadOfKind =
   | { readonly kind: "page"; readonly request: RangeRequest }
   /** As much of a range as the budget allows. */
   | { readonly kind: "slice"; readonly request: RangeRequest }
+  /** Only checks a range. Its key-values are read while the answer is sent. */
+  | { readonly kind: "unread"; readonly request: RangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
   /** All lease ids in the order of their grants. */
   | { readonly kind: "leases" }

@@ -85,7 +85,12 @@ export class NaiveState {
     }
     // Without a budget a slice is the whole range.
     if (command.kind === "slice") return this.read({ kind: "range", request: command.request });
-    if (command.kind === "auth" || command.kind === "lease-access" || command.kind === "quotas")
+    if (
+      command.kind === "auth" ||
+      command.kind === "lease-access" ||
+      command.kind === "quotas" ||
+      command.kind === "unread"
+    )
       throw new Error("not modelled");
     const outcome = this.#store.execute(command);
     return outcome.ok ? ({ ok: true, ...outcome.response } as ReadOutcome) : outcome;

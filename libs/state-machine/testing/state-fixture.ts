@@ -26,6 +26,23 @@ export class StateFixture {
     return result;
   }
 
+  /** Applies an entry in steps of `bytesMax`. @param written Called after each step. If it throws, the entry stays unfinished. */
+  applyInSteps(
+    entry: CommittedEntry,
+    bytesMax: number,
+    written: () => void,
+    options?: ApplyOptions,
+  ): ApplyResult {
+    const batch = this.store.batch();
+    const write = (): void => {
+      batch.write({ sync: false });
+      written();
+    };
+    const result = this.machine.apply([entry], batch, { ...options, steps: { bytesMax, write } });
+    batch.write({ sync: false });
+    return result;
+  }
+
   /** The next log entry with these commands. */
   entry(...commands: Command[]): CommittedEntry {
     return { index: this.machine.position.index + 1, term: 1, commands };

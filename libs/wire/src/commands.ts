@@ -32,7 +32,7 @@ export interface RawCommand {
 
 /** An undecoded read of a client. */
 export interface RawRead {
-  readonly kind: ReadCommand["kind"];
+  readonly kind: Exclude<ReadCommand["kind"], "unread">;
   readonly bytes: Uint8Array;
   readonly caller?: Caller | undefined;
 }

@@ -69,12 +69,10 @@ export * from "./range-pages";
 export * from "./quota-refusal";
 export { encodeReadResults, RangeResult } from "./read-results";
 export {
-  deletionParts,
-  isLargeDeletion,
-  isLargeTxn,
+  isLargeResponse,
   leaseKeyParts,
   PART_BYTES,
-  txnParts,
+  responseParts,
   type ResponseParts,
 } from "./response-parts";
 export * from "./snapshot-chunks";

@@ -2,6 +2,7 @@ import type { Caller } from "@quorate/auth";
 import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { MemberId, Term } from "@quorate/raft";
+import type { CommandCost } from "@quorate/state-machine";
 import { answerPartRequestOf, wireAnswerPartRequest, type AnswerPartRequest } from "./answer-parts";
 import { callerOf, wireCaller } from "./auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "./commands";
@@ -47,6 +48,8 @@ export interface ReadRequest {
   readonly takesLarge?: boolean;
   /** "long": the reads take turns with other work, and one that needs steps is put off. "steps": it is such a read. Default: short. */
   readonly length?: "long" | "steps" | undefined;
+  /** The request has one slice, whose whole range is wanted as a large answer. */
+  readonly inParts?: boolean;
   /** Asks for a part of an earlier answer. The request then contains nothing else. */
   readonly part?: AnswerPartRequest;
 }
@@ -75,7 +78,7 @@ export type LeaseQuery = (
 };
 
 /** The answer to one command or read: an encoded etcdserverpb response, or the reason why there is none. */
-export type Result =
+export type Result = { readonly cost?: CommandCost } & (
   | {
       readonly ok: true;
       readonly bytes: Uint8Array;
@@ -87,7 +90,8 @@ export type Result =
        */
       readonly large?: bigint;
     }
-  | { readonly ok: false; readonly failure: Failure };
+  | { readonly ok: false; readonly failure: Failure }
+);
 
 /** A refused request. Nothing of it was applied or will be, except with the reason "restarted". */
 export interface Refusal {
@@ -173,6 +177,7 @@ export function encodeReadRequest({
   answerAs,
   takesLarge = false,
   length,
+  inParts,
   part,
 }: ReadRequest): Uint8Array {
   return wire.ReadRequest.encode({
@@ -183,6 +188,7 @@ export function encodeReadRequest({
     takesLarge,
     isLong: length === "long",
     needsSteps: length === "steps",
+    inParts: inParts === true ? true : null,
     part: part === undefined ? null : wireAnswerPartRequest(part),
   }).finish();
 }
@@ -200,6 +206,7 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const short = { reads, serializable, answerAs: knownMember(answerAs), takesLarge };
   const length = message.needsSteps ? "steps" : message.isLong ? "long" : undefined;
   const request: ReadRequest = length === undefined ? short : { ...short, length };
+  if (message.inParts) return { ...request, inParts: true };
   return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
 }
 
@@ -281,13 +288,28 @@ function uncalledRead(message: quorate.internal.v1.RawRead.$Properties): RawRead
 }
 
 function wireResult(result: Result): WireResult {
+  const { cost } = result;
+  if (cost === undefined) return wireOutcome(result);
+  return { ...wireOutcome(result), cost: { bytes: cost.bytes, keptValues: [...cost.keptValues] } };
+}
+
+function resultOf(message: WireResult): Result {
+  if (!message.cost) return outcomeOf(message);
+  const keptValues = (message.cost.keptValues ?? []).map(({ key, bytes }) => ({
+    key: key ?? EMPTY_BYTES,
+    bytes: bytes ?? 0,
+  }));
+  return { ...outcomeOf(message), cost: { bytes: counterOf(message.cost.bytes ?? 0, "cost"), keptValues } };
+}
+
+function wireOutcome(result: Result): WireResult {
   if (!result.ok) return { failure: wireFailure(result.failure) };
   const { bytes, next, large } = result;
   if (large !== undefined) return { large: { header: bytes, id: wireId(large) } };
   return next === undefined ? { ok: bytes } : { partial: { response: bytes, next } };
 }
 
-function resultOf(message: WireResult): Result {
+function outcomeOf(message: WireResult): Result {
   if (message.ok) return { ok: true, bytes: message.ok };
   if (message.partial) {
     const { response, next } = message.partial;

@@ -54,7 +54,9 @@ type Element = Uint8Array | Extract<Result, { ok: true }> | RangeResult;
 
 function elementOf(result: Result | RangeResult): Element {
   if (result instanceof RangeResult) return result;
-  return result.ok && result.next === undefined && result.large === undefined ? result : encodeResult(result);
+  const isPlain =
+    result.ok && result.next === undefined && result.large === undefined && result.cost === undefined;
+  return isPlain ? result : encodeResult(result);
 }
 
 function sizeOf(element: Element): number {

@@ -1,14 +1,20 @@
-import type { KeyValue, LeaseId, ResponseOp, Revision, TxnResponse } from "@quorate/mvcc";
+import type {
+  DeleteRangeResponse,
+  KeyValue,
+  LeaseId,
+  ResponseOp,
+  Revision,
+  TxnResponse,
+  UnreadRanges,
+} from "@quorate/mvcc";
 import fc from "fast-check";
 import { ResponseEncoder } from "./etcd-responses";
 import { etcdserverpb } from "./protocol";
 import {
-  deletionParts,
-  isLargeDeletion,
-  isLargeTxn,
+  isLargeResponse,
   leaseKeyParts,
   PART_BYTES,
-  txnParts,
+  responseParts,
   type ResponseParts,
 } from "./response-parts";
 
@@ -51,8 +57,14 @@ const { txn } = fc.letrec<{ txn: TxnResponse; op: ResponseOp }>((tie) => ({
   ),
 }));
 
+const ALL_READ = {} as UnreadRanges;
+const txnParts = (response: TxnResponse) => responseParts({ kind: "txn", response }, ALL_READ);
+const deletionParts = (response: DeleteRangeResponse) =>
+  responseParts({ kind: "delete-range", response }, ALL_READ);
+
 function joined(head: Uint8Array, parts: ResponseParts): Buffer {
-  const all = [...parts].filter((part) => part !== undefined);
+  const [totalBytes, ...all] = [...parts].filter((part) => part !== undefined) as [number, ...Uint8Array[]];
+  expect(Buffer.concat(all).length).toBe(totalBytes);
   for (const part of all.slice(0, -1)) expect(part).toHaveLength(PART_BYTES);
   return Buffer.concat([head, ...all]);
 }
@@ -80,6 +92,33 @@ describe("a response in parts", () => {
     );
   });
 
+  it("has a count of 0 if it is an empty range, because a size of 0 means a lost answer", () => {
+    const parts = responseParts(
+      { kind: "range", response: { revision: 7 as Revision, kvs: [], more: false, count: 0 } },
+      ALL_READ,
+    );
+    expect([...joined(new Uint8Array(0), parts)]).toEqual([0x20, 0]);
+  });
+
+  it("has a size but no parts if no client takes it, and is not measured to its end", () => {
+    const kv = {
+      key: Buffer.from("k"),
+      value: { length: 2 ** 29 },
+      createRevision: 1,
+      modRevision: 1,
+      version: 1,
+      lease: 0n,
+    };
+    const endless = {
+      *measure() {
+        for (;;) yield [kv];
+      },
+    } as unknown as UnreadRanges;
+    const op = { kind: "range", response: { unread: {} } } as ResponseOp;
+    const parts = [...responseParts(op, endless)].filter((part) => part !== undefined);
+    expect(parts.map((size) => Math.floor(Number(size) / 2 ** 29))).toEqual([4]);
+  });
+
   it("contains the keys of a lease after its other fields", () => {
     const keys = Array.from({ length: 9000 }, (_, at) => Buffer.from(`${at}`.padStart(100, "0")));
     const { keys: decoded } = etcdserverpb.LeaseTimeToLiveResponse.decode(
@@ -95,7 +134,7 @@ describe("a response in parts", () => {
       () => ({ ...kv, key: Buffer.from("k") }) as unknown as KeyValue,
     );
     const parts = [...deletionParts({ revision: 2 as Revision, deleted: 10_000, prevKvs })];
-    expect(parts.filter((part) => part === undefined)).toHaveLength(2);
+    expect(parts.filter((part) => part === undefined)).toHaveLength(7);
   });
 });
 
@@ -120,8 +159,8 @@ describe("a large response", () => {
       deleted: count,
       prevKvs: kvs(count, 1000),
     });
-    expect(isLargeDeletion(response(97), 100_000)).toBe(false);
-    expect(isLargeDeletion(response(98), 100_000)).toBe(true);
+    expect(isLargeResponse({ kind: "delete-range", response: response(97) }, 100_000)).toBe(false);
+    expect(isLargeResponse({ kind: "delete-range", response: response(98) }, 100_000)).toBe(true);
   });
 
   it("is recognized over all operations, including nested ones", () => {
@@ -135,7 +174,7 @@ describe("a large response", () => {
       responses,
     });
     const nested = response([inner, { kind: "txn", response: response([inner, inner]) }]);
-    expect(isLargeTxn(response([inner, inner]), 100_000)).toBe(false);
-    expect(isLargeTxn(nested, 100_000)).toBe(true);
+    expect(isLargeResponse({ kind: "txn", response: response([inner, inner]) }, 100_000)).toBe(false);
+    expect(isLargeResponse({ kind: "txn", response: nested }, 100_000)).toBe(true);
   });
 });

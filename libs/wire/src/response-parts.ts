@@ -1,92 +1,54 @@
-import { assertNever } from "@quorate/base";
-import type { DeleteRangeResponse, KeyValue, RangeResponse, ResponseOp, TxnResponse } from "@quorate/mvcc";
-import { fieldSize, leaseSize, numberSize, PartWriter } from "./part-writer";
+import { assertNever, invariant } from "@quorate/base";
+import type { KeyValue, RangeResponse, ResponseOp, StoredVersion, UnreadRanges } from "@quorate/mvcc";
+import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "./part-writer";
 
 /**
  * The size of one part of a large response. With its envelope it stays below 512 KiB, so the transport doesn't split
  * it again.
  */
 export const PART_BYTES = 448 * 1024;
+/** No gRPC client takes a larger message. Measuring stops there. */
+const TOTAL_BYTES_MAX = 2 ** 31;
 
-/** The number of key-values to visit, or of bytes to write, between two pauses: a fraction of a millisecond. */
+/** The number of key-values to visit between two pauses: a fraction of a millisecond. */
 const PAUSE_AFTER = 4096;
 
 /**
- * The encoded fields of a response without its header, in parts of {@link PART_BYTES}; the last one may be smaller.
- * `undefined` means that the caller may pause here. Creating one part takes well below a millisecond, but a response
- * can have thousands.
+ * The encoded fields of a response without its header. The size of all of them comes first, then the parts of {@link PART_BYTES}; the last
+ * one may be smaller. `undefined` means that the caller may pause here. A response that no client takes has a size, but no parts.
  */
-export type ResponseParts = Generator<Uint8Array | undefined, void>;
+export type ResponseParts = Generator<number | Uint8Array | undefined, void>;
 
-/** True if the encoded response is larger than about `bytes`. Stops counting as soon as the result is known. */
-export function isLargeTxn(response: TxnResponse, bytes: number): boolean {
-  return bytesLeftByTxn(response, bytes) < 0;
-}
+/** The field `count` of a RangeResponse, with the value 0. */
+const ZERO_COUNT = Uint8Array.of(0x20, 0);
 
-/** Like {@link isLargeTxn}, for a deletion. */
-export function isLargeDeletion(response: DeleteRangeResponse, bytes: number): boolean {
-  return bytesLeftBy(response.prevKvs, bytes) < 0;
-}
-
-export function* txnParts(response: TxnResponse): ResponseParts {
-  const sizes = new Map<object, number>();
-  yield* measureTxn(response, sizes);
-  const writer = new PartWriter(PART_BYTES);
-  yield* writeTxn(writer, response, sizes);
-  yield* lastOf(writer);
-}
-
-export function* deletionParts(response: DeleteRangeResponse): ResponseParts {
-  const writer = new PartWriter(PART_BYTES);
-  yield* writeDeletion(writer, response);
-  yield* lastOf(writer);
-}
-
-/** The `keys` of a LeaseTimeToLiveResponse. */
-export function* leaseKeyParts(keys: Iterable<Uint8Array>): ResponseParts {
-  const writer = new PartWriter(PART_BYTES);
-  let written = 0;
-  for (const key of keys) {
-    writer.bytes(5, key);
-    yield* writer.takeFull();
-    written += 1;
-    if (written % PAUSE_AFTER === 0) yield undefined;
-  }
-  yield* lastOf(writer);
-}
-
-function* lastOf(writer: PartWriter): ResponseParts {
-  yield* writer.takeFull();
-  const last = writer.takeLast();
-  if (last.length > 0) yield last;
-}
-
-/** Returns `bytes` minus the size of the response, or a negative number if the response is larger. */
-function bytesLeftByTxn({ responses }: TxnResponse, bytes: number): number {
-  let left = bytes;
-  for (const op of responses) {
-    left -= OP_BYTES;
-    if (op.kind === "txn") left = bytesLeftByTxn(op.response, left);
-    else left = bytesLeftBy(kvsOf(op), left);
-    if (left < 0) break;
-  }
-  return left;
-}
+type KeyOp = Exclude<ResponseOp, { kind: "txn" }>;
 
 /** The approximate size of an operation with its header, and of a key-value without its key and value. */
 const OP_BYTES = 16;
 const KEY_VALUE_BYTES = 24;
 
-function bytesLeftBy(kvs: readonly KeyValue[], bytes: number): number {
+/** True if the encoded response is larger than about `bytes`, or has unread key-values. Stops counting as soon as the result is known. */
+export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
+  return bytesLeftBy(op, bytes) < 0;
+}
+
+/** Returns `bytes` minus the size of the response, or a negative number if the response is larger. */
+function bytesLeftBy(op: ResponseOp, bytes: number): number {
   let left = bytes;
-  for (const { key, value } of kvs) {
+  if (op.kind === "txn") {
+    for (const inner of op.response.responses) if (left >= 0) left = bytesLeftBy(inner, left - OP_BYTES);
+    return left;
+  }
+  if (op.response.unread !== undefined) return -1;
+  for (const { key, value } of kvsOf(op)) {
     left -= key.length + value.length + KEY_VALUE_BYTES;
     if (left < 0) break;
   }
   return left;
 }
 
-function kvsOf(op: Exclude<ResponseOp, { kind: "txn" }>): readonly KeyValue[] {
+function kvsOf(op: KeyOp): readonly KeyValue[] {
   switch (op.kind) {
     case "range":
       return op.response.kvs;
@@ -99,49 +61,46 @@ function kvsOf(op: Exclude<ResponseOp, { kind: "txn" }>): readonly KeyValue[] {
   }
 }
 
-/**
- * Computes the length of each operation's response and of the ResponseOp around it, because lengths are written before
- * the content.
- */
-function* measureTxn(txn: TxnResponse, sizes: Map<object, number>): Generator<undefined, number> {
-  let total = txn.succeeded ? 2 : 0;
-  for (const op of txn.responses) {
-    const size = yield* measureOp(op, sizes);
-    sizes.set(op, size);
-    total += fieldSize(fieldSize(size));
-  }
-  return total;
+export function* responseParts(op: ResponseOp, ranges: UnreadRanges): ResponseParts {
+  const response = new MeasuredResponse(ranges);
+  const totalBytes = yield* response.measure(op);
+  // A size of 0 means a lost answer. Only a range can turn out to be empty, because nobody has measured it before.
+  if (totalBytes === 0 && op.kind === "range")
+    return yield* partsOf(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
+  yield* partsOf(totalBytes, (writer) => response.write(writer, op));
 }
 
-/** The revision in the header of a response inside a transaction. The header of a nested transaction has none. */
-function revisionOf(op: ResponseOp): number {
-  return op.kind === "txn" ? 0 : op.response.revision;
+/** The `keys` of a LeaseTimeToLiveResponse. */
+export function leaseKeyParts(keys: readonly Uint8Array[]): ResponseParts {
+  return partsOf(repeatedSize(keys), (writer) => writeLeaseKeys(writer, keys));
 }
 
-function* measureOp(op: ResponseOp, sizes: Map<object, number>): Generator<undefined, number> {
-  let size = fieldSize(numberSize(revisionOf(op)));
-  if (op.kind === "txn") return size + (yield* measureTxn(op.response, sizes));
-  if (op.kind === "range") size += (op.response.more ? 2 : 0) + numberSize(op.response.count);
-  else if (op.kind === "delete-range") size += numberSize(op.response.deleted);
-  let measured = 0;
-  for (const kv of kvsOf(op)) {
-    size += fieldSize(keyValueSize(kv));
-    measured += 1;
-    if (measured % PAUSE_AFTER === 0) yield undefined;
+function* writeLeaseKeys(writer: PartWriter, keys: readonly Uint8Array[]): Generator<void> {
+  for (const chunk of chunksOf(keys, (key) => key.length)) {
+    for (const key of chunk) writer.bytes(5, key);
+    yield;
   }
-  return size;
 }
 
-function* writeTxn(writer: PartWriter, txn: TxnResponse, sizes: Map<object, number>): ResponseParts {
-  writer.number(2, txn.succeeded ? 1 : 0);
-  for (const op of txn.responses) {
-    const size = sizes.get(op)!;
-    writer.begin(3, fieldSize(size));
-    writer.begin(OP_FIELDS[op.kind], size);
-    writer.begin(1, numberSize(revisionOf(op)));
-    writer.number(3, revisionOf(op));
-    yield* writeOp(writer, op, sizes);
+/** @param write Yields whenever it has written a little. */
+function* partsOf(totalBytes: number, write: (writer: PartWriter) => Iterable<void>): ResponseParts {
+  yield totalBytes;
+  if (totalBytes > TOTAL_BYTES_MAX) return;
+  const writer = new PartWriter(Math.min(totalBytes, PART_BYTES));
+  let leftBytes = totalBytes;
+  for (const _ of write(writer)) {
+    for (const part of writer.takeFull()) {
+      leftBytes -= part.length;
+      yield part;
+    }
+    yield undefined;
   }
+  const last = writer.takeLast();
+  invariant(last.length === leftBytes, "a response has the size that was measured", {
+    totalBytes,
+    leftBytes,
+  });
+  if (last.length > 0) yield last;
 }
 
 /** The field numbers of etcdserverpb.ResponseOp. */
@@ -152,34 +111,88 @@ const OP_FIELDS: Readonly<Record<ResponseOp["kind"], number>> = {
   txn: 4,
 };
 
-function* writeOp(writer: PartWriter, op: ResponseOp, sizes: Map<object, number>): ResponseParts {
-  switch (op.kind) {
-    case "range":
-      yield* writeKeyValues(writer, 2, op.response.kvs);
-      writer.number(3, op.response.more ? 1 : 0);
-      writer.number(4, op.response.count);
-      return;
-    case "put":
-      return yield* writeKeyValues(writer, 2, kvsOf(op));
-    case "delete-range":
-      return yield* writeDeletion(writer, op.response);
-    case "txn":
-      return yield* writeTxn(writer, op.response, sizes);
-    default:
-      return assertNever(op);
+type RangeEnd = Pick<RangeResponse, "more" | "count">;
+
+/** Measures a response, and then writes it. Two passes are needed, because each length is written before its content. */
+class MeasuredResponse {
+  /** The size of each response in a transaction, with its header. */
+  readonly #sizes = new Map<ResponseOp, number>();
+  /** Of each range. */
+  readonly #ends = new Map<ResponseOp, RangeEnd>();
+
+  constructor(private readonly ranges: UnreadRanges) {}
+
+  /** @returns The size of the response without its header. */
+  *measure(op: ResponseOp): Generator<undefined, number> {
+    if (op.kind !== "txn") return yield* this.#measureKeys(op);
+    let total = op.response.succeeded ? 2 : 0;
+    for (const inner of op.response.responses) {
+      const size = fieldSize(numberSize(revisionOf(inner))) + (yield* this.measure(inner));
+      this.#sizes.set(inner, size);
+      total += fieldSize(fieldSize(size));
+      if (total > TOTAL_BYTES_MAX) break;
+    }
+    return total;
+  }
+
+  *#measureKeys(op: KeyOp): Generator<undefined, number> {
+    const { unread } = op.response;
+    const chunks = unread === undefined ? chunksOf(kvsOf(op), () => 0) : this.ranges.measure(unread);
+    let size = 0;
+    let next = chunks.next();
+    for (; next.done !== true; next = chunks.next()) {
+      for (const version of next.value) size += fieldSize(keyValueSize(version));
+      if (size > TOTAL_BYTES_MAX) return size;
+      yield undefined;
+    }
+    if (op.kind !== "range") return size + (op.kind === "put" ? 0 : numberSize(op.response.deleted));
+    const end = next.value ?? op.response;
+    this.#ends.set(op, end);
+    return size + (end.more ? 2 : 0) + numberSize(end.count);
+  }
+
+  *write(writer: PartWriter, op: ResponseOp): Generator<void> {
+    if (op.kind !== "txn") return yield* this.#writeKeys(writer, op);
+    writer.number(2, op.response.succeeded ? 1 : 0);
+    for (const inner of op.response.responses) {
+      const size = this.#sizes.get(inner)!;
+      writer.begin(3, fieldSize(size));
+      writer.begin(OP_FIELDS[inner.kind], size);
+      writer.begin(1, numberSize(revisionOf(inner)));
+      writer.number(3, revisionOf(inner));
+      yield* this.write(writer, inner);
+    }
+    yield;
+  }
+
+  *#writeKeys(writer: PartWriter, op: KeyOp): Generator<void> {
+    const { unread } = op.response;
+    if (op.kind === "delete-range") writer.number(2, op.response.deleted);
+    for (const chunk of unread === undefined ? chunksOf(kvsOf(op), keyValueSize) : this.ranges.read(unread)) {
+      for (const kv of chunk) writeKeyValue(writer, op.kind === "delete-range" ? 3 : 2, kv);
+      yield;
+    }
+    const { more = false, count = 0 } = this.#ends.get(op) ?? {};
+    writer.number(3, more ? 1 : 0);
+    writer.number(4, count);
+    yield;
   }
 }
 
-function* writeDeletion(writer: PartWriter, response: DeleteRangeResponse): ResponseParts {
-  writer.number(2, response.deleted);
-  yield* writeKeyValues(writer, 3, response.prevKvs);
+/** The revision in the header of a response inside a transaction. The header of a nested transaction has none. */
+function revisionOf(op: ResponseOp): number {
+  return op.kind === "txn" ? 0 : op.response.revision;
 }
 
-function* writeKeyValues(writer: PartWriter, field: number, kvs: readonly KeyValue[]): ResponseParts {
-  for (const [at, kv] of kvs.entries()) {
-    writeKeyValue(writer, field, kv);
-    yield* writer.takeFull();
-    if (at % PAUSE_AFTER === PAUSE_AFTER - 1) yield undefined;
+/** Divides a list so that each chunk fills at most about one part. */
+function* chunksOf<Item>(
+  items: readonly Item[],
+  bytesOf: (item: Item) => number,
+): Generator<readonly Item[], undefined> {
+  for (let from = 0, to = 0; from < items.length; from = to) {
+    for (let bytes = 0; to < items.length && to - from < PAUSE_AFTER && bytes < PART_BYTES; to += 1)
+      bytes += bytesOf(items[to]!);
+    yield items.slice(from, to);
   }
 }
 
@@ -207,7 +220,14 @@ export function writeRange(writer: PartWriter, { kvs, more, count }: RangeRespon
   writer.number(4, count);
 }
 
-export function keyValueSize({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
+export function keyValueSize({
+  key,
+  value,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+}: StoredVersion): number {
   return (
     (key.length > 0 ? fieldSize(key.length) : 0) +
     numberSize(createRevision) +

@@ -19,6 +19,7 @@ import { LoginAttempts } from "./middleware/limits/login-attempts";
 import { QuotaGuard } from "./middleware/limits/quota-guard";
 import { QuotaView } from "./middleware/limits/quota-view";
 import { RequestRates } from "./middleware/limits/request-rates";
+import { PartedAnswers } from "./api/parted-answers";
 import { ApiCalls } from "./api/api-calls";
 import { Deletions } from "./api/recipes/deletions";
 import { RecipeCalls } from "./api/recipes/recipe-calls";
@@ -65,6 +66,8 @@ export interface GatewayOptions extends RoutingOptions {
   readonly learnersMax: number;
   /** Bytes of large answers that may be in memory at once. */
   readonly largeAnswerBytesMax: number;
+  /** See `MemoryBudget`. Default: no limit. */
+  readonly wholeAnswerBytes?: number;
   /** The fan-out in the same process, if there is one. */
   readonly nearFanout?: bigint | undefined;
   /** The interval of progress notifications, in milliseconds. */
@@ -171,7 +174,13 @@ export class Gateway {
     const history = new HistoryGuard(routing, clock, limitReached);
     const calls = new ApiCalls(
       { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
-      { clock, tracker, tracer, answers, listener: listenerOf(this.activity, history) },
+      {
+        clock,
+        tracker,
+        tracer,
+        answers: new PartedAnswers(answers, options.wholeAnswerBytes),
+        listener: listenerOf(this.activity, history, () => this.quotaGuard),
+      },
     );
     const { users } = routing;
     const view = new AuthView(requestTimeoutMs, clock, users.linearizable, users.serializable, tracker);
@@ -325,10 +334,11 @@ export class Gateway {
   }
 }
 
-function listenerOf(activity: ActivityMeter, history: HistoryGuard): CallListener {
+function listenerOf(activity: ActivityMeter, history: HistoryGuard, quotas: () => QuotaGuard): CallListener {
   return {
     ended: (call, outcome) => {
       history.ended(call, outcome);
+      if (call.cost !== undefined) quotas().rates.charge(call.cost.keptValues, call.caller);
       activity.ended(call, outcome);
     },
   };

@@ -156,6 +156,7 @@ async function startAudited(
       ...options,
       queueBytesMax: options.queueBytesMax ?? budget.queueBytes,
       largeAnswerBytesMax: options.largeAnswerBytesMax ?? budget.largeAnswerBytes,
+      wholeAnswerBytes: budget.wholeAnswerBytes,
       watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
       watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
       learnersMax: options.maxLearners,

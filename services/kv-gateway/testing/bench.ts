@@ -60,6 +60,13 @@ export class Bench {
     return this.#call("put", bytes, timeoutMs);
   }
 
+  /** A put that has come over the connection with this address. */
+  putOf(address: string, key: string, value: string): ReturnType<Bench["put"]> {
+    const put = this.put(key, undefined, utf8(value));
+    Object.assign(put.call, { address, key: utf8(key), request: { key: utf8(key), rangeEnd: undefined } });
+    return put;
+  }
+
   range(key: string, timeoutMs = 7000): { readonly call: ReadCall; seen: Seen | undefined } {
     return this.#call("range", etcdserverpb.RangeRequest.encode({ key: utf8(key) }).finish(), timeoutMs);
   }

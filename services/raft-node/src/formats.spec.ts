@@ -32,6 +32,7 @@ describe("the formats of this build", () => {
     expect(FORMATS).toEqual({
       log: 2,
       state: 4,
+      unfinishedState: 1001,
       anchor: 1,
       snapshot: 1,
       peers: 2,

@@ -1,4 +1,4 @@
-import { CLUSTER_VERSION_MAX, STATE_FORMAT } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { ADMISSION_FORMAT, FOUNDING_FORMAT, RECORD_FORMAT } from "./log/record-file";
@@ -29,6 +29,8 @@ export const FORMATS = {
    * writes each format.
    */
   state: STATE_FORMAT,
+  /** The same row, while an entry is written in steps. After a crash at that time, only a build that can undo them opens the state. */
+  unfinishedState: UNFINISHED_FORMAT,
   /** The file `anchor`. Each of its two slots holds its format. */
   anchor: ANCHOR_FORMAT,
   /** Chunks of a snapshot. The last one holds the format, which is checked before anything is installed. */

@@ -236,7 +236,7 @@ export class RaftNode {
     this.#membership.configurationApplied(configuration, membership.removed);
     if (membership.founded) this.#showMembership(membership);
 
-    this.#largeAnswers = new LargeAnswers({ clock });
+    this.#largeAnswers = new LargeAnswers({ applier, clock });
     this.#server = this.#createServer(this.#space.guarding(raft));
     this.#maintenance = maintenanceServer(memberId, {
       transport,

@@ -46,7 +46,11 @@ export interface MemoryBudget {
   /** Large requests that clients may send at once; others wait. `undefined`: all may, which saves them a round trip. */
   readonly largeRequestBytes: number | undefined;
   readonly largeAnswerBytes: number;
-  /** The answer to one transaction or deletion. It isn't read in slices, so the applier and the gateway both hold all of it. */
+  /** The changes that the applier collects before it writes them. An entry with more is written in steps. */
+  readonly applyStepBytes: number;
+  /** The key-values that the applier reads for the answers of one batch. Further ones are read while they are sent. */
+  readonly applyAnswerBytes: number;
+  /** The answer to one transaction or deletion over NATS or as JSON, which the gateway must hold whole. */
   readonly wholeAnswerBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;
@@ -106,6 +110,8 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     incompleteBytes: share(7, 20 * MIB, 256 * MIB),
     largeRequestBytes: bytes < AMPLE_BYTES ? share(24, 4 * MIB, 32 * MIB) : undefined,
     largeAnswerBytes,
+    applyStepBytes: share(48, 4 * MIB, 256 * MIB),
+    applyAnswerBytes: 2 * MIB,
     wholeAnswerBytes: share(7, 16 * MIB, 2048 * MIB),
     watchStreamBytes: share(1024, 128 * KIB, MIB),
     watchWindowsBytes: share(48, 2 * MIB, Infinity),

@@ -241,49 +241,15 @@ export interface AnswerClaim {
   release(): void;
 }
 
-/**
- * Joins the parts of a large answer for a caller that doesn't take parts. It waits for memory as long as needed: the answer
- * may belong to a write that has taken effect.
- *
- * @param header The beginning of the answer. Borrowed.
- */
-export function joinParts(
-  header: Uint8Array,
-  parts: AnswerParts,
+/** Answers with bytes that `claim` has memory for, and frees it once they are sent. */
+export function answerHolding(
+  bytes: Uint8Array,
   claim: AnswerClaim,
   done: AnswerCallback,
+  parts?: AnswerParts,
 ): void {
-  let whole: Uint8Array = new Uint8Array(header);
-  let length = whole.length;
-  let hasRoom = false;
-  const next = (): void =>
-    parts.next((part) => {
-      if (part.kind === "lost") {
-        claim.release();
-        return done({ kind: "failed", failure: part.failure });
-      }
-      const add = (): void => {
-        whole.set(part.content, length);
-        length += part.content.length;
-        if (!part.isLast) return next();
-        answerHolding(whole, claim, done);
-      };
-      if (hasRoom) return add();
-      const start = whole;
-      claim.takeAll(start.length + part.totalBytes, () => {
-        hasRoom = true;
-        whole = new Uint8Array(start.length + part.totalBytes);
-        whole.set(start);
-        add();
-      });
-    });
-  next();
-}
-
-/** Answers with bytes that `claim` has memory for, and frees it once they are sent. */
-export function answerHolding(bytes: Uint8Array, claim: AnswerClaim, done: AnswerCallback): void {
   let kept = false;
   const release = (): void => claim.release();
-  done({ kind: "ok", bytes, hold: { keep: () => void (kept = true), release } });
+  done({ kind: "ok", bytes, parts, hold: { keep: () => void (kept = true), release } });
   if (!kept) release();
 }

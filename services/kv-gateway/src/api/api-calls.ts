@@ -11,8 +11,7 @@ import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
 import { type Abandonable, type CallContext, type AnswerCallback, fail } from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
-import { shareOf } from "../call/shares";
-import { type AnswerBudget, joinParts } from "./answer-budget";
+import type { PartedAnswers } from "./parted-answers";
 
 export interface ApiCallsOptions {
   /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
@@ -25,8 +24,7 @@ export interface ApiCallsDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
   readonly tracer: Tracer;
-  /** Limits the memory for answers that come in parts and are joined here. */
-  readonly answers: AnswerBudget;
+  readonly answers: PartedAnswers;
   readonly listener?: CallListener;
 }
 
@@ -66,9 +64,12 @@ export class ApiCalls {
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
-    doneInParts: AnswerCallback,
+    answer: AnswerCallback,
   ): RoutedCall<K> {
-    const done = context.takesParts === true ? doneInParts : this.#whole(context, doneInParts);
+    const done: AnswerCallback = (outcome) => {
+      if (outcome.kind === "failed" || outcome.parts === undefined) return answer(outcome);
+      this.dependencies.answers.deliver(outcome.bytes, outcome.parts, context, answer);
+    };
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
     const { caller, certifiedName } = context;
@@ -122,14 +123,6 @@ export class ApiCalls {
     const call = this.begin(kind, bytes, context, done);
     to.tell(call);
     return call;
-  }
-
-  /** Joins an answer that comes in parts. */
-  #whole(context: CallContext, done: AnswerCallback): AnswerCallback {
-    return (outcome) => {
-      if (outcome.kind === "failed" || outcome.parts === undefined) return done(outcome);
-      joinParts(outcome.bytes, outcome.parts, this.dependencies.answers.open(shareOf(context)), done);
-    };
   }
 
   /** Starts the span of a request that needs several calls, and returns it with the context for these calls. */

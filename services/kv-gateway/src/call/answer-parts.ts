@@ -56,6 +56,8 @@ export class AnswerParts {
   #waitingSince: number;
   #reminder: Timer;
   #closed = false;
+  /** A part that was asked for in advance may turn out to be lost while the caller is busy with an earlier one. */
+  #isLost = false;
 
   constructor(
     private readonly options: AnswerPartsOptions,
@@ -65,13 +67,19 @@ export class AnswerParts {
   ) {
     this.#waitingSince = clock.now();
     this.#reminder = this.#remindLater();
-    this.#askAhead();
+  }
+
+  /** True if the request may have changed something. */
+  get isOfWrite(): boolean {
+    return this.options.lost.unknownOutcome;
   }
 
   /** Requests the next part. @param done Called once, possibly at once, but not after `close`. */
   next(done: (part: NextPart) => void): void {
     this.#done = done;
     this.#waitingSince = this.clock.now();
+    if (this.#isLost) return this.#lost();
+    this.#askAhead();
     this.#handOut();
   }
 
@@ -86,9 +94,10 @@ export class AnswerParts {
   }
 
   #askAhead(): void {
+    if (this.#closed) return;
     // The first part tells how many there are.
     const end = this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextReturned + PARTS_AHEAD);
-    for (; this.#nextRequested < end; this.#nextRequested += 1) this.#ask(this.#nextRequested);
+    while (this.#nextRequested < end) this.#ask(this.#nextRequested++);
   }
 
   #ask(index: number): void {
@@ -139,6 +148,8 @@ export class AnswerParts {
 
   #lost(): void {
     const done = this.#done;
+    this.#done = undefined;
+    this.#isLost = true;
     this.close();
     done?.({ kind: "lost", failure: this.options.lost });
   }

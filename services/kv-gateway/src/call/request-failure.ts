@@ -148,6 +148,8 @@ const STATUS = {
   "not-leader": [GrpcCode.FAILED_PRECONDITION, "etcdserver: not leader"],
   // The caller requires a leader, and none is known.
   "no-leader": [GrpcCode.UNAVAILABLE, "etcdserver: no leader"],
+  // A former leader has refused the write, and a later one of the same connection has passed it meanwhile.
+  "leader-changed": [GrpcCode.UNAVAILABLE, "etcdserver: leader changed"],
   // No answer came in time. The next two add the reason, as in etcd.
   timeout: [GrpcCode.UNAVAILABLE, "etcdserver: request timed out"],
   "timeout-leader-failed": [

@@ -1,6 +1,7 @@
 import type { Caller } from "@quorate/auth";
 import type { KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
+import type { CommandCost } from "@quorate/state-machine";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import { EMPTY_BYTES, type Instant } from "@quorate/base";
@@ -29,7 +30,7 @@ export type CallOutcome =
        * Set for a large answer, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
        * close it.
        */
-      readonly parts?: AnswerParts;
+      readonly parts?: AnswerParts | undefined;
       /**
        * Set for a large JSON answer, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
        * close it.
@@ -116,6 +117,18 @@ export class RoutedCall<K extends CallKind = CallKind> {
   attempt: Attempt | undefined;
   /** True if one large answer is better than several smaller ones. */
   takesLarge = false;
+  /** True for a slice whose whole range is wanted in parts. */
+  inParts = false;
+  /** A cost that the request may have beyond its size. It counts until the answer tells the real one. */
+  deposit = 0;
+  /** Set if the write must be checked right before it is sent. @returns Why it is refused. */
+  lastCheck: (() => RequestFailure | undefined) | undefined;
+  /** Set with the answer, if the member has reported a cost. Its keys are borrowed, like the answer. */
+  cost: CommandCost | undefined;
+  /** Numbers the writes in the order in which they were first sent, from 1. */
+  order = 0;
+  /** True if a later write of the same connection and key may have taken effect. This one must not be sent again then. */
+  isOvertaken = false;
   #done: ((outcome: CallOutcome) => void) | undefined;
 
   constructor(fields: RoutedCallFields<K>) {
@@ -130,6 +143,11 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.service = fields.service;
     this.#listener = fields.listener;
     this.#done = fields.done;
+  }
+
+  /** The bytes that the write has stored beyond those of its request. */
+  get keptBytes(): number {
+    return this.cost?.keptValues.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
   }
 
   /** True if the call was answered or abandoned. */

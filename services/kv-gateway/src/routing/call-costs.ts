@@ -11,6 +11,8 @@ const OPERATION_COST = 256;
 const COST_PER_MS = 64 * 1024;
 /** A call above this cost is bulk work. */
 export const BULK_COST = 16 * 1024;
+/** A higher cost would keep the next call of its client waiting for too long. */
+const COST_MAX = 16 * BATCH_COST.max;
 /** Connections and prefixes whose costs are remembered. The one that was learned first is forgotten first. */
 const LEARNED_MAX = 4096;
 /** All costs are forgotten after this many calls without bulk work, so that one list doesn't slow down every later call. */
@@ -27,7 +29,8 @@ export class CallCosts {
 
   of(call: RoutedCall): number {
     const cost = call.bytes.length + CALL_COST + operationsOf(call.request) * OPERATION_COST;
-    return this.#learned.size === 0 ? cost : cost + (this.#learned.get(kindOf(call)) ?? 0);
+    const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(kindOf(call)) ?? 0);
+    return cost + Math.max(learned, Math.min(call.deposit, COST_MAX));
   }
 
   /**
@@ -40,10 +43,12 @@ export class CallCosts {
     for (let at = 0; at < calls.length; at += 1) {
       const call = calls[at]!;
       const result = results[at]!;
-      const cost =
+      // Reads report no cost, and no count shows the deleted rows that a range has passed. The member's time shows both.
+      const estimated =
         (result.ok ? result.bytes.length : 0) +
         (ranges > 0 && touchesMany(call) ? (workMs * COST_PER_MS) / ranges : 0);
-      if (cost > BULK_COST) this.#remember(kindOf(call), Math.min(cost, 16 * BATCH_COST.max));
+      const cost = Math.max(estimated, (result.cost?.bytes ?? 0) - call.bytes.length);
+      if (cost > BULK_COST) this.#remember(kindOf(call), Math.min(cost, COST_MAX));
       else if (this.#learned.size > 0) this.#forget(kindOf(call));
     }
   }

@@ -46,6 +46,11 @@ export class CallQueue<C extends RoutedCall> {
     return this.#returned.length + this.#turns.size + this.#fresh.size;
   }
 
+  /** The calls of refused batches that wait, in the order in which they were first sent. */
+  get returned(): readonly C[] {
+    return this.#returned;
+  }
+
   /** See {@link CallTurns.onlyClient}. */
   get onlyClient(): string | undefined {
     return this.#turns.onlyClient;
@@ -72,7 +77,7 @@ export class CallQueue<C extends RoutedCall> {
   /** Returns the calls of a refused batch to the head of the queue. The limits don't apply, since the calls were accepted before. */
   putBack(calls: readonly C[]): void {
     for (const call of calls) this.#bytes += call.bytes.length;
-    this.#returned = [...calls, ...this.#returned];
+    this.#returned = [...calls, ...this.#returned].sort((a, b) => a.order - b.order);
   }
 
   /** Takes the next batch, without settled calls. It is empty if nothing waits. */

@@ -1,3 +1,4 @@
+import { textOf } from "@quorate/base";
 import { NewestRevision } from "./newest-revision";
 import { batchCostHeaders, etcdserverpb } from "@quorate/wire";
 import { Bench, memberId } from "../../testing/bench";
@@ -268,7 +269,7 @@ describe("Proposer", () => {
     expect(other.proposals).toHaveLength(1);
   });
 
-  it("doesn't delay the next leader's batches for those of a deposed one", () => {
+  it("waits only briefly for the batches of a deposed leader before it uses the next one", () => {
     const { bench, proposer, nodes, leader, other } = start({ batchesInFlightMax: 1 });
     leader.propose = () => undefined;
     const put = bench.put("a");
@@ -278,6 +279,8 @@ describe("Proposer", () => {
     const next = bench.put("b");
     proposer.tell(next.call);
     bench.settle();
+    expect(next.seen).toBeUndefined();
+    bench.time.advance(250);
     expect(next.seen).toEqual({ ok: responseAt(2) });
     expect(put.seen).toBeUndefined();
   });
@@ -381,5 +384,37 @@ describe("Proposer", () => {
     expect(sent.seen).toEqual({ code: "stopped", unknown: true });
     expect(waiting.seen).toEqual({ code: "stopped", unknown: false });
     expect(late.seen).toEqual({ code: "stopped", unknown: false });
+  });
+});
+
+describe("the order of writes", () => {
+  const valuesAt = ({ proposals }: ScriptedNode): string[] =>
+    proposals.flatMap(({ commands }) =>
+      commands.map(({ bytes }) => textOf(etcdserverpb.PutRequest.decode(bytes).value)),
+    );
+  const batchesOf = (batchCallsMax: number) => ({ queue: { ...OPTIONS.queue, batchCallsMax } });
+
+  it("stays when a former leader refuses several batches", () => {
+    const { bench, proposer, leader, other } = start(batchesOf(1));
+    leader.propose = () => refuse("not-leader", 6, other.options.member);
+    for (const value of "1234") proposer.tell(bench.putOf("host:1", "k", value).call);
+    bench.time.advance(1000);
+    expect(valuesAt(other)).toEqual([..."1234"]);
+  });
+
+  it("fails a refused write that a later one of its connection and key has passed, and repeats the others", () => {
+    const { bench, proposer, leader } = start(batchesOf(3));
+    leader.propose = ({ sequence, commands }) =>
+      sequence === 1 ? refuse("wrong-term", 0, undefined) : acceptAll(commands.length);
+    const puts = [
+      bench.putOf("host:1", "k", "passed"),
+      bench.putOf("host:1", "other key", "a"),
+      bench.putOf("host:2", "k", "b"),
+    ];
+    for (const { call } of puts) proposer.tell(call);
+    bench.time.post(() => proposer.tell(bench.putOf("host:1", "k", "later").call));
+    bench.time.advance(1000);
+    expect(valuesAt(leader).slice(3)).toEqual(["later", "a", "b"]);
+    expect(puts[0]!.seen).toEqual({ code: "leader-changed", unknown: false });
   });
 });

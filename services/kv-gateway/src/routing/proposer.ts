@@ -1,4 +1,4 @@
-import { assertNever, EMPTY_BYTES } from "@quorate/base";
+import { assertNever, EMPTY_BYTES, type Instant } from "@quorate/base";
 import type { RequestResult, Subscription } from "@quorate/transport";
 import {
   backlogHeaders,
@@ -18,6 +18,7 @@ import type { LeaderAt, MemberId } from "./leader-view";
 import { readableAnswer, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
+import { markOvertaken } from "./write-order";
 
 export interface ProposerOptions {
   /** Identifies this gateway. New at each start. */
@@ -42,7 +43,13 @@ export interface ProposerDependencies extends BatchDependencies {
 interface Batch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderAt;
+  readonly sentAt: Instant;
+  /** True if another batch was refused while this one was in flight. It will probably be refused too. */
+  isDoubted: boolean;
 }
+
+/** New batches wait for one that will probably be refused, until it is this many milliseconds old. A leader that lives answers sooner. */
+const REFUSAL_MS_MAX = 250;
 
 /**
  * Sends writes to the leader in batches. A batch has the calls of one turn of the event loop, or those that arrived while too
@@ -54,12 +61,14 @@ interface Batch {
  * - A leader that restarted during its term can't refuse a batch: the broker may have delivered the same batch before the
  *   restart. So the outcome is unknown.
  * - A batch names its term. So a copy that the broker delivers late has no effect.
+ * - A call is not sent again after a later write of its connection to the same key that may have taken effect. It fails instead.
  */
 export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #backOff: BackOff;
 
   readonly #retryTimer: DeadlineTimer;
   readonly #deposedTimer: DeadlineTimer;
+  readonly #refusalTimer: DeadlineTimer;
   readonly #leaderChange: Subscription;
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
   #refusedBy: LeaderAt | undefined;
@@ -67,6 +76,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #restartedLeader: LeaderAt | undefined;
 
   #sequence = 0;
+  #lastOrder = 0;
   /** The limit that the leader has set for batches, if any. */
   #batchCostMax: number | undefined;
 
@@ -80,6 +90,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#backOff = new BackOff(options.backOff);
     this.#retryTimer = new DeadlineTimer(clock, () => this.#tryAgain());
     this.#deposedTimer = new DeadlineTimer(clock, () => this.#giveUpDeposed());
+    this.#refusalTimer = new DeadlineTimer(clock, () => this.postTurn());
     this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
   }
 
@@ -99,6 +110,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#leaderChange.unsubscribe();
     this.#retryTimer.cancel();
     this.#deposedTimer.cancel();
+    this.#refusalTimer.cancel();
     super.close();
   }
 
@@ -110,12 +122,37 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   protected sendBatches(): void {
     const { leader } = this.dependencies.tracker;
     if (leader === undefined || isSame(leader, this.#restartedLeader)) return;
+    const now = this.dependencies.clock.now();
+    for (const batch of this.inFlight) {
+      const until = batch.sentAt + REFUSAL_MS_MAX;
+      if (until > now && (batch.isDoubted || !isSame(batch.leader, leader)))
+        return this.#refusalTimer.setBy(until);
+    }
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
     while (!isSame(leader, this.#refusedBy) && this.#inFlightAt(leader) < this.options.batchesInFlightMax) {
-      const calls = this.queue.takeBatch(undefined, this.#batchCostMax);
-      if (calls.length === 0) return;
-      this.#send({ calls, leader });
+      const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
+      if (taken.length === 0) return;
+      // Calls that were sent before come first in a batch.
+      if (taken[0]!.order > 0) for (const batch of this.inFlight) markOvertaken(taken, batch.calls);
+      const calls = taken.filter(this.#passesLastCheck);
+      if (calls.length > 0) this.#send({ calls, leader, sentAt: now, isDoubted: false });
     }
+  }
+
+  readonly #passesLastCheck = (call: WriteCall): boolean => {
+    const refusal = call.isOvertaken ? definite("leader-changed") : call.lastCheck?.();
+    call.lastCheck = undefined;
+    call.order ||= ++this.#lastOrder;
+    if (refusal !== undefined) call.fail(refusal);
+    return refusal === undefined;
+  };
+
+  /** Called for a batch that has or may have taken effect. Batches are usually answered in order, so there are no earlier calls. */
+  #overtake({ calls }: Batch): void {
+    const { returned } = this.queue;
+    if (returned.length > 0) markOvertaken(returned, calls);
+    for (const other of this.inFlight)
+      if (other.calls[0]!.order < calls.at(-1)!.order) markOvertaken(other.calls, calls);
   }
 
   #send(batch: Batch): void {
@@ -167,6 +204,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (answer === undefined) return this.#failUnknown(batch, undefined);
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
     this.#backOff.reset();
+    this.#overtake(batch);
     this.learn(batch, answer.results);
     this.dependencies.newest.note(answer.results);
     answer.results.forEach((result, at) => {
@@ -214,6 +252,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     for (const call of waiting) if (call.deadline <= now) this.fail(call, this.lateFailure(call, false));
     for (const call of kept) call.attempt = undefined;
     this.queue.putBack(kept);
+    for (const other of this.inFlight) other.isDoubted = true;
     if (!isSame(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;
     this.#retryTimer.setBy(now + this.#backOff.next());
@@ -261,9 +300,11 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       this.inFlight.delete(batch);
       this.#failUnknown(batch, undefined);
     }
+    this.postTurn();
   }
 
   #failUnknown(batch: Batch, code: "timeout-connection-lost" | undefined): void {
+    this.#overtake(batch);
     for (const call of batch.calls) {
       this.fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.of(call.startedAt)));
     }

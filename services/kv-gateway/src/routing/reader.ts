@@ -36,7 +36,8 @@ function encodeRead(
   length?: ReadRequest["length"],
 ): Uint8Array {
   const takesLarge = reads.length === 1 && reads[0]!.takesLarge;
-  return encodeReadRequest({ reads, serializable, answerAs, takesLarge, length });
+  const inParts = reads.length === 1 && reads[0]!.inParts;
+  return encodeReadRequest({ reads, serializable, answerAs, takesLarge, length, inParts });
 }
 
 /** Reads the state after a ReadIndex round. */

@@ -10,8 +10,11 @@ import {
   ResponseEncoder,
   type Result,
 } from "@quorate/wire";
+import { deleteRequest, putRequest } from "../../../../libs/mvcc/testing/requests";
+import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import { AnswerEncoder } from "./answer-encoder";
 import { LargeAnswers } from "./large-answers";
+import { ANSWER_HISTORY_MS, PartEncoder } from "./part-encoder";
 
 const MIB = 1024 * 1024;
 
@@ -26,19 +29,41 @@ function deletion(valueBytes: number): CommandOutcome {
 /** The encoder of the applier and the answers of the main thread, without threads between them. */
 class Bench {
   readonly time = new VirtualTime();
-  readonly answers = new LargeAnswers({ clock: this.time });
-  readonly #encoder = new AnswerEncoder(
+  readonly state = new StateFixture();
+  readonly answers: LargeAnswers = new LargeAnswers({
+    applier: { tell: (message) => this.parts.ask(message) },
+    clock: this.time,
+  });
+  encodedParts = 0;
+  readonly parts = new PartEncoder(
     { firstAnswerId: 5n },
     {
-      encoder: new ResponseEncoder({ clusterId: 1n, memberId: 2n }),
-      reports: { tell: (report) => this.answers.report(report) },
+      state: { stateMachine: this.state.machine },
+      reports: {
+        tell: (report) => {
+          if (report.kind !== "answer-parts") throw new Error(report.why);
+          this.encodedParts += report.parts.length;
+          this.answers.report(report);
+        },
+      },
       clock: this.time,
     },
   );
+  readonly #encoder = new AnswerEncoder(new ResponseEncoder({ clusterId: 1n, memberId: 2n }), this.parts);
 
   results(outcomes: readonly CommandOutcome[]): readonly Result[] {
-    const encoder = this.#encoder.begin({ answerAs: undefined, raftTerm: 4 as Term });
-    return outcomes.map((outcome) => encoder.outcome(outcome));
+    return outcomes.map((outcome) =>
+      this.#encoder.outcome(outcome, { answerAs: undefined, raftTerm: 4 as Term }),
+    );
+  }
+
+  /** Puts five values of 1 MiB at the revisions 2 to 6, and deletes them with an answer that is left unread. */
+  unreadDeletion(): Result {
+    const { state } = this;
+    for (const key of "abcde")
+      state.apply([state.entry({ kind: "put", request: putRequest(key, Buffer.alloc(MIB, key)) })]);
+    const entry = state.entry({ kind: "delete-range", request: deleteRequest("a", "z", true) });
+    return this.results(state.apply([entry], { answerBytesMax: MIB }).outcomes[0]!)[0]!;
   }
 
   leaseKeys(keys: readonly Uint8Array[]): Result {
@@ -50,6 +75,7 @@ class Bench {
     this.answers.ask({ answer, index, neededFrom }, (response) =>
       Object.assign(seen, decodeAnswerPart(response)),
     );
+    this.time.advance(100);
     return seen;
   }
 
@@ -80,12 +106,10 @@ describe("an answer of a member", () => {
     expect(response.prevKvs[0]!.value).toHaveLength(2 * MIB);
   });
 
-  it("comes whole up to 1 MiB, and as long as all of a batch come to 8 MiB", () => {
+  it("comes whole up to 1 MiB", () => {
     const bench = new Bench();
     const around = MIB - 25;
     expect(bench.results([deletion(around), deletion(around + 1)]).map(isLarge)).toEqual([false, true]);
-    const many = bench.results(Array.from({ length: 10 }, () => deletion(MIB - 1024))).map(isLarge);
-    expect(many).toEqual([...Array<boolean>(8).fill(false), true, true]);
   });
 
   it("is fetched in parts if it has many keys of a lease", () => {
@@ -102,14 +126,32 @@ describe("an answer of a member", () => {
 });
 
 describe("the large answers of a member", () => {
-  it("may be requested before they are encoded", () => {
+  it("are read and encoded only as far as the gateway has asked for them", () => {
     const bench = new Bench();
-    bench.results([deletion(2 * MIB)]);
-    const first = bench.ask(5n, 0);
-    expect(first).toEqual({});
+    const result = bench.unreadDeletion();
+    bench.answers.ask({ answer: 5n, index: 0, neededFrom: 0 }, undefined);
     bench.time.advance(100);
-    expect(first.totalBytes).toBeGreaterThan(2 * MIB);
-    expect(first.content).toHaveLength(PART_BYTES);
+    expect(bench.encodedParts).toBe(0);
+    expect(bench.ask(5n, 0).totalBytes).toBeGreaterThan(5 * MIB);
+    expect(bench.encodedParts).toBe(1);
+    const { prevKvs } = etcdserverpb.DeleteRangeResponse.decode(bench.fetch(result));
+    expect(prevKvs.map(({ key, value }) => Buffer.alloc(MIB, key!).equals(value!))).toEqual(
+      Array(5).fill(true),
+    );
+    expect(bench.parts.neededRevision).toBe(Infinity);
+  });
+
+  it("keep their history for a minute, and are lost if it is deleted after that", () => {
+    const bench = new Bench();
+    const { state } = bench;
+    bench.unreadDeletion();
+    state.apply([state.entry({ kind: "compact", request: { revision: 7 as Revision, physical: false } })]);
+    bench.time.advance(ANSWER_HISTORY_MS - 1000);
+    expect([bench.parts.neededRevision, bench.ask(5n, 0).content?.length]).toEqual([6, PART_BYTES]);
+    bench.time.advance(1000);
+    expect(bench.parts.neededRevision).toBe(Infinity);
+    state.compactFully();
+    expect(bench.ask(5n, 1).totalBytes).toBe(0);
   });
 
   it("are dropped when the gateway has all parts, or does not need them", () => {

@@ -1,71 +1,81 @@
-import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
+import { EMPTY_BYTES, pushAll, type ActorRef, type Clock, type Timer } from "@quorate/base";
 import { encodeAnswerPart, type AnswerPartRequest } from "@quorate/wire";
-import type { AnswerPartsReport } from "../messages/applier-messages";
+import type { AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
 
 /** A gateway repeats its request as long as its client waits. After this long without a request the answer is dropped. */
 const FORGET_AFTER_MS = 60_000;
+
+const LOST = { totalBytes: 0, content: EMPTY_BYTES };
 
 type Send = (bytes: Uint8Array) => void;
 
 interface LargeAnswer {
   /** A part that has arrived at the gateway is `undefined`. */
   readonly parts: (Uint8Array | undefined)[];
-  bytes: number;
+  totalBytes: number;
+  /** The number of parts that the applier was asked for. */
+  wanted: number;
   complete: boolean;
   neededFrom: number;
-  /** Requests that came before the answer was complete. They wait because the total size was not known. */
+  /** Requests for parts that are not encoded yet. */
   waiting: { readonly index: number; readonly send: Send }[];
   askedAt: number;
   forgetting: Timer | undefined;
 }
 
 /**
- * Large answers that gateways fetch from this member, a few parts at a time. So neither the broker nor the gateway
+ * Large answers that gateways fetch from this member, a few parts at a time. So neither this member, the broker nor the gateway
  * holds a whole answer, and Raft's messages pass between the parts.
  */
 export class LargeAnswers {
   readonly #answers = new Map<bigint, LargeAnswer>();
 
-  constructor(private readonly dependencies: { readonly clock: Clock }) {}
+  constructor(
+    private readonly dependencies: { readonly applier: ActorRef<AnswerPartsMessage>; readonly clock: Clock },
+  ) {}
 
   get size(): number {
     return this.#answers.size;
   }
 
-  report({ id, parts, complete }: AnswerPartsReport): void {
+  report({ id, parts, totalBytes, complete }: AnswerPartsReport): void {
     const answer = this.#answers.get(id) ?? (parts.length === 0 && !complete ? this.#open(id) : undefined);
     if (answer === undefined) return; // the gateway does not need it any more
-    for (const part of parts) {
-      answer.parts.push(part);
-      answer.bytes += part.length;
-    }
-    if (!complete) return;
-    answer.complete = true;
-    const { waiting } = answer;
-    answer.waiting = [];
-    for (const { index, send } of waiting) send(partOf(answer, index));
+    pushAll(answer.parts, parts);
+    answer.totalBytes = totalBytes;
+    answer.complete = complete;
+    const ready = answer.waiting.filter(({ index }) => isReady(answer, index));
+    answer.waiting = answer.waiting.filter(({ index }) => !isReady(answer, index));
+    for (const { index, send } of ready) send(partOf(answer, index));
   }
 
-  ask({ answer: id, index, neededFrom }: AnswerPartRequest, send: Send): void {
+  /** @param send `undefined`: the gateway only tells which parts it still needs. */
+  ask({ answer: id, index, neededFrom }: AnswerPartRequest, send: Send | undefined): void {
     const answer = this.#answers.get(id);
-    if (answer === undefined) return send(encodeAnswerPart({ totalBytes: 0, content: EMPTY_BYTES }));
+    if (answer === undefined) return send?.(encodeAnswerPart(LOST));
     answer.askedAt = this.dependencies.clock.now();
     const arrived = Math.min(neededFrom, answer.parts.length);
     for (; answer.neededFrom < arrived; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
     if (neededFrom > index) return this.#forget(id, answer);
-    if (answer.complete) send(partOf(answer, index));
-    else answer.waiting.push({ index, send });
+    if (send === undefined) return;
+    if (isReady(answer, index)) return send(partOf(answer, index));
+    answer.waiting.push({ index, send });
+    if (index < answer.wanted) return;
+    answer.wanted = index + 1;
+    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: answer.wanted });
   }
 
   close(): void {
-    for (const [id, answer] of this.#answers) this.#forget(id, answer);
+    for (const { forgetting } of this.#answers.values()) forgetting?.cancel();
+    this.#answers.clear();
   }
 
   #open(id: bigint): LargeAnswer {
     const askedAt = this.dependencies.clock.now();
     const answer: LargeAnswer = {
       parts: [],
-      bytes: 0,
+      totalBytes: 0,
+      wanted: 0,
       complete: false,
       neededFrom: 0,
       waiting: [],
@@ -90,9 +100,17 @@ export class LargeAnswers {
   #forget(id: bigint, answer: LargeAnswer): void {
     answer.forgetting?.cancel();
     this.#answers.delete(id);
+    if (!answer.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: 0 });
   }
 }
 
-function partOf({ parts, bytes }: LargeAnswer, index: number): Uint8Array {
-  return encodeAnswerPart({ totalBytes: bytes, content: parts[index] ?? EMPTY_BYTES });
+function isReady({ parts, complete }: LargeAnswer, index: number): boolean {
+  return complete || index < parts.length;
+}
+
+function partOf({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
+  const content = parts[index];
+  if (content !== undefined) return encodeAnswerPart({ totalBytes, content });
+  // An answer that is too large for any client has no parts. Its size tells the gateway why.
+  return encodeAnswerPart(parts.length === 0 && index === 0 ? { ...LOST, totalBytes } : LOST);
 }

@@ -51,14 +51,7 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
   const answers = new ReadAnswers(slice, {
     state,
     clock: time,
-    encoder: new AnswerEncoder(
-      { firstAnswerId: 1n },
-      {
-        clock: time,
-        reports: { tell: () => undefined },
-        encoder: new ResponseEncoder({ clusterId: 1n, memberId: 2n }),
-      },
-    ),
+    encoder: new AnswerEncoder(new ResponseEncoder({ clusterId: 1n, memberId: 2n })),
     reports: {
       tell: (report) => {
         if (report.kind !== "read-answer") throw new Error(report.why);

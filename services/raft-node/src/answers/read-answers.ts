@@ -12,7 +12,7 @@ import {
   type ReadRequest,
   type Result,
 } from "@quorate/wire";
-import type { AnswerEncoder, ResultEncoder } from "./answer-encoder";
+import type { AnswerEncoder, AnswerFor } from "./answer-encoder";
 import { answerFailed } from "./answer-failure";
 import type { AnswerMemory } from "./answer-memory";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
@@ -26,8 +26,6 @@ export interface ReadAnswersOptions {
   readonly sliceRowsMax: number;
   /** The limit of bytes for a gateway that would only join the slices. */
   readonly largeSliceBytesMax: number;
-  /** See `MemoryBudget`. */
-  readonly wholeAnswerBytes?: number;
 }
 
 export interface ReadAnswersDependencies {
@@ -52,7 +50,7 @@ interface Asked {
 
 interface ReadJob {
   readonly asked: Asked;
-  readonly encoder: ResultEncoder;
+  readonly to: AnswerFor;
   /** The last entry that the state includes. */
   readonly index: number;
 }
@@ -134,14 +132,14 @@ export class ReadAnswers {
   /** @returns The share of the limits for one request that it has used. */
   #answer(asked: Asked): number {
     const { reads, answerAs, takesLarge = false, length } = asked.request;
-    const encoder = this.dependencies.encoder.begin({ answerAs, raftTerm: asked.message.raftTerm });
+    const to = { answerAs, raftTerm: asked.message.raftTerm };
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
     const bytes = takesLarge ? largeSliceBytesMax : sliceBytesMax;
     // Small slices cost more requests. They are worth it if long reads fill every turn, and other work waits for each.
     const isCrowded = length === "long" && this.#turns.size > 0 && this.#sharedTurns > 0;
     const rows = length === "steps" || isCrowded ? this.#stepRows : sliceRowsMax;
     const budget: RangeBudget = { bytes, rows };
-    const job = { asked, encoder, index: this.dependencies.state.stateMachine.position.index };
+    const job = { asked, to, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
     // Each of a few long reads gets rows. Otherwise the last one might be sent again and again without progress.
     const rowsMin =
@@ -169,15 +167,18 @@ export class ReadAnswers {
       // A lookup takes less time than asking for it again, so it is done even if ranges have used all rows.
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
-      const outcome = stateMachine.read(command, budget, this.options.wholeAnswerBytes);
-      if (!("run" in outcome)) return job.encoder.read(outcome);
-      const { reads, length } = job.asked.request;
+      const { reads, length, inParts } = job.asked.request;
+      const isUnread = inParts === true && command.kind === "slice";
+      const outcome = stateMachine.read(isUnread ? { ...command, kind: "unread" } : command, budget);
+      if (!("run" in outcome)) return this.dependencies.encoder.read(outcome, job.to);
       if (reads.length === 1 && length !== "long") return this.#begin({ ...job, unfinished: outcome });
       // The other reads must not wait for this one. It gets an empty answer, and the gateway asks again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
       // A gateway of an earlier build doesn't ask again for a transaction.
-      return length === "long" ? PUT_OFF : this.#read(read, job, { bytes: Infinity, rows: Infinity });
+      return length === "long"
+        ? PUT_OFF
+        : this.#read(read, job, { bytes: this.options.sliceBytesMax, rows: Infinity });
     } catch (error) {
       const isMalformed = error instanceof DecodeError;
       const detail = isMalformed
@@ -241,15 +242,16 @@ export class ReadAnswers {
     return STEP_PART;
   }
 
-  #resultOfStep({ unfinished, encoder }: SteppedRead): Result | RangeResult | undefined {
+  #resultOfStep({ unfinished, to }: SteppedRead): Result | RangeResult | undefined {
     const { kind, run } = unfinished;
     try {
       const found = run.step({ bytes: this.options.sliceBytesMax, rows: this.#stepRows });
       if (found === undefined) return undefined;
       if ("error" in found) return { ok: false, failure: failureOf(found.error) };
       const { response } = found;
-      return encoder.read(
+      return this.dependencies.encoder.read(
         "kvs" in response ? { ok: true, kind: "range", response } : { ok: true, kind: "txn", response },
+        to,
       );
     } catch (error) {
       const what = kind === "long-txn" ? "a txn" : "a sorted range";

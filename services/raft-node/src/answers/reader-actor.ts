@@ -1,6 +1,6 @@
 import type { Actor, ActorRef, Clock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { loadPosition, StateMachine, type StateView } from "@quorate/state-machine";
+import { isUnfinished, loadPosition, StateMachine, type StateView } from "@quorate/state-machine";
 import { decodeReadRequest, ResponseEncoder } from "@quorate/wire";
 import { AnswerEncoder } from "./answer-encoder";
 import type { AnswerFailedReport, ApplierMessage, ApplierReport } from "../messages/applier-messages";
@@ -37,27 +37,28 @@ export class ReaderActor implements Actor<ReaderMessage> {
     private readonly options: ReaderOptions,
     private readonly dependencies: ReaderDependencies,
   ) {
-    // The reader's answers are never sent in parts.
-    const reports = { tell: (): void => undefined };
-    const encoder = new ResponseEncoder(options);
-    this.#encoder = new AnswerEncoder({ firstAnswerId: 0n }, { clock: dependencies.clock, encoder, reports });
+    this.#encoder = new AnswerEncoder(new ResponseEncoder(options));
   }
 
   receive(message: ReaderMessage): void {
     // Transactions and lease lists have no budget. They could keep the state open for too long.
-    const { reads } = decodeReadRequest(message.request);
+    const { reads, inParts } = decodeReadRequest(message.request);
     if (reads.some(({ kind }) => kind !== "slice" && kind !== "lease-access")) return;
-    const report = this.dependencies.read((view) => this.#answer(view, message));
+    if (inParts === true) return; // only the applier sends parts
+    const readsLeases = reads.some(({ kind }) => kind === "lease-access");
+    const report = this.dependencies.read((view) => this.#answer(view, message, readsLeases));
     if (report !== undefined) this.dependencies.reports.tell(report);
   }
 
   turnEnded(): void {}
 
-  #answer(view: StateView, message: ReaderMessage): ReaderReport | undefined {
+  #answer(view: StateView, message: ReaderMessage, readsLeases: boolean): ReaderReport | undefined {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const stateMachine = new StateMachine(WITHOUT_CACHES, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
+      // Leases have no history, so they can't be read as of before the steps of an entry.
+      if (stateMachine.isUnfinished && readsLeases) return undefined;
       const reports: (ReaderReport | AnswerFailedReport)[] = [];
       const answers = new ReadAnswers(this.options, {
         state: { stateMachine },
@@ -68,7 +69,8 @@ export class ReaderActor implements Actor<ReaderMessage> {
       answers.answer(message);
       answers.pause(); // the applier answers a sorted range that takes several steps
       // The engine shows the newest version of each row. The rows are consistent only if nothing was applied meanwhile.
-      if (loadPosition(view).index !== index) continue;
+      // The mark is read before the position, because the batch that removes the mark also changes the position.
+      if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
       const [report] = reports;
       return report?.kind === "read-answer" ? report : undefined;
     }

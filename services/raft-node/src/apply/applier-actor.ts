@@ -1,13 +1,14 @@
 import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import type { Entry, LogIndex, MemberId } from "@quorate/raft";
-import type { CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
+import type { ApplyResult, CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
 import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
-import { EntryApplier, type Applied } from "./entry-applier";
+import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
 import type { HoldMarks } from "./hold-mark";
-import { AnswerEncoder, type AnswerEncoderOptions, type ResultEncoder } from "../answers/answer-encoder";
+import { AnswerEncoder, type AnswerFor } from "../answers/answer-encoder";
+import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";
@@ -20,7 +21,7 @@ import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
 
-export interface ApplierOptions extends ReadAnswersOptions, AnswerEncoderOptions {
+export interface ApplierOptions extends ReadAnswersOptions, PartEncoderOptions, ApplyMemory {
   /** See `MemoryBudget`. */
   readonly keptAnswerBytes?: number;
   readonly clusterId: bigint;
@@ -46,19 +47,11 @@ export interface ApplierDependencies {
   readonly clock: Clock;
   /** Default: nobody reads the measurements. */
   readonly meters?: ThreadMeters;
+  /** See `EntryApplierDependencies`. */
+  readonly written?: () => void;
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
-
-const CUT_ANSWER: Result = {
-  ok: false,
-  failure: {
-    code: "internal",
-    detail:
-      "the request was carried out, but the leader has no memory for the values that it returns: read them at the revision before, " +
-      "and raise --memory-limit for such requests",
-  },
-};
 
 /** How often the engine is asked for its size on disk. It is a property call, and nothing needs a newer value. */
 const DATABASE_SIZE_EVERY_MS = 1000;
@@ -73,6 +66,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   /** Used for syncs. */
   #batch: KeyValueBatch<StateColumn>;
   readonly #answerEncoder: AnswerEncoder;
+  readonly #parts: PartEncoder;
   #applies: ApplyMessage[] = [];
   #reads: ReadMessage[] = [];
   readonly #feed: FeedSource;
@@ -90,13 +84,14 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     private readonly options: ApplierOptions,
     given: ApplierDependencies,
   ) {
-    const { state, marks, deaths, reports, clock, meters = new ThreadMeters() } = given;
-    this.dependencies = { ...given, meters };
+    const { state, reports, clock, meters = new ThreadMeters(), written = () => undefined } = given;
+    this.dependencies = { ...given, meters, written };
     const applied = (batch: Applied): void => this.#applied(batch);
-    this.#entries = new EntryApplier(options, { state, marks, deaths, reports, clock, meters, applied });
+    this.#entries = new EntryApplier(options, { ...this.dependencies, applied });
     this.#batch = state.store.batch();
     const encoder = new ResponseEncoder(options);
-    this.#answerEncoder = new AnswerEncoder(options, { encoder, reports, clock });
+    this.#parts = new PartEncoder(options, { state, reports, clock });
+    this.#answerEncoder = new AnswerEncoder(encoder, this.#parts);
     const kept = new KeptHistory(clock);
     this.#kept = kept;
     this.#feed = new FeedSource({ state, reports, kept });
@@ -107,6 +102,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       meters,
       encoder,
       kept,
+      answers: this.#parts,
     });
     this.#memory = new AnswerMemory({ clock }, options.keptAnswerBytes);
     this.#readAnswers = new ReadAnswers(options, {
@@ -138,6 +134,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       case "lease-keys":
         this.#reads.push(message);
         return;
+      case "answer-parts":
+        return this.#parts.ask(message);
       case "memory":
         return this.#memory.giveBack(message.memory);
       case "feed":
@@ -151,9 +149,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return;
       case "snapshot-install":
         this.#applies = []; // the snapshot includes these entries
-        this.#background.pause();
-        this.#readAnswers.pause();
-        this.#scrub?.pause();
+        this.#pause();
         return this.dependencies.snapshots.receive(message, () => this.#installed());
       case "snapshot-open":
       case "snapshot-close":
@@ -171,6 +167,11 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
 
   /** Called before the state is closed. After this nothing may read or write it. */
   [Symbol.dispose](): void {
+    this.#pause();
+  }
+
+  #pause(): void {
+    this.#parts.pause();
     this.#background.pause();
     this.#readAnswers.pause();
     this.#scrub?.pause();
@@ -193,6 +194,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#batch = this.dependencies.state.store.batch();
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;
+    this.#parts.resume();
     this.#background.resume();
     this.#readAnswers.resume();
     this.#scrub?.resume();
@@ -209,7 +211,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const { reports } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
     this.#background.applied();
-    const answers = this.#answers(messages, entries, result.outcomes);
+    const answers = this.#answers(messages, entries, result);
     const told: ApplierReport[] = [];
     // The answers go first because clients wait for them. Encoding the events for the feed may take a while.
     if (answers.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", answers });
@@ -261,7 +263,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   #answers(
     messages: readonly ApplyMessage[],
     entries: readonly CommittedEntry[],
-    outcomes: readonly (readonly CommandOutcome[])[],
+    { outcomes, costs }: ApplyResult,
   ): Answer[] {
     const now: Answer[] = [];
     let at = 0;
@@ -272,8 +274,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         if (commands.some((command) => command.kind === "compact")) this.#background.compact();
         const pending = answered.get(entry.index);
         if (pending !== undefined) {
-          const encoder = this.#answerEncoder.begin({ ...pending, raftTerm: message.raftTerm });
-          now.push(this.#answer(encoder, entry, outcomes[at]!));
+          const to = { answerAs: pending.answerAs, raftTerm: message.raftTerm };
+          now.push(this.#answer(to, entry, outcomes[at]!, costs));
         }
         at += 1;
       }
@@ -281,11 +283,17 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     return now;
   }
 
-  #answer(encoder: ResultEncoder, { index, term }: Entry, outcomes: readonly CommandOutcome[]): Answer {
+  #answer(
+    to: AnswerFor,
+    { index, term }: Entry,
+    outcomes: readonly CommandOutcome[],
+    costs: ApplyResult["costs"],
+  ): Answer {
     const results = outcomes.map((outcome): Result => {
-      if (outcome.ok && outcome.isCut === true) return CUT_ANSWER;
       try {
-        return encoder.outcome(outcome);
+        const result = this.#answerEncoder.outcome(outcome, to);
+        const cost = costs?.get(outcome);
+        return cost === undefined ? result : { ...result, cost };
       } catch (error) {
         const detail = `the request was carried out, but ${answerFailed(this.dependencies.reports, "a write", error)}`;
         return { ok: false, failure: { code: "internal", detail } };

@@ -30,6 +30,8 @@ export interface BackgroundWorkDependencies {
   readonly encoder: ResponseEncoder;
   /** Default: no history is kept. */
   readonly kept?: Pick<KeptHistory, "compactRevision">;
+  /** The large answers that still read history. Default: there are none. */
+  readonly answers?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | AnswerFailedReport>;
   readonly clock: Clock;
   readonly meters: Pick<ThreadMeters, "keysCounted">;
@@ -191,11 +193,14 @@ export class BackgroundWork {
   }
 
   #compactionStep(): void {
-    const { state, reports, kept } = this.dependencies;
+    const { state, reports, kept, answers } = this.dependencies;
     const { stateMachine, store } = state;
     const before = stateMachine.physicallyCompacted;
     const { compactRevision } = stateMachine.position;
-    const upTo = kept?.compactRevision ?? compactRevision;
+    const upTo = Math.min(
+      kept?.compactRevision ?? compactRevision,
+      answers?.neededRevision ?? Infinity,
+    ) as Revision;
     if (before >= upTo && upTo < compactRevision) return;
     const batch = store.batch();
     this.#compacting = stateMachine.compactStep(batch, this.options.stepWork, upTo) || upTo < compactRevision;

@@ -4,6 +4,7 @@ import {
   OPERATOR,
   type AppliedPosition,
   type ApplyResult,
+  type ApplySteps,
   type CommittedEntry,
   type StateColumn,
 } from "@quorate/state-machine";
@@ -26,14 +27,18 @@ export interface Applied {
   readonly before: AppliedPosition;
 }
 
-export interface EntryApplierOptions {
+/** See `MemoryBudget`. Default: no limits. */
+export interface ApplyMemory {
+  readonly applyStepBytes?: number;
+  readonly applyAnswerBytes?: number;
+}
+
+export interface EntryApplierOptions extends ApplyMemory {
   readonly memberId: MemberId;
   /** An operator has decided to void the failing requests of this entry, on behalf of the members that can't be asked. */
   readonly voidEntry?: number | undefined;
   /** Entries up to this index may have been applied before a power loss that took the end of the state. */
   readonly mayHaveAppliedUpTo: number;
-  /** See `MemoryBudget`. */
-  readonly wholeAnswerBytes?: number;
 }
 
 export interface EntryApplierDependencies {
@@ -44,6 +49,8 @@ export interface EntryApplierDependencies {
   readonly applied: (applied: Applied) => void;
   readonly clock: Clock;
   readonly meters: ThreadMeters;
+  /** Called after each step, and between the batches of one turn. Timers get no turn meanwhile, so garbage must be collected here. */
+  readonly written?: () => void;
 }
 
 interface Decision {
@@ -74,6 +81,7 @@ const NOTHING_DECIDED: Decision = { index: 0, voided: new Set() };
  */
 export class EntryApplier {
   #batch: KeyValueBatch<StateColumn>;
+  readonly #steps: ApplySteps;
   #mark: HoldMark | undefined;
   #held: HeldEntry | undefined;
   /** The decision of the log on the entry that is applied next. */
@@ -84,6 +92,13 @@ export class EntryApplier {
     private readonly dependencies: EntryApplierDependencies,
   ) {
     this.#batch = dependencies.state.store.batch();
+    this.#steps = {
+      bytesMax: options.applyStepBytes ?? Infinity,
+      write: () => {
+        this.#batch.write({ sync: false });
+        dependencies.written?.();
+      },
+    };
     this.#mark = dependencies.marks.read();
     this.durable(this.#appliedIndex);
   }
@@ -165,7 +180,8 @@ export class EntryApplier {
         result = state.stateMachine.apply(decoded, this.#batch, {
           costMax: BATCH_COST_MAX,
           answered,
-          answerBytesMax: this.options.wholeAnswerBytes,
+          answerBytesMax: this.options.applyAnswerBytes,
+          steps: this.#steps,
         });
       } catch (error) {
         if (!isRequestFault(error)) throw error;
@@ -180,6 +196,7 @@ export class EntryApplier {
       this.#write({ messages, entries, result, before }, startedAt);
       decoded = decoded.slice(entries.length);
       rest = later;
+      this.dependencies.written?.();
     }
   }
 

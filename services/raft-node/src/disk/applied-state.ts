@@ -1,5 +1,11 @@
 import type { LogIndex } from "@quorate/raft";
-import { StateMachine, type StateColumn, type StateMachineOptions } from "@quorate/state-machine";
+import {
+  isUnfinished,
+  StateMachine,
+  undoLastStep,
+  type StateColumn,
+  type StateMachineOptions,
+} from "@quorate/state-machine";
 import type { KeyValueStore, SnapshotStorage } from "@quorate/storage";
 
 /** The current database and the state machine on it. A snapshot replaces both. */
@@ -8,11 +14,15 @@ export class AppliedState {
   #stateMachine: StateMachine;
 
   constructor(
-    dependencies: { readonly storage: SnapshotStorage<StateColumn> },
+    private readonly dependencies: {
+      readonly storage: SnapshotStorage<StateColumn>;
+      /** The access of the reader thread to the database. */
+      readonly share?: { close(): void } | undefined;
+    },
     private readonly options: StateMachineOptions = {},
   ) {
     this.storage = dependencies.storage;
-    this.#stateMachine = this.stateMachineOn(this.store);
+    this.#stateMachine = this.#load();
   }
 
   get store(): KeyValueStore<StateColumn> {
@@ -25,7 +35,20 @@ export class AppliedState {
 
   /** Reads all cached state from the database again. */
   reload(): void {
-    this.#stateMachine = this.stateMachineOn(this.store);
+    // The reader thread could miss rows that an undo moves back. The applier answers all reads alone from then on.
+    if (isUnfinished(this.store)) this.dependencies.share?.close();
+    this.#stateMachine = this.#load();
+  }
+
+  /** A crash or an exception may have interrupted an entry that was written in steps. These are undone first. */
+  #load(): StateMachine {
+    const { store } = this;
+    while (isUnfinished(store)) {
+      const batch = store.batch();
+      undoLastStep(store, batch);
+      batch.write({ sync: false });
+    }
+    return this.stateMachineOn(store);
   }
 
   /**

@@ -51,5 +51,5 @@ export async function openAppliedState(
     smallColumns: SMALL_COLUMNS,
     lookupColumns: ["latest"],
   });
-  return new AppliedState({ storage }, rows);
+  return new AppliedState({ storage, share }, rows);
 }

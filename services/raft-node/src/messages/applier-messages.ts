@@ -44,6 +44,7 @@ export type ApplierMessage =
       readonly lease: LeaseId;
       readonly minIndex: LogIndex;
     }
+  | AnswerPartsMessage
   /** Returns the memory of a large answer, which is sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
   /** Sets how applied events are reported as "feed" from now on. */
@@ -148,12 +149,21 @@ export interface PendingAnswer {
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
+/** Asks for the first `wanted` parts of a large answer. 0: the answer is dropped. */
+export interface AnswerPartsMessage {
+  readonly kind: "answer-parts";
+  readonly id: bigint;
+  readonly wanted: number;
+}
+
 /** More parts of a large answer, for `LargeAnswers` on the main thread. The first report of an answer has no parts. */
 export interface AnswerPartsReport {
   readonly kind: "answer-parts";
   readonly id: bigint;
   readonly parts: readonly Uint8Array[];
-  /** No more parts follow. */
+  /** The size of all parts together; 0 until it is known. */
+  readonly totalBytes: number;
+  /** No more parts follow. If some are missing, the answer is lost. */
   readonly complete: boolean;
 }
 

@@ -55,7 +55,7 @@ export interface NodeServerDependencies {
   readonly expiredLeases: Pick<ExpiredLeases, "after">;
   readonly timeline?: { answer(json: string): string } | undefined;
   /** Returns a part of a large answer of this member. */
-  readonly answerPart: (request: AnswerPartRequest, send: (bytes: Uint8Array) => void) => void;
+  readonly answerPart: (request: AnswerPartRequest, send?: (bytes: Uint8Array) => void) => void;
   /** Sends the parts of large answers, so that Raft's messages do not wait behind them. */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
@@ -162,9 +162,8 @@ export class NodeServer {
 
   #answerPart(part: AnswerPartRequest, reply: string | undefined): void {
     const { answerPart, partsTransport } = this.dependencies;
-    answerPart(part, (bytes) => {
-      if (reply !== undefined) partsTransport.publish(reply, bytes, { lasting: true });
-    });
+    if (reply === undefined) answerPart(part);
+    else answerPart(part, (bytes) => partsTransport.publish(reply, bytes, { lasting: true }));
   }
 
   #lease(message: InboundMessage): void {

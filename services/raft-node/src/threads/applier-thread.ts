@@ -29,7 +29,7 @@ export interface ApplierThreadData {
   readonly options: Omit<ApplierOptions, "mayHaveAppliedUpTo"> & ChunkOptions;
 }
 
-void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner) => {
+void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) => {
   const reports: ActorRef<ApplierReport> = {
     tell: (report) => owner.tellAll(report.kind === "together" ? report.reports : [report]),
   };
@@ -52,6 +52,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner) => {
       reports,
       clock: systemClock,
       meters: new ThreadMeters(data.meters),
+      written: () => keeper?.look(),
     },
   );
   return {

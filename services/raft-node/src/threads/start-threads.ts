@@ -144,7 +144,8 @@ export function startApplier(
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
       keptAnswerBytes: budget.keptAnswerBytes,
-      wholeAnswerBytes: budget.wholeAnswerBytes,
+      applyStepBytes: budget.applyStepBytes,
+      applyAnswerBytes: budget.applyAnswerBytes,
       ...SLICE,
       // A slice is in memory several times on its way, and several are on their way at once.
       largeSliceBytesMax: Math.min(

@@ -1,6 +1,6 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
-import { keepHeap, type ThreadName } from "@quorate/service";
+import { keepHeap, type HeapKeeper, type ThreadName } from "@quorate/service";
 import { countEngineCalls } from "@quorate/storage-rocksdb";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
@@ -25,11 +25,15 @@ export interface Reports<Report> extends ActorRef<Report> {
  */
 export async function runThread<Data, Message, Report>(
   codecs: { readonly messages: LaneCodec<Message>; readonly reports: LaneCodec<Report> },
-  open: (data: Data, reports: Reports<Report>) => Promise<ThreadActor<Message>>,
+  open: (
+    data: Data,
+    reports: Reports<Report>,
+    keeper: HeapKeeper | undefined,
+  ) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
   const { data, lanes, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
-  keepHeap(threadName as ThreadName);
+  const keeper = keepHeap(threadName as ThreadName);
   countEngineCalls(new ThreadPulse(pulse).beat());
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
   process.once("uncaughtException", (error) => {
@@ -38,10 +42,14 @@ export async function runThread<Data, Message, Report>(
   const sender = new LaneSender(lanes.reports, codecs.reports);
   let opened: ThreadActor<Message>;
   try {
-    opened = await open(data, {
-      tell: (report) => sender.send([report]),
-      tellAll: (reports) => sender.send(reports),
-    });
+    opened = await open(
+      data,
+      {
+        tell: (report) => sender.send([report]),
+        tellAll: (reports) => sender.send(reports),
+      },
+      keeper,
+    );
   } catch (error) {
     const { code = "unknown", message } = asError(error) as { code?: string; message: string };
     port.postMessage({ kind: "start-failed", code, message });

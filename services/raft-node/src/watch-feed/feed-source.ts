@@ -1,16 +1,18 @@
 import { authVersionOf, NO_AUTH, encodeAuth, type AuthState } from "@quorate/auth";
-import { type ActorRef, Deque, EMPTY_BYTES } from "@quorate/base";
+import { type ActorRef, bytesOfBinaryString, Deque, EMPTY_BYTES } from "@quorate/base";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan, type RevisionTraces } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { AnswerFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousOf, withPreviousOf } from "./history";
-import { changedPrefixes } from "./changed-prefixes";
 import type { KeptHistory } from "./kept-history";
 import type { AppliedState } from "../disk/applied-state";
 
-type AppliedEvents = Pick<ApplyResult, "events" | "supersededRows" | "counts" | "changed">;
+type AppliedEvents = Pick<
+  ApplyResult,
+  "events" | "supersededRows" | "counts" | "changedPrefixes" | "hasSteps"
+>;
 type HistoryMessage = Extract<ApplierMessage, { kind: "history" }>;
 
 /**
@@ -69,7 +71,7 @@ export class FeedSource {
     const { store } = this.dependencies.state;
     const { prevRevision, revision, compactRevision, term, authVersion = 0 } = span;
     const withoutPrevious = this.mode === "events";
-    if (applied.counts.puts + applied.counts.deletes > FED_EVENTS_MAX) return undefined;
+    if (applied.hasSteps || applied.counts.puts + applied.counts.deletes > FED_EVENTS_MAX) return undefined;
     try {
       const { events } = applied;
       if (!fitsFeed(store, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
@@ -91,11 +93,14 @@ export class FeedSource {
   #bare(
     before: AppliedPosition,
     span: FeedSpan,
-    { changed }: AppliedEvents,
+    { changedPrefixes }: AppliedEvents,
     traces: RevisionTraces | undefined,
   ): Uint8Array {
     this.dependencies.kept.keep(before);
-    return encodeFeedBatch({ ...span, bare: true, changedPrefixes: changedPrefixes(changed), traces }, []);
+    return encodeFeedBatch(
+      { ...span, bare: true, changedPrefixes: changedPrefixes.map(bytesOfBinaryString), traces },
+      [],
+    );
   }
 
   ask(message: HistoryMessage): void {

@@ -92,6 +92,23 @@ describe("HistoryGuard", () => {
     expect(bench.write({})).toBeUndefined();
   });
 
+  it("counts the values that small requests write again", () => {
+    const bench = new Bench();
+    let refusal: RequestFailure | undefined;
+    while (refusal === undefined && bench.freePart > 0) {
+      const sent = bench.send({ bytes: SMALL });
+      refusal = sent[1];
+      const cost = { bytes: 0, keptValues: [{ key: SMALL, bytes: LARGE.length }] };
+      bench.room.revision = bench.newest.revision += 1;
+      bench.guard.ended(Object.assign(sent[0], { cost, address: "127.0.0.1:1" }), OK);
+      bench.room.freeBytes -= LARGE.length;
+      bench.room.historyBytes += LARGE.length;
+    }
+    expect(refusal?.detail).toContain("this client writes too much under /reports/");
+    expect(bench.freePart).toBeCloseTo(0.15, 1);
+    expect(bench.write({ port: 2, bytes: SMALL })).toBeUndefined();
+  });
+
   it("counts all connections of a user together", () => {
     const bench = new Bench();
     expect(bench.flood((port) => ({ port, user: "a" }))).toBeDefined();

@@ -1,6 +1,6 @@
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
-import { isHistoryToBlame, reserveBytesOf, isUser } from "@quorate/wire";
+import { isHistoryToBlame, reserveBytesOf, isUser, shareOfSender, type Share } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
@@ -22,6 +22,7 @@ const RECENT_MS_MIN = 10_000;
 const UNTOLD_MS_MAX = 1000;
 /** A write that is smaller than this part of the free space can't matter in that time. */
 const UNTOLD_PART_MIN = 2 ** -16;
+const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
 const RETRY_MS_MIN = 100;
 /** With depth 2, each resource of Kubernetes has its own prefix. */
 const PREFIX_DEPTH = 2;
@@ -49,6 +50,11 @@ export class HistoryGuard {
     private readonly limitReached: LimitListener,
   ) {}
 
+  /** True if a few batches of writes with `ignore_value` could fill the store. */
+  get isNearlyFull(): boolean {
+    return (this.routing.tracker.room?.freeBytes ?? Infinity) < NEARLY_FULL_BYTES;
+  }
+
   /** Checks a write that may add data. {@link ended} must follow. */
   refusalOf(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { room } = this.routing.tracker;
@@ -62,9 +68,7 @@ export class HistoryGuard {
       Math.max(room.freeBytes - this.#pendingBytes, Math.min(room.freeBytes, reserveBytes / 2)) - bytes;
     // Nobody is counted until history takes half of its space.
     if (historyBytes > leftBytes) {
-      const [whole, part] = shareOf(context);
-      // A host may run many programs, so each of its services or connections is blamed on its own.
-      const [client, host] = isUser(whole) ? [whole] : [part, whole];
+      const [client, host] = writerOf(shareOf(context));
       const prefix = this.#prefixes.of(call.key);
       const periodMs = Math.max(RECENT_MS_MIN, room.keptMs);
       this.#recent.age(call.startedAt, periodMs);
@@ -85,12 +89,27 @@ export class HistoryGuard {
     return undefined;
   }
 
-  ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
-    if (bytes === 0) return;
+  ended(call: RoutedCall, outcome: CallOutcome | undefined): void {
+    if (call.pendingBytes === 0) return;
+    const { keptBytes } = call;
+    const bytes = call.pendingBytes + keptBytes;
+    if (keptBytes > 0) this.#addKept(call, keptBytes);
     const { tracker, newest } = this.routing;
     if (outcome?.kind === "ok" && bytes > UNTOLD_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
       this.#untold.push({ bytes, revision: newest.revision, at: this.clock.now() });
     else this.#pendingBytes -= bytes;
+  }
+
+  /** Counts the values that a write has stored beyond those of its request. */
+  #addKept(call: RoutedCall, bytes: number): void {
+    this.#pendingBytes += bytes;
+    const { room } = this.routing.tracker;
+    if (room === undefined || room.historyBytes + this.#pendingBytes <= room.freeBytes - this.#pendingBytes)
+      return;
+    const [client, host] = writerOf(shareOfSender(call));
+    const prefix = this.#prefixes.of(call.key);
+    this.#recent.add(client, prefix, bytes);
+    if (host !== undefined) this.#recentOfHosts.add(host, prefix, bytes);
   }
 
   #forgetTold({ revision }: KnownRoom, now: number): void {
@@ -112,6 +131,11 @@ export class HistoryGuard {
     const text = `quorate: ${why}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
     return { ...definite("too-much-history", text), retryMs };
   }
+}
+
+/** A host may run many programs, so each of its services or connections is blamed on its own. A user has no host. */
+function writerOf([whole, part]: Share): readonly [client: string, host?: string] {
+  return isUser(whole) ? [whole] : [part, whole];
 }
 
 /**

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
+import { BATCH_COST } from "@quorate/fair";
 import {
   isReadOnlyTxn,
   isSerializableTxn,
@@ -27,10 +28,14 @@ import { partOf, type ApiCalls } from "../api-calls";
 import type { Abandonable, AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
-import { unknownOutcome, type FailureCode } from "../../call/request-failure";
+import { unknownOutcome, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import { comparedRangesOf, keptValuesOf } from "./hidden-work";
 import type { HistoryGuard } from "./history-guard";
 import type { SliceOptions, SliceReader } from "./range-slices";
 import { UnaryRange } from "./unary-range";
+
+/** The cost that is assumed for an operation whose work its request doesn't show. So one batch takes at most 16 of them. */
+const DEPOSIT = BATCH_COST.max / 16;
 
 /** The readers for the two kinds of consistency. */
 export interface ReaderPair {
@@ -50,11 +55,11 @@ export interface KvApiDependencies {
   readonly answers: AnswerBudget;
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
-  readonly history: Pick<HistoryGuard, "refusalOf">;
+  readonly history: Pick<HistoryGuard, "refusalOf" | "isNearlyFull">;
   readonly readers: KvReaders;
   readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
   readonly clock: Clock;
-  readonly rates?: Pick<RateQuotas, "isOn" | "refusalOfWrite">;
+  readonly rates?: Pick<RateQuotas, "isOn" | "limits" | "refusalOfWrite">;
 }
 
 /**
@@ -114,7 +119,7 @@ export class KvApi implements SliceReader {
 
   slice(
     bytes: Uint8Array,
-    { range, long, needsSteps = false, serializable, takesLarge }: SliceOptions,
+    { range, long, needsSteps = false, inParts = false, serializable, takesLarge }: SliceOptions,
     context: CallContext,
     done: AnswerCallback,
   ): ReadCall {
@@ -123,6 +128,7 @@ export class KvApi implements SliceReader {
     call.key = range.key;
     call.request = range;
     call.takesLarge = takesLarge;
+    call.inParts = inParts;
     readerOf(needsSteps ? readers.stepped : long ? readers.long : readers, serializable).tell(call);
     return call;
   }
@@ -194,12 +200,27 @@ export class KvApi implements SliceReader {
     if (request !== undefined) call.key = "compare" in request ? firstKeyOf(request) : request.key;
     call.request = request;
     call.isIndependent = kind === "compact";
-    const refusal =
-      (addsData ? history.refusalOf(call, context) : undefined) ??
-      (rates?.isOn === true ? rates.refusalOfWrite(puttingOf(request), context.caller) : undefined);
+    const keptValues = request === undefined ? 0 : keptValuesOf(request);
+    call.deposit = DEPOSIT * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
+    if (keptValues > 0) {
+      // Only their answers tell how much such writes store. So each is checked when those before it are answered, and near a limit
+      // each takes a whole batch.
+      call.lastCheck = () => this.#refusalOf(call, context, addsData);
+      if (history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true)
+        call.deposit = Math.max(call.deposit, BATCH_COST.max);
+    }
+    const refusal = keptValues > 0 ? undefined : this.#refusalOf(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);
     else Object.assign(call, { isWrite: true }).fail(refusal);
     return call;
+  }
+
+  #refusalOf(call: WriteCall, context: CallContext, addsData: boolean): RequestFailure | undefined {
+    const { history, rates } = this.dependencies;
+    return (
+      (addsData ? history.refusalOf(call, context) : undefined) ??
+      (rates?.isOn === true ? rates.refusalOfWrite(puttingOf(call.request), context.caller) : undefined)
+    );
   }
 }
 

@@ -13,6 +13,8 @@ export interface SliceOptions {
   readonly long: boolean;
   /** Whether a node has put the range off, because it takes several steps. */
   readonly needsSteps?: boolean;
+  /** Whether the whole range is wanted in parts, instead of its first slice. Needs `needsSteps`. */
+  readonly inParts?: boolean;
   /** Whether one large slice is better than several smaller ones. */
   readonly takesLarge: boolean;
 }

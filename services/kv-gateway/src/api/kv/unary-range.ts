@@ -12,7 +12,7 @@ import {
   type CallContext,
   fail,
 } from "../../call/api-method";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { shareOf } from "../../call/shares";
 import { RangeSlices, type SliceReader } from "./range-slices";
 
@@ -34,14 +34,16 @@ interface UnaryRangeDependencies {
 const ATTEMPTS_MAX = 3;
 /** The time for a large answer over NATS, if the caller names none. The broker doesn't tell when a caller has left. */
 const NATS_MS_MAX = 60_000;
+const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
  * Runs a Range call. Usually one request to a node is enough. An answer in slices is joined here, within the memory for large
- * answers.
+ * answers. An answer that exceeds this memory is read again by one member, and passed on in parts.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
   #running: Abandonable;
+  #inParts: Abandonable | undefined;
   /** Set if the answer had to wait for memory. */
   #reserved: AnswerClaim | undefined;
   /** Set for a large answer, which may wait for its turn. */
@@ -61,6 +63,7 @@ export class UnaryRange implements Abandonable {
   abandon(): void {
     this.#deadline?.cancel();
     this.#running.abandon();
+    this.#inParts?.abandon();
     this.#reserved?.release();
   }
 
@@ -123,7 +126,27 @@ export class UnaryRange implements Abandonable {
 
   #done(outcome: CallOutcome): void {
     this.#deadline?.cancel();
-    this.dependencies.done(outcome);
+    const isTooLarge = outcome.kind === "failed" && TOO_LARGE.has(outcome.failure.code);
+    if (isTooLarge && this.#call.context.takesParts === true) this.#askInParts(outcome);
+    else this.dependencies.done(outcome);
+  }
+
+  /** @param refusal The answer if the member runs an earlier build, which sends a slice instead of parts. */
+  #askInParts(refusal: CallOutcome): void {
+    const { request, bytes, context } = this.#call;
+    const { kv, done } = this.dependencies;
+    const { serializable } = request;
+    const options = {
+      range: request,
+      serializable,
+      long: true,
+      needsSteps: true,
+      inParts: true,
+      takesLarge: false,
+    };
+    this.#inParts = kv.slice(bytes, options, context, (outcome) =>
+      done(outcome.kind === "ok" && outcome.parts === undefined ? refusal : outcome),
+    );
   }
 
   /** A whole answer has the same limits as one that is joined. */

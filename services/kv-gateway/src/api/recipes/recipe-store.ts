@@ -177,7 +177,7 @@ function ask<Response, Result>(
   return untilOver(signal, (resolve, reject) => {
     // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was checked when the
     // caller's request began.
-    const own: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false };
+    const own: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false, takesParts: false };
     const call = method(bytes, own, (outcome) => {
       if (outcome.kind === "failed") return reject(new RecipeError(forwarded(outcome.failure)));
       try {

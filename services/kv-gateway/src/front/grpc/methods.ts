@@ -27,11 +27,12 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, hold } = outcome;
           parts = outcome.parts;
+          if (!call.isOpen) return parts?.close(); // the client has left while its answer waited for memory
+          // A large answer is sent without a copy. It counts as memory in use until the client has it.
+          hold?.keep();
+          if (hold !== undefined) stream.once("close", () => hold.release());
           if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
           if (hold === undefined) return call.end(undefined, framed(bytes));
-          // A large answer is sent without a copy. It counts as memory in use until the client has it.
-          hold.keep();
-          stream.once("close", () => hold.release());
           call.begin();
           stream.write(prefixOf(bytes.length));
           // After an error the socket may still read the memory.
@@ -59,6 +60,7 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
         const length = kept.length + part.totalBytes;
         if (length > SEND_BYTES_MAX) {
           parts.close();
+          if (!parts.isOfWrite) return call.end(definite("answer-too-large"));
           // The text is grpc-go's. Only old cluster versions allow writes with such answers.
           const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
           return call.end(definite("message-too-large", text));

@@ -61,6 +61,14 @@ describe("RateQuotas", () => {
     expect(gateways[1]!.useOf({ prefix: utf8("a/"), user: "" }, "writeRate") / 10_000).toBeCloseTo(1, 0);
   });
 
+  it("makes all gateways wait for the values that a small request has written again", () => {
+    const { clock, gateways, refusalOf } = build({ "a/": { writeRate: 1000 }, "b/": { writeRate: 1000 } });
+    gateways[0]!.charge([{ key: utf8("a/1"), bytes: 5000 }], callerOf("ann"));
+    clock.advance(1000);
+    expect(refusalOf(put("a/2", 10), "ann", 1)?.retryMs).toBeCloseTo(3000, -2);
+    expect(refusalOf(put("b/1", 10))).toBeUndefined();
+  });
+
   it("admits a value of five seconds beside small ones, and tells when to come back", () => {
     const { clock, refusalOf } = build({ "ä/": { writeRate: 1000 } });
     expect([refusalOf(put("ä/1", 900)), refusalOf(put("ä/1", 5000))]).toEqual([undefined, undefined]);

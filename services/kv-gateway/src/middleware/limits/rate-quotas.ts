@@ -1,7 +1,7 @@
 import type { AccessControl, Caller } from "@quorate/auth";
 import { binaryString, type Clock, type Timer } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
-import type { PutRequest, RequestOp } from "@quorate/mvcc";
+import type { KeptValue, RequestOp } from "@quorate/mvcc";
 import type { QuotaDefinition, QuotaSubject } from "@quorate/state-machine";
 import { quotaRefusalText } from "@quorate/wire";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -61,6 +61,20 @@ export class RateQuotas {
     return costs.size === 0 ? undefined : this.#take(costs);
   }
 
+  /** True if a write rate applies to a put of this write. */
+  limits(write: RequestOp, caller: Caller | undefined): boolean {
+    const costs: Costs = new Map();
+    this.#addCosts(costs, write, caller);
+    return costs.size > 0;
+  }
+
+  /** Counts the values that an answered write has stored beyond those of its request. Later writes wait for that debt. */
+  charge(keptValues: readonly KeptValue[], caller: Caller | undefined): void {
+    const costs: Costs = new Map();
+    for (const { key, bytes } of keptValues) this.#addPut(costs, key, bytes, caller);
+    if (costs.size > 0) this.#charge(costs, this.dependencies.clock.now());
+  }
+
   /** Counts what another gateway has admitted. */
   heard({ prefix, user, isRequests, amount }: RateUse): void {
     const { view, clock } = this.dependencies;
@@ -99,7 +113,10 @@ export class RateQuotas {
 
   /** The gateway can't know which branch of a transaction will run, so the costlier one counts. */
   #addCosts(costs: Costs, operation: RequestOp, caller: Caller | undefined): void {
-    if (operation.kind === "put") return this.#addPut(costs, operation.request, caller);
+    if (operation.kind === "put") {
+      const { key, value } = operation.request;
+      return this.#addPut(costs, key, key.length + value.length, caller);
+    }
     if (operation.kind !== "txn") return;
     const [success, failure]: [Costs, Costs] = [new Map<Rate, number>(), new Map<Rate, number>()];
     for (const inner of operation.request.success) this.#addCosts(success, inner, caller);
@@ -108,9 +125,8 @@ export class RateQuotas {
     for (const [rate, cost] of failure) if (!success.has(rate)) add(costs, rate, cost);
   }
 
-  #addPut(costs: Costs, { key, value }: PutRequest, caller: Caller | undefined): void {
+  #addPut(costs: Costs, key: Uint8Array, bytes: number, caller: Caller | undefined): void {
     const { view, access } = this.dependencies;
-    const bytes = key.length + value.length;
     add(costs, this.#rateOf(caller && view.users.get(caller.user), "writeRate"), bytes);
     let entry = view.prefixes.size === 0 ? undefined : view.prefixes.innermost(key);
     // A member will refuse a put without permission. It must not use up the rate of those who may write here.
@@ -120,17 +136,20 @@ export class RateQuotas {
   }
 
   #take(costs: Costs): RequestFailure | undefined {
-    const { clock } = this.dependencies;
-    const now = clock.now();
+    const now = this.dependencies.clock.now();
     let slowest: Rate | undefined;
     for (const rate of costs.keys()) if (rate.waitMs(now) > (slowest?.waitMs(now) ?? 0)) slowest = rate;
     if (slowest !== undefined) return slowest.refusal(now);
+    this.#charge(costs, now);
+    return undefined;
+  }
+
+  #charge(costs: Costs, now: number): void {
     for (const [rate, cost] of costs) {
       rate.charge(cost, now);
       add(this.#untold, rate, cost);
     }
-    this.#timer ??= clock.setTimer(COLLECT_MS, () => this.#share());
-    return undefined;
+    this.#timer ??= this.dependencies.clock.setTimer(COLLECT_MS, () => this.#share());
   }
 
   #share(): void {

@@ -89,7 +89,7 @@ export class ActivityMeter implements CallListener {
     const second = this.#secondAt(now);
     const ms = now - startedAt;
     const writes = call.isWrite ? 1 : 0;
-    const bytes = call.bytes.length + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
+    const bytes = call.bytes.length + call.keptBytes + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
     second.requests += 1;
     second.writes += writes;
     second.bytes += bytes;

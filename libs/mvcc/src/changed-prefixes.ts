@@ -1,11 +1,11 @@
-import { bytesOfBinaryString, maxOf } from "@quorate/base";
+import { maxOf } from "@quorate/base";
 
 /** Together they take at most 64 KiB. One byte has only 256 values, so a prefix never becomes empty. */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 256;
 
 /** Returns a few prefixes, as long as possible, so that each of the keys, which are binary strings, starts with one of them. */
-export function changedPrefixes(changed: readonly string[]): Uint8Array[] {
+export function changedPrefixes(changed: readonly string[]): string[] {
   let length = PREFIX_BYTES_MAX;
   let prefixes = new Set<string>();
   let last: string | undefined;
@@ -19,7 +19,7 @@ export function changedPrefixes(changed: readonly string[]): Uint8Array[] {
       prefixes = cut(prefixes, length);
     }
   }
-  return Array.from(prefixes, bytesOfBinaryString);
+  return [...prefixes];
 }
 
 function cut(prefixes: ReadonlySet<string>, length: number): Set<string> {

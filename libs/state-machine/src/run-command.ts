@@ -1,0 +1,192 @@
+import { assertNever } from "@quorate/base";
+import {
+  checkCompact,
+  checkPut,
+  checkTxn,
+  choosePath,
+  isDeletionTooLarge,
+  isTxnTooLarge,
+  Operations,
+  runTxn,
+  withoutPrevKv,
+  type AnswerLimits,
+  type AnswerRoom,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type Revision,
+  type TxnRequest,
+  type WriteSession,
+} from "@quorate/mvcc";
+import type { Alarms } from "./alarms";
+import { ANSWER_LIMITS } from "./answer-limits";
+import type { Auth } from "./auth-row";
+import { SINCE } from "./cluster-version";
+import { refusalOfCommand, type CallerAccess } from "./command-access";
+import { lastRevisionRefusal } from "./last-revision";
+import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
+import type { MembershipSession } from "./membership-session";
+import type { QuotaCommand } from "./quotas/quota";
+import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
+import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
+
+/** The store on which a command runs, inside one revision of `session`. */
+export interface CommandStore extends LeaseStore {
+  readonly alarms: Alarms;
+  readonly auth: Auth;
+  readonly membership: MembershipSession;
+  /** At least the bytes of all keys and values that the session can read. */
+  readonly storedBytes: () => number;
+  entry: CommittedEntry;
+  /** Set if somebody waits for the answer. Whether a command fails must not depend on this. */
+  room: AnswerRoom | undefined;
+  costs: Map<CommandOutcome, CommandCost> | undefined;
+}
+
+/** A row takes about as long as this many bytes. */
+const ROW_COST = 256;
+/** Gateways estimate lower costs well enough from the request. */
+const UNREPORTED_COST_MAX = 16 * 1024;
+
+/** Runs a command, and measures its cost if somebody waits for the answer. */
+export function runCommand(store: CommandStore, command: Command): CommandOutcome {
+  const { session, room } = store;
+  if (room === undefined) return run(store, command);
+  const before = costOf(session, room);
+  session.keptValues = undefined;
+  const outcome = run(store, command);
+  const bytes = costOf(session, room) - before;
+  const { keptValues } = store.session;
+  if (bytes > UNREPORTED_COST_MAX || keptValues !== undefined)
+    (store.costs ??= new Map()).set(outcome, { bytes, keptValues: keptValues ?? [] });
+  return outcome;
+}
+
+function costOf({ cost }: WriteSession, room: AnswerRoom): number {
+  return ROW_COST * cost.rows + cost.bytes + room.askedBytes;
+}
+
+function run(store: CommandStore, command: Command): CommandOutcome {
+  // These commands take no revision.
+  if (command.kind === "membership") return store.membership.run(command.request);
+  if (command.kind === "voided") return failed({ code: "voided", index: command.request.index });
+  if (command.kind === "apply-report")
+    return { ok: true, response: { kind: "apply-report", response: { revision: store.session.revision } } };
+  const { membership } = store.membership;
+  const at = { revision: store.session.revision, clusterVersion: membership.clusterVersion };
+  const refusal =
+    store.alarms.refusalOf(command, membership) ??
+    (store.auth.state.isEnabled ? refusalOfCommand(accessOf(store, command), command) : undefined) ??
+    lastRevisionRefusal(command, at);
+  if (refusal !== undefined) return failed(refusal);
+  store.session.begin();
+  const outcome = runBegun(store, command);
+  store.session.end();
+  return outcome;
+}
+
+function accessOf({ auth, leases }: CommandStore, { caller }: Command): CallerAccess {
+  return { access: auth.access, caller, keysOfLease: (id) => leases.keysOf(id) };
+}
+
+type RevisedCommand = Exclude<Command, { kind: "membership" | "voided" | "apply-report" }>;
+
+function runBegun(store: CommandStore, command: RevisedCommand): CommandOutcome {
+  const { session } = store;
+  switch (command.kind) {
+    case "put":
+      return runPut(store, command.request);
+    case "delete-range":
+      return runDeleteRange(store, command.request);
+    case "txn":
+      return runWriteTxn(store, command.request);
+    case "compact":
+      return runCompact(session, command.request.revision);
+    case "lease-grant":
+      return grantLease(store, command.request, command.caller?.user);
+    case "lease-revoke":
+      return revokeLease(store, command.request);
+    case "lease-expire":
+      return expireLease(store, command.request);
+    case "lease-checkpoint":
+      return checkpointLeases(store, command.request);
+    case "alarm": {
+      const alarms = store.alarms.change(command.request);
+      return { ok: true, response: { kind: "alarm", response: { revision: session.revision, alarms } } };
+    }
+    case "auth": {
+      const error = store.auth.change(command.request);
+      if (error !== undefined) return failed(error);
+      if (command.request.action === "user-delete") store.quotas.userDeleted(command.request.name);
+      return { ok: true, response: { kind: "auth", response: { revision: session.revision } } };
+    }
+    case "quota":
+      return runQuota(store, command.request);
+    default:
+      return assertNever(command);
+  }
+}
+
+function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand): CommandOutcome {
+  const quota = quotas.change(command, session, auth.state);
+  if (quota !== undefined && "code" in quota) return failed(quota);
+  session.sizes = quotas;
+  return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota } } };
+}
+
+function runPut({ session, leases, quotas, room }: CommandStore, request: PutRequest): CommandOutcome {
+  const error =
+    checkPut(session.view, request, leases) ??
+    (session.sizes && refusalOfPut(quotas.prefixes, session, request));
+  if (error !== undefined) return failed(error);
+  const response =
+    room !== undefined && request.prevKv
+      ? new Operations(session, room).put(request)
+      : session.put(withoutPrevKv(request));
+  return { ok: true, response: { kind: "put", response } };
+}
+
+function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): CommandOutcome {
+  const { session, room } = store;
+  if (request.prevKv && isDeletionTooLarge(answerLimitsOf(store), request))
+    return failed({ code: "answer-too-large" });
+  const response =
+    room === undefined
+      ? session.deleteRange(withoutPrevKv(request))
+      : new Operations(session, room).deleteRange(request);
+  return { ok: true, response: { kind: "delete-range", response } };
+}
+
+/** All members refuse a command whose answer exceeds these limits. */
+function answerLimitsOf({ session, membership, storedBytes }: CommandStore): AnswerLimits {
+  const hasLimit = membership.membership.clusterVersion >= SINCE.answerLimit;
+  return {
+    view: session.view,
+    revision: session.revision,
+    storedBytes: storedBytes(),
+    keyValueBytesMax: ANSWER_LIMITS.keyValueBytesMax,
+    answerBytesMax: hasLimit ? ANSWER_LIMITS.answerBytesMax : Infinity,
+  };
+}
+
+function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
+  const { session, leases, quotas } = store;
+  const path = choosePath(session.view, txn, session.revision);
+  const error =
+    checkTxn(session.view, txn, path, session, leases) ??
+    (session.sizes && refusalOfTxn(quotas.prefixes, session, txn, path));
+  if (error !== undefined) return failed(error);
+  if (isTxnTooLarge(answerLimitsOf(store), txn, path)) return failed({ code: "answer-too-large" });
+  session.beginTxn(txn, path);
+  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.room) } };
+}
+
+function runCompact(session: WriteSession, revision: Revision): CommandOutcome {
+  const error = checkCompact(revision, session);
+  if (error !== undefined) return failed(error);
+  session.compact(revision);
+  return { ok: true, response: { kind: "compact", response: { revision: session.revision } } };
+}
+
+function failed(error: StateError): CommandOutcome {
+  return { ok: false, error };
+}

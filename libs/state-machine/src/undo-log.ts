@@ -1,0 +1,110 @@
+import { EMPTY_BYTES, invariant, utf8, writeUint32 } from "@quorate/base";
+import { ByteReader, ByteWriter } from "@quorate/mvcc";
+import type { StateBatch, StateColumn, StateView } from "./columns";
+import { loadFormat, storeFormat, UNFINISHED_FORMAT } from "./meta-rows";
+
+/*
+ * An entry that changes more than fits into memory is written in steps. Each step has a row in `meta` that undoes it. The last batch
+ * stores the applied position and deletes these rows. After a crash before it, the steps are undone and the entry is applied again.
+ *
+ *   key    "undo", the number of the step (4 bytes, big endian)
+ *   value  for each changed row: its column (1 byte), the length of its key (varint), the key,
+ *          the length of its former value plus 1 (varint; 0: the row is new), the former value
+ */
+const UNDO = utf8("undo");
+const AFTER_UNDO = utf8("undp");
+/** Undo rows name a column by its position here. */
+const COLUMNS: readonly StateColumn[] = ["meta", "lease", "latest", "history", "event"];
+/** Applying entries only adds rows to these columns, so there are no former values to look up. */
+const ONLY_ADDED: ReadonlySet<StateColumn> = new Set(["history", "event"]);
+const LOOKUPS_MAX = 1000;
+
+/** A batch that notes which rows it changes, so that it can be written as a step that can be undone. */
+export class UndoLog implements StateBatch {
+  /** The keys since the last step, each with its length. */
+  readonly #keys = new Map<StateColumn, ByteWriter>();
+  #steps = 0;
+
+  constructor(
+    private readonly view: StateView,
+    private readonly batch: StateBatch,
+  ) {}
+
+  put(column: StateColumn, key: Uint8Array, value: Uint8Array): void {
+    this.#note(column, key);
+    this.batch.put(column, key, value);
+  }
+
+  del(column: StateColumn, key: Uint8Array): void {
+    this.#note(column, key);
+    this.batch.del(column, key);
+  }
+
+  /** Adds the undo row to the batch, which must be written next. The first step also marks the store as unfinished. */
+  endStep(): void {
+    if (this.#steps === 0) storeFormat(this, UNFINISHED_FORMAT);
+    const row = new ByteWriter();
+    for (const [column, noted] of this.#keys) {
+      const reader = new ByteReader(noted.view(0, noted.length));
+      while (!reader.atEnd) {
+        const keys: Uint8Array[] = [];
+        while (!reader.atEnd && keys.length < LOOKUPS_MAX) keys.push(reader.raw(reader.varint()));
+        this.#addFormerRows(row, column, keys);
+      }
+    }
+    this.batch.put("meta", undoKey(this.#steps), row.view(0, row.length));
+    this.#keys.clear();
+    this.#steps += 1;
+  }
+
+  /** Deletes the undo rows with the last batch. The caller must store the format in that batch, if there were steps. */
+  finish(): void {
+    for (let step = 0; step < this.#steps; step += 1) this.batch.del("meta", undoKey(step));
+  }
+
+  #note(column: StateColumn, key: Uint8Array): void {
+    let keys = this.#keys.get(column);
+    if (keys === undefined) this.#keys.set(column, (keys = new ByteWriter()));
+    keys.varint(key.length);
+    keys.raw(key);
+  }
+
+  #addFormerRows(row: ByteWriter, column: StateColumn, keys: readonly Uint8Array[]): void {
+    const values = ONLY_ADDED.has(column) ? [] : this.view.getMany(column, keys);
+    for (const [at, key] of keys.entries()) {
+      const value = values[at];
+      row.byte(COLUMNS.indexOf(column));
+      row.varint(key.length);
+      row.raw(key);
+      row.varint(value === undefined ? 0 : value.length + 1);
+      row.raw(value ?? EMPTY_BYTES);
+    }
+  }
+}
+
+/** True if the store has steps of an entry that is not applied whole. */
+export function isUnfinished(view: StateView): boolean {
+  return loadFormat(view, Infinity) === UNFINISHED_FORMAT;
+}
+
+/** Fills `batch` with the changes that undo the last step of an unfinished store. Undoing the first step removes the mark. */
+export function undoLastStep(view: StateView, batch: StateBatch): void {
+  using rows = view.scan("meta", UNDO, AFTER_UNDO, { reverse: true, expect: 1 });
+  const row = rows.next();
+  invariant(row !== undefined, "an unfinished store has an undo row");
+  for (const reader = new ByteReader(row.value); !reader.atEnd;) {
+    const column = COLUMNS[reader.byte()]!;
+    const key = reader.raw(reader.varint());
+    const length = reader.varint();
+    if (length === 0) batch.del(column, key);
+    else batch.put(column, key, reader.raw(length - 1));
+  }
+  batch.del("meta", row.key);
+}
+
+function undoKey(step: number): Uint8Array {
+  const key = new Uint8Array(UNDO.length + 4);
+  key.set(UNDO);
+  writeUint32(key, UNDO.length, step);
+  return key;
+}

@@ -1,0 +1,22 @@
+import type { KeyRequest } from "../../call/routed-call";
+import { isSingleKey, type RequestOp } from "@quorate/mvcc";
+
+/** Counts the puts with `ignore_value`, each of which writes a stored value again. Of two branches the costlier one counts. */
+export function keptValuesOf(request: KeyRequest): number {
+  if (!("compare" in request)) return "ignoreValue" in request && request.ignoreValue ? 1 : 0;
+  return Math.max(sumOf(request.success, keptValuesOf), sumOf(request.failure, keptValuesOf));
+}
+
+/** Counts the compares over ranges, each of which may read any number of keys. */
+export function comparedRangesOf(request: KeyRequest): number {
+  if (!("compare" in request)) return 0;
+  let ranges = Math.max(sumOf(request.success, comparedRangesOf), sumOf(request.failure, comparedRangesOf));
+  for (const compare of request.compare) if (!isSingleKey(compare)) ranges += 1;
+  return ranges;
+}
+
+function sumOf(operations: readonly RequestOp[], count: (request: KeyRequest) => number): number {
+  let sum = 0;
+  for (const operation of operations) if (operation.kind !== "none") sum += count(operation.request);
+  return sum;
+}

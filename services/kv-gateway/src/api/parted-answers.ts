@@ -1,0 +1,77 @@
+import type { AnswerParts } from "../call/answer-parts";
+import { fail, type AnswerCallback, type CallContext } from "../call/api-method";
+import { shareOf } from "../call/shares";
+import { AnswerBudget, answerHolding, type AnswerClaim } from "./answer-budget";
+
+/** The memory of one answer whose parts are on their way: those that are asked for in advance, here and at the member. */
+const FETCHING_BYTES = 4 * 1024 * 1024;
+/** The answers that may be fetched for joining at once. */
+const JOINED_MAX = 8;
+
+const NOT_SENT =
+  "the request was carried out, but this member has no memory for the values that it returns: read them at the revision before. " +
+  "Use gRPC for such requests, or raise --memory-limit";
+
+/**
+ * Lets answers in parts take turns for memory. A member reads an answer only when its parts are fetched, so one that waits costs little.
+ * It waits as long as needed, because it may belong to a write that has taken effect.
+ */
+export class PartedAnswers {
+  /**
+   * Only the first part tells how much memory a whole answer needs. If first parts shared a budget with whole answers, they could fill it
+   * and wait for ever.
+   */
+  readonly #joining = new AnswerBudget({ bytesMax: JOINED_MAX * FETCHING_BYTES });
+
+  /** @param wholeBytesMax An answer up to this size is joined even if it exceeds the budget. */
+  constructor(
+    private readonly budget: AnswerBudget,
+    private readonly wholeBytesMax = Infinity,
+  ) {}
+
+  /** Passes the parts on if the caller takes parts, and joins them otherwise. @param borrowed The beginning of the answer. */
+  deliver(borrowed: Uint8Array, parts: AnswerParts, context: CallContext, done: AnswerCallback): void {
+    const header = new Uint8Array(borrowed);
+    const share = shareOf(context);
+    if (context.takesParts === true) {
+      const claim = this.budget.open(share);
+      return claim.takeAll(FETCHING_BYTES, () => answerHolding(header, claim, done, parts));
+    }
+    const turn = this.#joining.open(share);
+    turn.takeAll(FETCHING_BYTES, () =>
+      this.#join(header, parts, this.budget.open(share), (outcome) => {
+        done(outcome);
+        turn.release();
+      }),
+    );
+  }
+
+  #join(header: Uint8Array, parts: AnswerParts, claim: AnswerClaim, done: AnswerCallback): void {
+    let whole = header;
+    let { length } = header;
+    const next = (): void =>
+      parts.next((part) => {
+        if (part.kind === "lost") {
+          claim.release();
+          return done({ kind: "failed", failure: part.failure });
+        }
+        const add = (): void => {
+          whole.set(part.content, length);
+          length += part.content.length;
+          if (part.isLast) answerHolding(whole, claim, done);
+          else next();
+        };
+        if (whole !== header) return add();
+        if (part.totalBytes > Math.max(this.wholeBytesMax, this.budget.bytesMax)) {
+          parts.close();
+          return parts.isOfWrite ? fail(done, "internal", NOT_SENT) : fail(done, "answer-too-large");
+        }
+        claim.takeAll(header.length + part.totalBytes, () => {
+          whole = new Uint8Array(header.length + part.totalBytes);
+          whole.set(header);
+          add();
+        });
+      });
+    next();
+  }
+}
