@@ -52,7 +52,7 @@ export class AnswerParts {
   /** The next part to return. */
   #nextReturned = 0;
   #done: ((part: NextPart) => void) | undefined;
-  /** The time of the last part or of the last `next` call. */
+  /** The time of the last part, or of a later `next` call. Before the first part: the time at which the header came. */
   #waitingSince: number;
   #reminder: Timer;
   #closed = false;
@@ -77,7 +77,8 @@ export class AnswerParts {
   /** Requests the next part. @param done Called once, possibly at once, but not after `close`. */
   next(done: (part: NextPart) => void): void {
     this.#done = done;
-    this.#waitingSince = this.clock.now();
+    // Hundreds of answers of a member that is gone may wait for their turn. Each must not wait for that member anew.
+    if (this.#size !== undefined) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#lost();
     this.#askAhead();
     this.#handOut();

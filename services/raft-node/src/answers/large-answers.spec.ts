@@ -141,17 +141,26 @@ describe("the large answers of a member", () => {
     expect(bench.parts.neededRevision).toBe(Infinity);
   });
 
-  it("keep their history for a minute, and are lost if it is deleted after that", () => {
+  it("keep their history for half a minute, and are lost if it is deleted after that", () => {
     const bench = new Bench();
     const { state } = bench;
     bench.unreadDeletion();
     state.apply([state.entry({ kind: "compact", request: { revision: 7 as Revision, physical: false } })]);
+    bench.ask(5n, 0);
     bench.time.advance(ANSWER_HISTORY_MS - 1000);
     expect([bench.parts.neededRevision, bench.ask(5n, 0).content?.length]).toEqual([6, PART_BYTES]);
     bench.time.advance(1000);
     expect(bench.parts.neededRevision).toBe(Infinity);
     state.compactFully();
     expect(bench.ask(5n, 1).totalBytes).toBe(0);
+  });
+
+  it("keep their history only for seconds if no gateway asks for them", () => {
+    const bench = new Bench();
+    bench.unreadDeletion();
+    expect(bench.parts.neededRevision).toBe(6);
+    bench.time.advance(3000);
+    expect(bench.parts.neededRevision).toBe(Infinity);
   });
 
   it("are dropped when the gateway has all parts, or does not need them", () => {

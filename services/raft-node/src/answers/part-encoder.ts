@@ -29,7 +29,9 @@ interface OpenAnswer {
 }
 
 /** A slow client delays the physical compaction by this many milliseconds at most. Then a compaction ends its answer. */
-export const ANSWER_HISTORY_MS = 60_000;
+export const ANSWER_HISTORY_MS = 30_000;
+/** A gateway asks for an answer at once, unless it is fetching others. After this long without either, it has probably missed the answer. */
+const UNASKED_MS = 3000;
 const NO_REVISION = Infinity as Revision;
 /** How often one step resumes the generator of an answer. A step takes a few milliseconds. */
 const STEP_RESUMES = 4;
@@ -45,6 +47,7 @@ export class PartEncoder {
   /** The answers of which more parts are wanted, in the order of their turns. */
   readonly #due = new Set<OpenAnswer>();
   readonly #ranges: UnreadRanges;
+  #steppedAt = -Infinity;
   #isScheduled = false;
   #isPaused = false;
 
@@ -58,10 +61,12 @@ export class PartEncoder {
 
   /** The revision beyond which the physical compaction must wait; Infinity if there is none. */
   get neededRevision(): number {
-    const since = this.dependencies.clock.now() - ANSWER_HISTORY_MS;
+    const now = this.dependencies.clock.now();
     let oldest = Infinity;
-    for (const { revision, begunAt } of this.#open.values())
-      if (begunAt > since) oldest = Math.min(oldest, revision);
+    for (const { revision, begunAt, wanted } of this.#open.values()) {
+      const isAwaited = wanted > 0 || now - Math.max(begunAt, this.#steppedAt) < UNASKED_MS;
+      if (isAwaited && now - begunAt < ANSWER_HISTORY_MS) oldest = Math.min(oldest, revision);
+    }
     return oldest;
   }
 
@@ -111,6 +116,7 @@ export class PartEncoder {
     this.#isScheduled = false;
     const [answer] = this.#due;
     if (answer === undefined || this.#isPaused) return;
+    this.#steppedAt = this.dependencies.clock.now();
     // The pause runs during the work, so that an answer alone doesn't wait for it.
     this.#schedule();
     this.#due.delete(answer);
