@@ -8,6 +8,8 @@ import type { ReadView } from "./view";
 
 /** Each command has at least this part of the room, so that a small answer needn't wait because the ones before it were large. */
 const OWN_PART = 1 / 256;
+/** Key-values that are read but not returned take time and no memory. They count with this part of their size. */
+const SCANNED_PART = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
 const LAST_ROWS_MAX = 10_000;
 
@@ -47,10 +49,18 @@ export class AnswerRoom {
     const at = request.revision > 0 ? request.revision : current;
     const versions = openStoredVersions(view, request, at, current, wanted);
     try {
-      let bytes = 0;
+      let [scanned, passed, largest, bytes] = [0, 0, 0, 0];
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
-        bytes += sizeOf(version, needsNoValues(request));
-        if (passes(request, version)) wanted -= 1;
+        const size = sizeOf(version, needsNoValues(request));
+        scanned += size;
+        if (passes(request, version)) {
+          passed += size;
+          largest = Math.max(largest, size);
+          wanted -= 1;
+        }
+        // A sorted range may return any of its keys, so each counts like the largest.
+        const returned = request.limit > 0 ? Math.min(passed, request.limit * largest) : passed;
+        bytes = Math.max(returned, Math.ceil(SCANNED_PART * scanned));
         if (wanted === 0 || bytes > this.#leftBytes) break;
       }
       return bytes;

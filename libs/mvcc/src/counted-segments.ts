@@ -96,7 +96,7 @@ export class CountedSegments {
     }
   }
 
-  /** Returns the least run of segments with the last `keys` keys of a range; `undefined` unless segments cover exactly this range. */
+  /** Returns the shortest run of segments with the last `keys` keys of a range; `undefined` unless segments cover exactly this range. */
   tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };

@@ -1,9 +1,13 @@
+import { binaryString } from "@quorate/base";
 import type { AnswerRoom } from "./answer-room";
+import { isSingleKey, rangeContains } from "./key-range";
 import { range } from "./range";
+import { withValue } from "./stored-version";
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
   KeyRange,
+  KeyValue,
   PutRequest,
   PutResponse,
   RangeRequest,
@@ -11,6 +15,7 @@ import type {
   Revision,
   UnreadRange,
 } from "./types";
+import { currentVersion } from "./versions";
 import type { ReadView } from "./view";
 
 /** The store on which the operations of a command run. */
@@ -18,7 +23,7 @@ export interface TxnStore {
   readonly view: ReadView;
   /** The revision that a read sees now. It rises by one after the first change of the command. */
   readonly visibleRevision: Revision;
-  /** False once the command has begun to change keys, if it changes one of them twice. No revision shows the state in between. */
+  /** False in the middle of a transaction that changes a key twice. The store cannot hold the state between those two changes. */
   readonly isDivisible?: boolean;
   put(request: PutRequest): PutResponse;
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse;
@@ -30,6 +35,7 @@ const UNSET = 0 as Revision;
 export class Operations {
   readonly #before: Revision;
   readonly #changed: KeyRange[] = [];
+  #interim: Map<KeyRange, KeyValue> | undefined;
 
   constructor(
     private readonly store: TxnStore,
@@ -71,9 +77,24 @@ export class Operations {
     const { store } = this;
     if (this.room.takes(store.view, request, store.visibleRevision)) return undefined;
     if (request.revision > 0) return { request, changed: [] };
-    if (store.isDivisible === false) return undefined;
     const changed = store.visibleRevision === this.#before ? [] : [...this.#changed];
-    return { request: { ...request, revision: this.#before }, changed };
+    const unread = { request: { ...request, revision: this.#before }, changed };
+    return store.isDivisible === false ? { ...unread, interim: this.#interimIn(request) } : unread;
+  }
+
+  /** The key-values that the command has put in a range so far. All ranges share one copy of each. */
+  #interimIn(keys: KeyRange): KeyValue[] {
+    const { view } = this.store;
+    const copies = (this.#interim ??= new Map<KeyRange, KeyValue>());
+    const found = new Map<string, KeyValue>();
+    for (const change of this.#changed) {
+      const version =
+        isSingleKey(change) && rangeContains(keys, change.key) ? currentVersion(view, change.key) : undefined;
+      if (version === undefined) continue;
+      if (!copies.has(change)) copies.set(change, withValue(view, version));
+      found.set(binaryString(change.key), copies.get(change)!);
+    }
+    return [...found.values()];
   }
 }
 

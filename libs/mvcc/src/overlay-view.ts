@@ -325,7 +325,7 @@ export class OverlayView implements ReadView {
   }
 
   /**
-   * Deletes the keys from `from` (included) to `to` (excluded), in order, until `mustPause` says otherwise.
+   * Deletes the keys from `from` (included) to `to` (excluded), in order, until `mustPause` returns true.
    *
    * @returns Where the rest begins, if there is one.
    */

@@ -113,6 +113,8 @@ export interface UnreadRange {
   readonly request: RangeRequest;
   /** The keys that earlier operations of the same transaction have put or deleted. The range shows them as of the next revision. */
   readonly changed: readonly KeyRange[];
+  /** Set if the transaction changes a key twice: those of the changed keys that exist at this operation. No revision shows them. */
+  readonly interim?: readonly KeyValue[];
 }
 
 interface PartlyRead {

@@ -12,16 +12,18 @@ import type { ReadView } from "./view";
 export type CurrentStore = () => { readonly view: ReadView; readonly revision: Revision };
 
 export interface UnreadRangeLimits {
-  /** The bytes of the key-values in one chunk. The last key-value may exceed them. */
-  readonly chunkBytes: number;
-  /** The memory for the keys that one pass over a sorted range selects. */
-  readonly sortedBytes: number;
+  /** The bytes of the key-values in one chunk. The last key-value may exceed them. Default 128 KiB. */
+  readonly chunkBytes?: number;
+  /** Returns the memory for what one pass over a sorted range selects. It may change during the pass. */
+  readonly sortedBytes: () => number;
 }
 
 /** Each chunk takes a few milliseconds at most. A chunk may be empty, so that the caller can pause. */
 type Chunks<Version, Result = void> = Generator<readonly Version[], Result, void>;
 
-const LIMITS: UnreadRangeLimits = { chunkBytes: 128 * 1024, sortedBytes: 1024 * 1024 };
+const CHUNK_BYTES = 128 * 1024;
+/** The heap memory of a selected key-value, without its bytes. */
+const OBJECT_BYTES = 200;
 /** The rows that a count reads between two pauses. */
 const COUNTED_ROWS = 1000;
 
@@ -35,7 +37,7 @@ export function unreadResponse(request: RangeRequest, current: Revision): RangeR
 export class UnreadRanges {
   constructor(
     private readonly store: CurrentStore,
-    private readonly limits = LIMITS,
+    private readonly limits: UnreadRangeLimits,
   ) {}
 
   /** Yields the key-values of the answer in any order, and without reading large values. That is enough to compute its size. */
@@ -70,7 +72,11 @@ export class UnreadRanges {
       for (let at = 0; at < selected.length;)
         yield this.#chunkOf(() => {
           const kv = selected[at++];
-          return kv && versionAt(this.store().view, kv.key, kv.modRevision);
+          if (kv === undefined) return undefined;
+          return (
+            range.interim?.find(({ key }) => key === kv.key) ??
+            versionAt(this.store().view, kv.key, kv.modRevision)
+          );
         }).chunk;
       if (isRest) return;
       after = selected.at(-1);
@@ -87,7 +93,9 @@ export class UnreadRanges {
     const selected: KeyValue[] = [];
     let bytes = 0;
     let firstDropped: KeyValue | undefined;
-    const candidatesMax = request.limit > 0 && isLimitedFirst(request) ? request.limit + 1 : 0;
+    const { sortedBytes: bytesMax } = this.limits;
+    const wanted = request.limit > 0 ? request.limit + 1 : Infinity;
+    const candidatesMax = isLimitedFirst(request) ? wanted : Infinity;
     const comparable = (chunk: readonly StoredVersion[]): KeyValue[] =>
       request.sortTarget === "value" ? withValues(this.store().view, chunk) : chunk.map(bare);
     for (const chunk of upTo(candidatesMax, this.#passing(range), comparable)) {
@@ -95,13 +103,13 @@ export class UnreadRanges {
         if (after !== undefined && order(kv, after) <= 0) continue;
         if (firstDropped !== undefined && order(kv, firstDropped) > 0) continue;
         selected.push(kv);
-        bytes += bytesOf(kv);
+        bytes += OBJECT_BYTES + bytesOf(kv);
       }
-      if (bytes > this.limits.sortedBytes) {
+      if (bytes > bytesMax() || selected.length > 2 * wanted) {
         selected.sort(order);
-        while (selected.length > 1 && bytes > this.limits.sortedBytes / 2) {
+        while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > wanted)) {
           firstDropped = selected.pop()!;
-          bytes -= bytesOf(firstDropped);
+          bytes -= OBJECT_BYTES + bytesOf(firstDropped);
         }
       }
       yield [];
@@ -114,11 +122,13 @@ export class UnreadRanges {
   }
 
   /** All versions in key order: those of the revision, with the changes of the earlier operations on top. */
-  *#visible({ request, changed }: UnreadRange): Chunks<StoredVersion> {
-    const put = changed
-      .filter((keys) => isSingleKey(keys) && rangeContains(request, keys.key))
-      .flatMap(({ key }) => versionAt(this.store().view, key, (request.revision + 1) as Revision) ?? [])
-      .sort((a, b) => compareBytes(a.key, b.key));
+  *#visible({ request, changed, interim }: UnreadRange): Chunks<StoredVersion> {
+    const existing: readonly StoredVersion[] =
+      interim ??
+      changed
+        .filter((keys) => isSingleKey(keys) && rangeContains(request, keys.key))
+        .flatMap(({ key }) => versionAt(this.store().view, key, (request.revision + 1) as Revision) ?? []);
+    const put = existing.toSorted((a, b) => compareBytes(a.key, b.key));
     for (const stored of this.#stored(request)) {
       let chunk: StoredVersion[] = [];
       for (const version of stored) {
@@ -154,7 +164,7 @@ export class UnreadRanges {
     readonly isLast: boolean;
   } {
     const chunk: StoredVersion[] = [];
-    for (let bytes = 0; bytes < this.limits.chunkBytes;) {
+    for (let bytes = 0; bytes < (this.limits.chunkBytes ?? CHUNK_BYTES);) {
       const version = next();
       if (version === undefined) return { chunk, isLast: true };
       chunk.push(version);

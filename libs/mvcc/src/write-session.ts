@@ -119,7 +119,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #changes = 0;
   /** Hears of the changes from now on. */
   sizes: KeySizes | undefined;
-  /** Collects the kept values, until the owner of the session unsets it. */
+  /** The values that puts have kept since the owner of the session last unset this. */
   keptValues: KeptValue[] | undefined;
   /** The memory of the changes since the last step, without their events. */
   #changedBytes = 0;

@@ -55,11 +55,10 @@ function withBytes(bytes: Uint8Array, chained: number): number {
   return bytes.length === 0 ? chained : crc32(bytes, chained);
 }
 
-/** Gives the result of `withBytes` without the bytes. A CRC is linear: the seed changes it alike for all bytes of one length. */
+/** Gives the result of `withBytes` without the bytes. A CRC is linear: crc32(bytes, seed) = crc32(bytes, 0) ^ ~crc32(as many zeros, ~seed). */
 function withChecksum(checksum: Checksum | undefined, chained: number): number {
   if (checksum === undefined) return chained;
   const zeros = new Uint8Array(Math.min(checksum.length, 64 * 1024));
-  // `crc32` inverts its seed and its result. Without that, zeros leave only the effect of the seed.
   let inverted = ~chained >>> 0;
   for (let left = checksum.length; left > 0; left -= zeros.length)
     inverted = crc32(zeros.subarray(0, left), inverted);

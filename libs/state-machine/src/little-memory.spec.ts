@@ -61,7 +61,7 @@ function completed(state: StateFixture, op: ResponseOp): unknown {
     };
   const { unread, ...response } = op.response;
   if (unread === undefined) return op;
-  const ranges = new UnreadRanges(() => state.machine.current, { chunkBytes: 100, sortedBytes: 300 });
+  const ranges = new UnreadRanges(() => state.machine.current, { chunkBytes: 100, sortedBytes: () => 1200 });
   const kvs = [...ranges.read(unread)].flat();
   const measuring = ranges.measure(unread);
   const sizes: number[] = [];
@@ -219,6 +219,34 @@ describe("a member with little memory", () => {
     expect(textOf(outcomes) === textOf(ample.apply([entry]).outcomes)).toBe(true);
     expect(contentsOf(little) === contentsOf(ample)).toBe(true);
     expect(steps).toBeGreaterThanOrEqual(4);
+  });
+
+  it.each([1, 2, 3, 4])("leaves ranges unread between two changes of one key, in format %d", (format) => {
+    const [ample, little] = [stateOf(format), stateOf(format)];
+    for (const state of [ample, little]) state.apply([state.entry(putsOf(3, {}, "old"))]);
+    const all = { kind: "range", request: rangeRequest("a", "\0", { sortOrder: "descend" }) } as const;
+    const put = (key: string) => ({ kind: "put", request: putRequest(key, "interim") }) as const;
+    const clear = { kind: "delete-range", request: deleteRequest(keyAt(1), "\0", true) } as const;
+    const entry = ample.entry({
+      kind: "txn",
+      request: txnRequest({ success: [put("z"), all, clear, all, put(keyAt(2)), all] }),
+    });
+    const outcome = little.applyInSteps(entry, 0, () => undefined, { answerBytesMax: 0 }).outcomes[0]![0]!;
+    expect(textOf(outcome).match(/unread/g)).toHaveLength(4);
+    expect(textOf(completedOutcome(little, outcome))).toBe(textOf(ample.apply([entry]).outcomes[0]![0]));
+  });
+
+  it("answers at once hundreds of requests that each return the first of hundreds of keys, as those of a lock do", () => {
+    const state = stateOf(4);
+    state.apply([state.entry(putsOf(250, {}))]);
+    const first = {
+      kind: "range",
+      request: rangeRequest("k", "l", { sortOrder: "ascend", sortTarget: "create", limit: 1 }),
+    } as const;
+    const commands = Array<Command>(250).fill({ kind: "txn", request: txnRequest({ success: [first] }) });
+    expect(
+      textOf(state.apply([state.entry(...commands)], { answerBytesMax: 2 << 20 }).outcomes),
+    ).not.toContain("unread");
   });
 
   it("reports the values that a command has written again, and no cost for a small command", () => {

@@ -195,7 +195,7 @@ export class StateMachine {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /** The store for `UnreadRanges`. Their rows pass the caches by, because they would only displace others. */
+  /** The store for `UnreadRanges`. Their rows bypass the caches, because they would only displace others. */
   get current(): ReturnType<CurrentStore> {
     return { view: this.#counted, revision: this.#position.revision };
   }
@@ -459,7 +459,7 @@ export class StateMachine {
    * restart. Each member does this at its own pace, and reads don't show it.
    *
    * @param budget 1 or more; see `compactEvents`.
-   * @param compactRevision An earlier one keeps the history after it. It must not be below that of an earlier step.
+   * @param compactRevision An earlier one keeps the history after it, unless an earlier step has begun to delete that.
    * @returns True if more steps are needed.
    */
   compactStep(batch: StateBatch, budget: number, compactRevision = this.#position.compactRevision): boolean {

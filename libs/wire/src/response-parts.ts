@@ -64,7 +64,7 @@ function kvsOf(op: KeyOp): readonly KeyValue[] {
 export function* responseParts(op: ResponseOp, ranges: UnreadRanges): ResponseParts {
   const response = new MeasuredResponse(ranges);
   const totalBytes = yield* response.measure(op);
-  // A size of 0 means a lost answer. Only a range can turn out to be empty, because nobody has measured it before.
+  // A size of 0 means a lost answer. A range is empty if its keys were deleted before the gateway asked for it in parts.
   if (totalBytes === 0 && op.kind === "range")
     return yield* partsOf(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
   yield* partsOf(totalBytes, (writer) => response.write(writer, op));

@@ -338,8 +338,11 @@ function listenerOf(activity: ActivityMeter, history: HistoryGuard, quotas: () =
   return {
     ended: (call, outcome) => {
       history.ended(call, outcome);
-      if (call.cost !== undefined) quotas().rates.charge(call.cost.keptValues, call.caller);
       activity.ended(call, outcome);
+    },
+    kept: (call, values) => {
+      history.kept(call);
+      quotas().rates.charge(values, call.caller);
     },
   };
 }

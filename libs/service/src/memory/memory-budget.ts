@@ -50,7 +50,7 @@ export interface MemoryBudget {
   readonly applyStepBytes: number;
   /** The key-values that the applier reads for the answers of one batch. Further ones are read while they are sent. */
   readonly applyAnswerBytes: number;
-  /** The answer to one transaction or deletion over NATS or as JSON, which the gateway must hold whole. */
+  /** An answer that must be held whole: by the gateway to send it over NATS or as JSON, and by the applier to sort it in one pass. */
   readonly wholeAnswerBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;

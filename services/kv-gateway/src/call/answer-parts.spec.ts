@@ -71,6 +71,14 @@ describe("the parts of a large response", () => {
     expect(asked.at(-1)).toMatchObject({ index: 5, neededFrom: 2 });
   });
 
+  it("are announced as awaited if the caller can't begin within a second", () => {
+    const { time, asked } = build();
+    time.advance(100);
+    expect(asked).toEqual([]);
+    time.advance(900);
+    expect(asked).toEqual([{ answer: 9n, index: 0, neededFrom: 0 }]);
+  });
+
   it("stay at the member while the caller pauses", () => {
     const { time, next, asked } = build();
     next();

@@ -40,6 +40,8 @@ const GIVE_UP_MS = 30_000;
 const GONE_MS = 3000;
 /** A member drops an answer without requests for a minute, and a slow client may need longer for a few parts. */
 const REMIND_MS = 20_000;
+/** A member keeps the history for an answer only if it hears within 3 s that the answer is awaited. */
+const FIRST_REMIND_MS = 500;
 
 /** Fetches the rest of a large answer from the member that holds it, as fast as the caller reads. */
 export class AnswerParts {
@@ -66,7 +68,7 @@ export class AnswerParts {
     private readonly clock: Clock,
   ) {
     this.#waitingSince = clock.now();
-    this.#reminder = this.#remindLater();
+    this.#reminder = this.#remindLater(FIRST_REMIND_MS);
   }
 
   /** True if the request may have changed something. */
@@ -77,7 +79,7 @@ export class AnswerParts {
   /** Requests the next part. @param done Called once, possibly at once, but not after `close`. */
   next(done: (part: NextPart) => void): void {
     this.#done = done;
-    // Hundreds of answers of a member that is gone may wait for their turn. Each must not wait for that member anew.
+    // The wait for the first part counts from the header on. So hundreds of queued answers of a member that is gone fail quickly.
     if (this.#size !== undefined) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#lost();
     this.#askAhead();
@@ -155,10 +157,11 @@ export class AnswerParts {
     done?.({ kind: "lost", failure: this.options.lost });
   }
 
-  #remindLater(): Timer {
-    return this.clock.setTimer(REMIND_MS, () => {
-      this.#notify(this.#nextReturned, this.#nextReturned);
-      this.#reminder = this.#remindLater();
+  #remindLater(afterMs: number): Timer {
+    return this.clock.setTimer(afterMs, () => {
+      if (afterMs === REMIND_MS || this.#nextRequested === 0)
+        this.#notify(this.#nextReturned, this.#nextReturned);
+      this.#reminder = this.#remindLater(REMIND_MS);
     });
   }
 

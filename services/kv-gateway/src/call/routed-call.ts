@@ -1,7 +1,6 @@
 import type { Caller } from "@quorate/auth";
-import type { KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
+import type { KeptValue, KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
 import type { TraceContext } from "@quorate/service";
-import type { CommandCost } from "@quorate/state-machine";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import { EMPTY_BYTES, type Instant } from "@quorate/base";
@@ -55,6 +54,8 @@ const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
 export interface CallListener {
   /** Called once. @param outcome `undefined`: the caller has left. */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
+  /** Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are borrowed. */
+  kept?(call: RoutedCall, values: readonly KeptValue[]): void;
 }
 
 /** One sending of a batch to a member. Its calls share this object. */
@@ -121,10 +122,12 @@ export class RoutedCall<K extends CallKind = CallKind> {
   inParts = false;
   /** A cost that the request may have beyond its size. It counts until the answer tells the real one. */
   deposit = 0;
+  /** True if a batch of such writes could pass a limit. Each takes a whole batch, unless the last one of its kind was cheap. */
+  isNearLimit = false;
   /** Set if the write must be checked right before it is sent. @returns Why it is refused. */
   lastCheck: (() => RequestFailure | undefined) | undefined;
-  /** Set with the answer, if the member has reported a cost. Its keys are borrowed, like the answer. */
-  cost: CommandCost | undefined;
+  /** The bytes that the write has stored beyond those of its request. Set with the answer. */
+  keptBytes = 0;
   /** Numbers the writes in the order in which they were first sent, from 1. */
   order = 0;
   /** True if a later write of the same connection and key may have taken effect. This one must not be sent again then. */
@@ -145,9 +148,10 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#done = fields.done;
   }
 
-  /** The bytes that the write has stored beyond those of its request. */
-  get keptBytes(): number {
-    return this.cost?.keptValues.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
+  /** Takes the values that the member has reported as written again, also if the caller has left. */
+  kept(values: readonly KeptValue[]): void {
+    for (const { bytes } of values) this.keptBytes += bytes;
+    if (this.keptBytes > 0) this.#listener?.kept?.(this, values);
   }
 
   /** True if the call was answered or abandoned. */

@@ -28,7 +28,7 @@ export function settleFromResult(
   partsOf: (answer: bigint) => AnswerParts,
   isLasting = false,
 ): void {
-  call.cost = result.cost;
+  if (result.cost !== undefined) call.kept(result.cost.keptValues);
   if (result.ok && result.large !== undefined) call.succeedInParts(result.bytes, partsOf(result.large));
   else if (result.ok)
     call.succeed(result.bytes, result.next, isLasting && result.bytes.length > COPIED_BYTES_MAX);

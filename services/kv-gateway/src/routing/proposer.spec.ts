@@ -3,6 +3,7 @@ import { NewestRevision } from "./newest-revision";
 import { batchCostHeaders, etcdserverpb } from "@quorate/wire";
 import { Bench, memberId } from "../../testing/bench";
 import { acceptAll, refuse, responseAt, type ScriptedNode } from "../../testing/scripted-node";
+import { definite } from "../call/request-failure";
 import { Proposer, type ProposerOptions } from "./proposer";
 
 const OPTIONS: ProposerOptions = {
@@ -416,5 +417,22 @@ describe("the order of writes", () => {
     bench.time.advance(1000);
     expect(valuesAt(leader).slice(3)).toEqual(["later", "a", "b"]);
     expect(puts[0]!.seen).toEqual({ code: "leader-changed", unknown: false });
+  });
+});
+
+describe("writes whose cost only their answers tell", () => {
+  it("go one by one near a limit until one was cheap, and are checked when they are sent", () => {
+    const { bench, proposer, leader } = start();
+    const send = (count: number) => {
+      const puts = Array.from({ length: count }, () => bench.putOf("host:1", "k", ""));
+      const lastCheck = () =>
+        leader.proposals.length === 2 && count === 3 ? definite("quota-exceeded") : undefined;
+      for (const { call } of puts) proposer.tell(Object.assign(call, { isNearLimit: true, lastCheck }));
+      bench.settle();
+      return puts.at(-1)!.seen;
+    };
+    expect(send(3)).toEqual({ code: "quota-exceeded", unknown: false });
+    send(5);
+    expect(leader.proposals.map(({ commands }) => commands.length)).toEqual([1, 1, 5]);
   });
 });

@@ -44,11 +44,11 @@ interface Batch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderAt;
   readonly sentAt: Instant;
-  /** True if another batch was refused while this one was in flight. It will probably be refused too. */
-  isDoubted: boolean;
+  /** When another batch was refused while this one was in flight. This one will probably be refused too. */
+  doubtedAt: Instant | undefined;
 }
 
-/** New batches wait for one that will probably be refused, until it is this many milliseconds old. A leader that lives answers sooner. */
+/** New batches wait this many milliseconds for a batch that will probably be refused. A former leader that still runs answers sooner. */
 const REFUSAL_MS_MAX = 250;
 
 /**
@@ -124,9 +124,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (leader === undefined || isSame(leader, this.#restartedLeader)) return;
     const now = this.dependencies.clock.now();
     for (const batch of this.inFlight) {
-      const until = batch.sentAt + REFUSAL_MS_MAX;
-      if (until > now && (batch.isDoubted || !isSame(batch.leader, leader)))
-        return this.#refusalTimer.setBy(until);
+      const since = batch.doubtedAt ?? (isSame(batch.leader, leader) ? -Infinity : batch.sentAt);
+      if (since + REFUSAL_MS_MAX > now) return this.#refusalTimer.setBy(since + REFUSAL_MS_MAX);
     }
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
     while (!isSame(leader, this.#refusedBy) && this.#inFlightAt(leader) < this.options.batchesInFlightMax) {
@@ -135,7 +134,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       // Calls that were sent before come first in a batch.
       if (taken[0]!.order > 0) for (const batch of this.inFlight) markOvertaken(taken, batch.calls);
       const calls = taken.filter(this.#passesLastCheck);
-      if (calls.length > 0) this.#send({ calls, leader, sentAt: now, isDoubted: false });
+      if (calls.length > 0) this.#send({ calls, leader, sentAt: now, doubtedAt: undefined });
     }
   }
 
@@ -147,7 +146,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     return refusal === undefined;
   };
 
-  /** Called for a batch that has or may have taken effect. Batches are usually answered in order, so there are no earlier calls. */
+  /** Marks the open calls that a batch has passed, once that batch has or may have taken effect. */
   #overtake({ calls }: Batch): void {
     const { returned } = this.queue;
     if (returned.length > 0) markOvertaken(returned, calls);
@@ -252,7 +251,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     for (const call of waiting) if (call.deadline <= now) this.fail(call, this.lateFailure(call, false));
     for (const call of kept) call.attempt = undefined;
     this.queue.putBack(kept);
-    for (const other of this.inFlight) other.isDoubted = true;
+    for (const other of this.inFlight) other.doubtedAt ??= now;
     if (!isSame(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;
     this.#retryTimer.setBy(now + this.#backOff.next());

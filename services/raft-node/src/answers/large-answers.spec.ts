@@ -146,7 +146,7 @@ describe("the large answers of a member", () => {
     const { state } = bench;
     bench.unreadDeletion();
     state.apply([state.entry({ kind: "compact", request: { revision: 7 as Revision, physical: false } })]);
-    bench.ask(5n, 0);
+    bench.answers.ask({ answer: 5n, index: 0, neededFrom: 0 }, undefined);
     bench.time.advance(ANSWER_HISTORY_MS - 1000);
     expect([bench.parts.neededRevision, bench.ask(5n, 0).content?.length]).toEqual([6, PART_BYTES]);
     bench.time.advance(1000);

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, pushAll, type ActorRef, type Clock, type Timer } from "@quorate/base";
+import { ANSWER_BYTES_MAX } from "@quorate/state-machine";
 import { encodeAnswerPart, type AnswerPartRequest } from "@quorate/wire";
 import type { AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
 
@@ -57,11 +58,11 @@ export class LargeAnswers {
     const arrived = Math.min(neededFrom, answer.parts.length);
     for (; answer.neededFrom < arrived; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
     if (neededFrom > index) return this.#forget(id, answer);
-    if (send === undefined) return;
-    if (isReady(answer, index)) return send(partOf(answer, index));
-    answer.waiting.push({ index, send });
-    if (index < answer.wanted) return;
-    answer.wanted = index + 1;
+    if (isReady(answer, index)) return send?.(partOf(answer, index));
+    if (send !== undefined) {
+      answer.waiting.push({ index, send });
+      answer.wanted = Math.max(answer.wanted, index + 1);
+    }
     this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: answer.wanted });
   }
 
@@ -100,7 +101,7 @@ export class LargeAnswers {
   #forget(id: bigint, answer: LargeAnswer): void {
     answer.forgetting?.cancel();
     this.#answers.delete(id);
-    if (!answer.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: 0 });
+    if (!answer.complete) this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: undefined });
   }
 }
 
@@ -112,5 +113,5 @@ function partOf({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
   const content = parts[index];
   if (content !== undefined) return encodeAnswerPart({ totalBytes, content });
   // An answer that is too large for any client has no parts. Its size tells the gateway why.
-  return encodeAnswerPart(parts.length === 0 && index === 0 ? { ...LOST, totalBytes } : LOST);
+  return encodeAnswerPart(totalBytes > ANSWER_BYTES_MAX && index === 0 ? { ...LOST, totalBytes } : LOST);
 }

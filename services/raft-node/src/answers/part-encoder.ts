@@ -8,6 +8,8 @@ import { answerFailed } from "./answer-failure";
 export interface PartEncoderOptions {
   /** The id of the first answer. Must differ between starts, or a gateway could mix up two answers. */
   readonly firstAnswerId: bigint;
+  /** See `MemoryBudget`. Default: no limit. */
+  readonly wholeAnswerBytes?: number;
 }
 
 export interface PartEncoderDependencies {
@@ -23,6 +25,7 @@ interface OpenAnswer {
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
   readonly revision: Revision;
   readonly begunAt: number;
+  isAwaited: boolean;
   totalBytes: number;
   encoded: number;
   wanted: number;
@@ -30,7 +33,7 @@ interface OpenAnswer {
 
 /** A slow client delays the physical compaction by this many milliseconds at most. Then a compaction ends its answer. */
 export const ANSWER_HISTORY_MS = 30_000;
-/** A gateway asks for an answer at once, unless it is fetching others. After this long without either, it has probably missed the answer. */
+/** A gateway that has got the header of an answer says so within a second. After this long it has probably missed the header. */
 const UNASKED_MS = 3000;
 const NO_REVISION = Infinity as Revision;
 /** How often one step resumes the generator of an answer. A step takes a few milliseconds. */
@@ -44,10 +47,11 @@ const STEP_PAUSE_MS = 1;
 export class PartEncoder {
   #nextId: bigint;
   readonly #open = new Map<bigint, OpenAnswer>();
+  /** The answers of which a part was asked for. They share the memory for sorting. */
+  readonly #begun = new Set<OpenAnswer>();
   /** The answers of which more parts are wanted, in the order of their turns. */
   readonly #due = new Set<OpenAnswer>();
   readonly #ranges: UnreadRanges;
-  #steppedAt = -Infinity;
   #isScheduled = false;
   #isPaused = false;
 
@@ -56,17 +60,17 @@ export class PartEncoder {
     private readonly dependencies: PartEncoderDependencies,
   ) {
     this.#nextId = options.firstAnswerId;
-    this.#ranges = new UnreadRanges(() => dependencies.state.stateMachine.current);
+    const { wholeAnswerBytes = Infinity } = options;
+    const sortedBytes = (): number => wholeAnswerBytes / this.#begun.size;
+    this.#ranges = new UnreadRanges(() => dependencies.state.stateMachine.current, { sortedBytes });
   }
 
   /** The revision beyond which the physical compaction must wait; Infinity if there is none. */
   get neededRevision(): number {
     const now = this.dependencies.clock.now();
     let oldest = Infinity;
-    for (const { revision, begunAt, wanted } of this.#open.values()) {
-      const isAwaited = wanted > 0 || now - Math.max(begunAt, this.#steppedAt) < UNASKED_MS;
-      if (isAwaited && now - begunAt < ANSWER_HISTORY_MS) oldest = Math.min(oldest, revision);
-    }
+    for (const { revision, begunAt, isAwaited } of this.#open.values())
+      if (now - begunAt < (isAwaited ? ANSWER_HISTORY_MS : UNASKED_MS)) oldest = Math.min(oldest, revision);
     return oldest;
   }
 
@@ -80,7 +84,16 @@ export class PartEncoder {
     const { reports, clock } = this.dependencies;
     const id = this.#nextId;
     this.#nextId += 1n;
-    this.#open.set(id, { id, parts, revision, begunAt: clock.now(), totalBytes: 0, encoded: 0, wanted: 0 });
+    this.#open.set(id, {
+      id,
+      parts,
+      revision,
+      begunAt: clock.now(),
+      isAwaited: false,
+      totalBytes: 0,
+      encoded: 0,
+      wanted: 0,
+    });
     // Reported before the result, so that `LargeAnswers` knows the answer when the gateway asks for its first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
@@ -89,10 +102,11 @@ export class PartEncoder {
   ask({ id, wanted }: AnswerPartsMessage): void {
     const answer = this.#open.get(id);
     if (answer === undefined) return;
+    if (wanted === undefined) return this.#close(answer);
+    answer.isAwaited = true;
     answer.wanted = wanted;
-    if (wanted === 0) this.#open.delete(id);
+    if (wanted > 0) this.#begun.add(answer);
     if (wanted > answer.encoded) this.#due.add(answer);
-    else this.#due.delete(answer);
     this.#schedule();
   }
 
@@ -106,6 +120,12 @@ export class PartEncoder {
     this.#schedule();
   }
 
+  #close(answer: OpenAnswer): void {
+    this.#open.delete(answer.id);
+    this.#begun.delete(answer);
+    this.#due.delete(answer);
+  }
+
   #schedule(): void {
     if (this.#isScheduled || this.#due.size === 0) return;
     this.#isScheduled = true;
@@ -116,14 +136,13 @@ export class PartEncoder {
     this.#isScheduled = false;
     const [answer] = this.#due;
     if (answer === undefined || this.#isPaused) return;
-    this.#steppedAt = this.dependencies.clock.now();
     // The pause runs during the work, so that an answer alone doesn't wait for it.
     this.#schedule();
     this.#due.delete(answer);
     const parts: Uint8Array[] = [];
     const complete = this.#encode(answer, parts);
     const { id, totalBytes } = answer;
-    if (complete) this.#open.delete(id);
+    if (complete) this.#close(answer);
     else if (answer.encoded < answer.wanted) this.#due.add(answer);
     if (parts.length > 0 || complete)
       this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete });

@@ -149,11 +149,11 @@ export interface PendingAnswer {
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
-/** Asks for the first `wanted` parts of a large answer. 0: the answer is dropped. */
+/** Asks for the first `wanted` parts of a large answer. 0: a gateway will ask later. `undefined`: the answer is dropped. */
 export interface AnswerPartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
-  readonly wanted: number;
+  readonly wanted: number | undefined;
 }
 
 /** More parts of a large answer, for `LargeAnswers` on the main thread. The first report of an answer has no parts. */

@@ -144,6 +144,7 @@ export function startApplier(
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
       keptAnswerBytes: budget.keptAnswerBytes,
+      wholeAnswerBytes: budget.wholeAnswerBytes,
       applyStepBytes: budget.applyStepBytes,
       applyAnswerBytes: budget.applyAnswerBytes,
       ...SLICE,

@@ -92,15 +92,15 @@ describe("HistoryGuard", () => {
     expect(bench.write({})).toBeUndefined();
   });
 
-  it("counts the values that small requests write again", () => {
+  it("counts the values that small requests write again, also if their caller has left", () => {
     const bench = new Bench();
     let refusal: RequestFailure | undefined;
     while (refusal === undefined && bench.freePart > 0) {
       const sent = bench.send({ bytes: SMALL });
       refusal = sent[1];
-      const cost = { bytes: 0, keptValues: [{ key: SMALL, bytes: LARGE.length }] };
       bench.room.revision = bench.newest.revision += 1;
-      bench.guard.ended(Object.assign(sent[0], { cost, address: "127.0.0.1:1" }), OK);
+      bench.guard.ended(sent[0], undefined);
+      bench.guard.kept(Object.assign(sent[0], { keptBytes: LARGE.length, address: "127.0.0.1:1" }));
       bench.room.freeBytes -= LARGE.length;
       bench.room.historyBytes += LARGE.length;
     }

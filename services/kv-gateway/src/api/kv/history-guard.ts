@@ -89,11 +89,8 @@ export class HistoryGuard {
     return undefined;
   }
 
-  ended(call: RoutedCall, outcome: CallOutcome | undefined): void {
-    if (call.pendingBytes === 0) return;
-    const { keptBytes } = call;
-    const bytes = call.pendingBytes + keptBytes;
-    if (keptBytes > 0) this.#addKept(call, keptBytes);
+  ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
+    if (bytes === 0) return;
     const { tracker, newest } = this.routing;
     if (outcome?.kind === "ok" && bytes > UNTOLD_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
       this.#untold.push({ bytes, revision: newest.revision, at: this.clock.now() });
@@ -101,11 +98,13 @@ export class HistoryGuard {
   }
 
   /** Counts the values that a write has stored beyond those of its request. */
-  #addKept(call: RoutedCall, bytes: number): void {
-    this.#pendingBytes += bytes;
+  kept(call: RoutedCall): void {
     const { room } = this.routing.tracker;
-    if (room === undefined || room.historyBytes + this.#pendingBytes <= room.freeBytes - this.#pendingBytes)
-      return;
+    if (room === undefined) return;
+    const { keptBytes: bytes } = call;
+    this.#pendingBytes += bytes;
+    this.#untold.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
+    if (room.historyBytes + this.#pendingBytes <= room.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerOf(shareOfSender(call));
     const prefix = this.#prefixes.of(call.key);
     this.#recent.add(client, prefix, bytes);

@@ -203,11 +203,9 @@ export class KvApi implements SliceReader {
     const keptValues = request === undefined ? 0 : keptValuesOf(request);
     call.deposit = DEPOSIT * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
     if (keptValues > 0) {
-      // Only their answers tell how much such writes store. So each is checked when those before it are answered, and near a limit
-      // each takes a whole batch.
+      // Only the answers tell how much such writes store. So each is checked as late as possible: when it is sent.
       call.lastCheck = () => this.#refusalOf(call, context, addsData);
-      if (history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true)
-        call.deposit = Math.max(call.deposit, BATCH_COST.max);
+      call.isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
     }
     const refusal = keptValues > 0 ? undefined : this.#refusalOf(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);

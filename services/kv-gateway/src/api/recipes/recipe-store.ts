@@ -34,6 +34,7 @@ export class RecipeError extends Error {
 
 /** Failures that a later attempt may not have. */
 const TEMPORARY: ReadonlySet<FailureCode> = new Set<FailureCode>([
+  "leader-changed",
   "timeout",
   "timeout-leader-failed",
   "timeout-connection-lost",
