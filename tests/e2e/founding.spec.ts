@@ -15,6 +15,7 @@ describe("founders that lost their disks", () => {
   beforeAll(async () => {
     members = await MemberCluster.plan({ members: 3 });
     members.startFounders();
+    await members.leader();
     // The tests expect revision 2, so the put must not be repeated.
     await withClient("m1", (client) => client.range({ key: Buffer.from("only") }));
     await withClient("m1", (client) =>

@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 
 import { testCertificate, testKey } from "@quorate/testing";
@@ -132,6 +134,28 @@ describe("quorate recover", () => {
         return answer.kvs && answer;
       });
       expect(Number(header?.revision)).toBeGreaterThan(BUMP);
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "doesn't take a member for empty because the stopped folder has not seen it start",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 1 }, 1);
+      const { peerUrl } = cluster.planOf("m2");
+      cluster.startFounders();
+      await cluster.leader();
+      await eventually(
+        "a second member",
+        WITHIN,
+        async () =>
+          (await ask(cluster, "m1", "cluster/member/add", { peerURLs: [peerUrl], isLearner: true })).members,
+      );
+      await cluster.stop("m1");
+      await using peer = createServer((socket) => socket.destroy());
+      await once(peer.listen(Number(new URL(peerUrl).port), "127.0.0.1"), "listening");
+      const { stderr } = await quorate("recover", "--data-dir", cluster.planOf("m1").dataDir, "--yes");
+      expect(stderr).toContain("runs, and may have a fuller copy");
     },
     240_000,
   );

@@ -65,6 +65,7 @@ whereEtcdIsInstalled("members that end during a takeover", () => {
     expect(kvs).toHaveLength(KEYS);
     members.start(source);
     await put(source, "served again");
+    await members.leader();
 
     await members.kill(other);
     const { dataDir } = members.planOf(other);

@@ -140,14 +140,21 @@ export class MemberCluster implements AsyncDisposable {
     return TOKEN;
   }
 
-  /** Returns the leader, once all initial members are serving and agree on it. */
+  /** Returns the leader, once all initial members are serving, agree on it and know each other's addresses. */
   async leader(): Promise<string> {
     const clients = this.founders.map((name) => new EtcdClient({ address: this.planOf(name).address }));
     try {
       return await eventually("the members to agree on a leader", { withinMs: ALL_SERVE_MS }, async () => {
         const all = await Promise.all(clients.map((client) => client.status(1000)));
         const [leader, ...others] = new Set(all.map((status) => `${status.leader}`));
-        if (others.length > 0) return undefined;
+        if (
+          others.length > 0 ||
+          !(await knowEachOther(
+            clients,
+            all.map(({ header }) => `${header?.memberId}`),
+          ))
+        )
+          return undefined;
         return this.founders[all.findIndex(({ header }) => `${header?.memberId}` === leader)];
       });
     } finally {
@@ -258,4 +265,13 @@ export class MemberCluster implements AsyncDisposable {
     await Promise.all(this.#children.map((child) => killAndWait(child)));
     await this.folder[Symbol.asyncDispose]();
   }
+}
+
+/** Members serve a moment before they have published their addresses. Until then they count as members that have never run. */
+async function knowEachOther(clients: readonly EtcdClient[], ids: readonly string[]): Promise<boolean> {
+  // With users, the list needs a login. Such a cluster has run for long enough.
+  const lists = await Promise.all(clients.map((client) => client.memberList().catch(() => undefined)));
+  return lists.every(
+    (list) => !list?.members.some(({ ID, clientURLs }) => ids.includes(`${ID}`) && !clientURLs?.length),
+  );
 }

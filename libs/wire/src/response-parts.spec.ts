@@ -57,7 +57,7 @@ const { txn } = fc.letrec<{ txn: TxnResponse; op: ResponseOp }>((tie) => ({
   ),
 }));
 
-const ALL_READ = {} as UnreadRanges;
+const ALL_READ = undefined as unknown as UnreadRanges;
 const txnParts = (response: TxnResponse) => responseParts({ kind: "txn", response }, ALL_READ);
 const deletionParts = (response: DeleteRangeResponse) =>
   responseParts({ kind: "delete-range", response }, ALL_READ);

@@ -75,7 +75,7 @@ export function leaseKeyParts(keys: readonly Uint8Array[]): ResponseParts {
   return partsOf(repeatedSize(keys), (writer) => writeLeaseKeys(writer, keys));
 }
 
-function* writeLeaseKeys(writer: PartWriter, keys: readonly Uint8Array[]): Generator<void> {
+function* writeLeaseKeys(writer: PartWriter, keys: readonly Uint8Array[]): Generator<void, void> {
   for (const chunk of chunksOf(keys, (key) => key.length)) {
     for (const key of chunk) writer.bytes(5, key);
     yield;
@@ -151,7 +151,7 @@ class MeasuredResponse {
     return size + (end.more ? 2 : 0) + numberSize(end.count);
   }
 
-  *write(writer: PartWriter, op: ResponseOp): Generator<void> {
+  *write(writer: PartWriter, op: ResponseOp): Generator<void, void> {
     if (op.kind !== "txn") return yield* this.#writeKeys(writer, op);
     writer.number(2, op.response.succeeded ? 1 : 0);
     for (const inner of op.response.responses) {
@@ -165,7 +165,7 @@ class MeasuredResponse {
     yield;
   }
 
-  *#writeKeys(writer: PartWriter, op: KeyOp): Generator<void> {
+  *#writeKeys(writer: PartWriter, op: KeyOp): Generator<void, void> {
     const { unread } = op.response;
     if (op.kind === "delete-range") writer.number(2, op.response.deleted);
     for (const chunk of unread === undefined ? chunksOf(kvsOf(op), keyValueSize) : this.ranges.read(unread)) {

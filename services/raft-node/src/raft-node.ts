@@ -443,7 +443,10 @@ export class RaftNode {
     return new Consensus(this.options, {
       ...this.dependencies,
       applier: this.#space.sampling(this.#applier),
-      ticked: () => this.#slowTicker.nudge(),
+      ticked: () => {
+        this.#slowTicker.nudge();
+        this.#membership.publishIfDue();
+      },
       leaderChanged: (leadership) => this.dependencies.timeline?.leadershipChanged(leadership),
       lessor: this.#lessor,
       quota: this.#quota,

@@ -400,7 +400,7 @@ describe("the order of writes", () => {
     leader.propose = () => refuse("not-leader", 6, other.options.member);
     for (const value of "1234") proposer.tell(bench.putOf("host:1", "k", value).call);
     bench.time.advance(1000);
-    expect(valuesAt(other)).toEqual([..."1234"]);
+    expect(valuesAt(other)).toEqual(["1", "2", "3", "4"]);
   });
 
   it("fails a refused write that a later one of its connection and key has passed, and repeats the others", () => {

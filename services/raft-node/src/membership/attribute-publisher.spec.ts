@@ -70,6 +70,14 @@ describe("AttributePublisher", () => {
     expect(orders).toHaveLength(2);
   });
 
+  it("asks a new leader while the request to the former one is still open", () => {
+    leader = 3n as MemberId;
+    publication.applied(UNSTARTED);
+    leader = LEADER;
+    tick();
+    expect(orders).toHaveLength(1);
+  });
+
   it("asks again at once when another change is applied", () => {
     publication.applied(UNSTARTED);
     time.advance(2001);

@@ -13,7 +13,8 @@ const ANSWER_MS = 2000;
  */
 export class AttributePublisher {
   #isDue = false;
-  #asking = false;
+  /** The leaders whose answers are awaited. A dead one must not delay the request to its successor. */
+  readonly #asked = new Set<MemberId>();
 
   constructor(
     private readonly options: { readonly self: NodeMember; readonly clusterVersionMax: number },
@@ -34,8 +35,8 @@ export class AttributePublisher {
 
   tick(): void {
     const { transport, subjects } = this.dependencies;
-    const leader = this.#isDue && !this.#asking ? this.dependencies.leader() : undefined;
-    if (leader === undefined) return;
+    const leader = this.#isDue ? this.dependencies.leader() : undefined;
+    if (leader === undefined || this.#asked.has(leader)) return;
     const { self, clusterVersionMax } = this.options;
     const { id, name, clientUrls } = self;
     const change = { kind: "publish", id, name, clientUrls, clusterVersionMax } as const;
@@ -43,9 +44,9 @@ export class AttributePublisher {
       order: { kind: "change", request: { changeId: 0n, change } },
       skipHealthCheck: false,
     });
-    this.#asking = true;
+    this.#asked.add(leader);
     transport.request(subjects.node(leader, "membership"), payload, { timeoutMs: ANSWER_MS }, () => {
-      this.#asking = false;
+      this.#asked.delete(leader);
     });
   }
 }

@@ -84,9 +84,13 @@ export class MembershipTasks {
     this.#retirement.configurationApplied(configuration, removed.includes(this.options.memberId));
   }
 
+  /** Called at each tick of Raft. Until the attributes are in the log, other members take this one for a member that has never run. */
+  publishIfDue(): void {
+    this.#attributes.tick();
+  }
+
   tick(): void {
     this.#retirement.tick();
-    this.#attributes.tick();
     this.#versionRaise.tick();
   }
 }

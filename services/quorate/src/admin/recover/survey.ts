@@ -186,11 +186,16 @@ async function askAddresses(
 ): Promise<Finding> {
   if (!(await anyListens(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
+  // A stopped copy lacks the addresses of members that have first started after it has stopped. These may well be a living cluster.
+  if (clientUrls.length === 0)
+    return {
+      gap: { name, memberId: id, why: "it runs, but its client address is not known here", mayRun: true },
+    };
   // Such an address leads to this machine, whoever has advertised it.
   const isHere = (url: string): boolean => /\/\/(?:localhost|127\.|0\.0\.0\.0|\[::1?\])|^unix/.test(url);
   const urls = clientUrls.filter((url) => !isHere(url) || peerUrls.some(isHere));
   // A member serves clients only once it has data.
-  if (clientUrls.length === 0 || (urls.length > 0 && !(await anyListens(urls))))
+  if (urls.length > 0 && !(await anyListens(urls)))
     return {
       gap: {
         name,
