@@ -7,6 +7,7 @@ function build(roomMib: number, shrinkAfterMs?: number) {
   const time = new VirtualTime();
   const heap = { young: 0, old: 0 };
   const collected: Collection[] = [];
+  const looks: boolean[] = [];
   new HeapKeeper(
     { garbageBytes: 10 * MIB, shrinkAfterMs },
     {
@@ -18,13 +19,14 @@ function build(roomMib: number, shrinkAfterMs?: number) {
         if (collection !== "young") heap.old = 0;
       },
       roomBytes: () => roomMib * MIB,
+      looked: (hasCleanedUp) => looks.push(hasCleanedUp),
     },
   ).start();
   const grow = (part: keyof typeof heap, mib: number): void => {
     heap[part] += mib;
     time.advance(200);
   };
-  return { time, grow, collected };
+  return { time, grow, collected, looks };
 }
 
 describe("HeapKeeper", () => {
@@ -44,10 +46,11 @@ describe("HeapKeeper", () => {
     expect(collected).toEqual([]);
   });
 
-  it("collects every two minutes under a light load that never pauses", () => {
-    const { grow, collected } = build(3000);
+  it("collects every two minutes under a light load that never pauses, and has the memory returned then", () => {
+    const { grow, collected, looks } = build(3000);
     for (let ms = 0; ms < 300_000; ms += 200) grow("old", 0.2);
     expect(collected).toEqual(["all", "all"]);
+    expect(looks.filter(Boolean)).toHaveLength(2);
   });
 
   it("shrinks the heap once after each time of work", () => {

@@ -22,8 +22,8 @@ export interface HeapKeeperDependencies {
   readonly collect: (collection: Collection) => void;
   /** What the process may still take before it is short of memory. */
   readonly roomBytes: () => number;
-  /** Called after each look at the heap. */
-  readonly looked?: (hasShrunk: boolean) => void;
+  /** Called after each look at the heap. @param hasCleanedUp It has collected all garbage at a quiet time, so memory is worth returning. */
+  readonly looked?: (hasCleanedUp: boolean) => void;
 }
 
 /** The time between two looks. It is short while the heap grows fast. */
@@ -83,10 +83,11 @@ export class HeapKeeper {
     if (change > this.options.garbageBytes / 8) this.#lookMs = Math.max(LOOK_MS.min, this.#lookMs / 4);
     else if (change < this.options.garbageBytes / 32) this.#lookMs = Math.min(LOOK_MS.max, this.#lookMs * 2);
     const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
+    const isRoutine = this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX;
     if (isDue) this.#collect("shrink");
-    else if (this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX) this.#collect("all");
+    else if (isRoutine) this.#collect("all");
     else this.#collectGarbage();
-    this.dependencies.looked?.(isDue);
+    this.dependencies.looked?.(isDue || isRoutine);
   }
 
   #hasOldGarbage(): boolean {

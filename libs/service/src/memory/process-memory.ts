@@ -28,7 +28,7 @@ export interface MemoryUses {
 const TAKEN_BYTES_MAX = 1024 * 1024;
 const STARTED_MS = 5000;
 const BROKER_MS = 100;
-/** Free memory is returned when this thread becomes idle, and again when the other threads and the merges of RocksDB have. */
+/** Free memory is returned when this thread has cleaned up, and again when the other threads and the merges of RocksDB may have. */
 const TRIM_DELAYS_MS = [0, 2500, 10_000, 60_000];
 
 /** Keeps a process and its broker within their budget. */
@@ -57,7 +57,7 @@ export class ProcessMemory implements MemoryPressure {
     // Half of the code that the start has touched never runs again.
     BACKGROUND_CLOCK.setTimer(STARTED_MS, () => allocator.releaseCode());
     shareBudget(budget, this.#cells);
-    this.#keeper = keepHeap("main", (hasShrunk) => this.#looked(hasShrunk));
+    this.#keeper = keepHeap("main", (hasCleanedUp) => this.#looked(hasCleanedUp));
   }
 
   get isShort(): boolean {
@@ -94,9 +94,10 @@ export class ProcessMemory implements MemoryPressure {
     return { heaps, buffers, databases: native - buffers, code, broker: this.#broker() };
   }
 
-  #looked(hasShrunk: boolean): void {
+  #looked(hasCleanedUp: boolean): void {
     this.#takenBytes = 0;
-    if (hasShrunk) for (const ms of TRIM_DELAYS_MS) BACKGROUND_CLOCK.setTimer(ms, () => this.#gauge.trim());
+    if (hasCleanedUp)
+      for (const ms of TRIM_DELAYS_MS) BACKGROUND_CLOCK.setTimer(ms, () => this.#gauge.trim());
     this.#gauge.measure();
     if (this.isShort) this.#shortAt = systemClock.now();
     if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;
