@@ -1,7 +1,7 @@
 import { randomChance, randomPick, seededPrng, type Prng } from "@quorate/base";
 import type { etcdserverpb as pb } from "@quorate/wire";
 
-import { etcdMethods } from "./etcd-client";
+import { etcdMethods, type CallError } from "./etcd-client";
 import { keyOf, type MemoryLoad } from "./memory-load";
 
 const LARGE = { prefix: "costly/large/", keys: 120, valueBytes: 1_000_000 };
@@ -53,7 +53,7 @@ export class SmallRequests {
   }
 
   /** Sends random transactions, each alone over all keys of a kind, or many times at once over a few of them. */
-  async sendRandom(seed: number, rounds: number, sent: (what: string) => void): Promise<void> {
+  async sendRandom(seed: number, rounds: number, sending: (what: string) => void): Promise<void> {
     const prng = seededPrng(seed);
     await this.#write(MANY);
     for (let round = 0; round < rounds; round += 1) {
@@ -62,14 +62,17 @@ export class SmallRequests {
       const count = callers === 1 ? keys.keys : Math.ceil(keys.keys / 120);
       const { header, ID } = await this.load.call(etcdMethods.leaseGrant, { TTL: 3600 });
       const txn = randomTxn(prng, { keys, count, revision: Number(header!.revision), lease: ID });
-      await atOnce(callers, async () => void (await this.load.call(etcdMethods.txn, txn)));
-      await this.load.call(etcdMethods.leaseRevoke, { ID });
-      const left = await this.load.call(etcdMethods.range, { ...rangeOf(keys, keys.keys), countOnly: true });
-      await this.#write({ ...keys, keys: keys.keys - Number(left.count) });
       const text = JSON.stringify(txn, (name, field: unknown) =>
         /^(key|rangeEnd|lease)$/.test(name) || !field ? undefined : field,
       );
-      sent(`${callers} × ${count} of ${keys.prefix} ${text.slice(0, 300)}`);
+      sending(`${callers} × ${count} of ${keys.prefix} ${text.slice(0, 300)}`);
+      await atOnce(
+        callers,
+        async () => void (await this.load.call(etcdMethods.txn, txn).catch(unlessTimedOut)),
+      );
+      await this.load.call(etcdMethods.leaseRevoke, { ID });
+      const left = await this.load.call(etcdMethods.range, { ...rangeOf(keys, keys.keys), countOnly: true });
+      await this.#write({ ...keys, keys: keys.keys - Number(left.count) });
     }
   }
 
@@ -123,6 +126,11 @@ function randomTxn(
   const branch = sometimes() ? [{ requestTxn: { success: operations } }] : operations;
   const compare = sometimes() ? [{ ...all, target: randomPick(prng, [0, 1, 2, 3, 4]), result: 3 }] : [];
   return { compare, success: branch, failure: branch };
+}
+
+/** The last calls of a flood may wait for longer than a server allows. */
+function unlessTimedOut(error: CallError): void {
+  if (error.text !== "etcdserver: request timed out") throw error;
 }
 
 function rangeOf({ prefix }: Keys, count: number): { key: Buffer; rangeEnd: Buffer } {

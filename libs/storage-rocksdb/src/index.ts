@@ -6,3 +6,4 @@ export { SharedStoreReader, type KeyValueReads } from "./shared-store-reader";
 export { checkWal, type WalDamage } from "./wal-check";
 export { RocksLogStorage, type RocksLogStorageOptions } from "./rocks-log-storage";
 export { countEngineCalls } from "./engine";
+export { noticeLookups } from "./read-bytes";

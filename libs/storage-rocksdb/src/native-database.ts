@@ -12,6 +12,7 @@ import type { DatabaseShare } from "./database-share";
 import { engine } from "./engine";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
+import { lookedUp } from "./read-bytes";
 import { namedRowsOf, textEndOf } from "./text-keys";
 
 export interface NativeDatabaseOptions {
@@ -125,7 +126,10 @@ export class NativeDatabase {
     } catch (error) {
       throw readErrorOf(this.directory, error);
     }
-    for (const answer of answers) invariant(answer !== null, "a read without a limit answers every key");
+    for (const answer of answers) {
+      invariant(answer !== null, "a read without a limit answers every key");
+      lookedUp(answer?.length ?? 0);
+    }
     return answers as (Uint8Array | undefined)[];
   }
 

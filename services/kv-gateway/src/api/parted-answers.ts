@@ -32,6 +32,8 @@ export class PartedAnswers {
   /** Passes the parts on if the caller takes parts, and joins them otherwise. @param borrowed The beginning of the answer. */
   deliver(borrowed: Uint8Array, parts: AnswerParts, context: CallContext, done: AnswerCallback): void {
     const header = new Uint8Array(borrowed);
+    // Parts that were passed on are garbage, which must be collected as fast as they come.
+    parts.counters.push((bytes) => void this.budget.counts(bytes));
     const share = shareOf(context);
     if (context.takesParts === true) {
       const claim = this.budget.open(share);

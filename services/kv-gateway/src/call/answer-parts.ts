@@ -45,8 +45,8 @@ const FIRST_REMIND_MS = 500;
 
 /** Fetches the rest of a large answer from the member that holds it, as fast as the caller reads. */
 export class AnswerParts {
-  /** Called with the size of each part that the caller gets. */
-  read: ((bytes: number) => void) | undefined;
+  /** Each is called with the size of each part that the caller gets. */
+  readonly counters: ((bytes: number) => void)[] = [];
   #size: { readonly totalBytes: number; readonly parts: number } | undefined;
   readonly #arrived = new Map<number, Uint8Array>();
   /** The next part to request. */
@@ -145,7 +145,7 @@ export class AnswerParts {
     const isLast = this.#nextReturned === parts;
     if (isLast) this.close();
     else this.#askAhead();
-    this.read?.(content.length);
+    for (const count of this.counters) count(content.length);
     done({ kind: "part", content, totalBytes, isLast });
   }
 

@@ -1,7 +1,7 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
 import { keepHeap, type HeapKeeper, type ThreadName } from "@quorate/service";
-import { countEngineCalls } from "@quorate/storage-rocksdb";
+import { countEngineCalls, noticeLookups } from "@quorate/storage-rocksdb";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
 import { ThreadPulse } from "./thread-watch";
@@ -34,6 +34,7 @@ export async function runThread<Data, Message, Report>(
   const { data, lanes, pulse } = workerData as ThreadData<Data>;
   const port = parentPort!;
   const keeper = keepHeap(threadName as ThreadName);
+  noticeLookups(() => keeper?.look());
   countEngineCalls(new ThreadPulse(pulse).beat());
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
   process.once("uncaughtException", (error) => {

@@ -21,14 +21,14 @@ function build() {
 describe("countedMethod", () => {
   it("counts a request and its answer, also if the rest of that comes in parts", () => {
     const { meter, counted } = build();
-    const parts = Object.create(AnswerParts.prototype) as AnswerParts;
+    const parts = Object.create(AnswerParts.prototype, { counters: { value: [] } }) as AnswerParts;
     const method = countedMethod((_request, _context, done) => {
       done({ kind: "ok", bytes: new Uint8Array(5), parts });
       return undefined;
     }, meter);
     method(new Uint8Array(3), CONTEXT, () => undefined);
     expect(counted()).toEqual([1, 3, 1, 5]);
-    parts.read!(100);
+    parts.counters[0]!(100);
     expect(counted()).toEqual([1, 3, 1, 105]);
   });
 });

@@ -32,7 +32,7 @@ export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod
     return method(request, context, (outcome) => {
       if (outcome.kind === "ok") {
         meter.sent(outcome.bytes.length);
-        if (outcome.parts !== undefined) outcome.parts.read = (bytes) => meter.sent(bytes, 0);
+        outcome.parts?.counters.push((bytes) => meter.sent(bytes, 0));
       }
       done(outcome);
     });
