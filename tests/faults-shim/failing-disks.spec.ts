@@ -60,11 +60,15 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
     const load = scene.load("full/", 8);
     await load.untilAcknowledged(50, withinMs);
     const ends = new Map(cluster.members.map((name) => [name, endings(name).length]));
+    const faults = new Map(cluster.members.map((name) => [name, faultsDone(diskOf(cluster, name))]));
     for (const name of cluster.members) fillDisk(diskOf(cluster, name));
-    for (const name of cluster.members) {
-      const isOver = (): boolean => endings(name).length > ends.get(name)!;
-      await eventually(`${name} to end`, { withinMs }, isOver);
-    }
+    // Once two members have ended, the third gets no entry and no vote, so it may never write again.
+    await eventually("a majority to end, and every member whose write failed", { withinMs }, () => {
+      const running = cluster.members.filter((name) => endings(name).length === ends.get(name));
+      return (
+        running.length < 2 && running.every((name) => faultsDone(diskOf(cluster, name)) === faults.get(name))
+      );
+    });
     const acknowledged = load.acknowledged.length;
     for (const name of cluster.members) release(diskOf(cluster, name));
     // The supervisor may have given a member up, or may be starting it.

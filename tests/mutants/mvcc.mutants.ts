@@ -116,9 +116,9 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     name: "revision-per-batch",
     breaks: "each command that changes something has its own revision",
     file: "libs/mvcc/src/write-session.ts",
-    find: "  begin(): void {\n    this.#changes = 0;\n  }\n\n  end(): void {\n    this.#revision = this.visibleRevision;\n    this.#changes = 0;\n  }",
+    find: "    this.#changes = 0;\n  }\n\n  end(): void {\n    this.#revision = this.visibleRevision;\n    this.#changes = 0;\n  }",
     replace:
-      "  begin(): void {}\n\n  end(): void {\n    if (this.#changes > 2) {\n      this.#revision = this.visibleRevision;\n      this.#changes = 0;\n    }\n  }",
+      "  }\n\n  end(): void {\n    if (this.#changes > 2) {\n      this.#revision = this.visibleRevision;\n      this.#changes = 0;\n    }\n  }",
     suites: STORE,
   },
   {
@@ -142,7 +142,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     name: "effects-not-hashed",
     breaks: "the effect hash includes the effects of each entry",
     file: "libs/state-machine/src/effect-hash.ts",
-    find: "withBytes(effects.leases, withBytes(effects.events, crc32(frame, before)))",
+    find: "withBytes(effects.leases, events)",
     replace: "withBytes(effects.leases, crc32(frame, before))",
     suites: ["unit:state-machine", "scenes"],
     unsimulated: "it breaks only the comparison of members, which a separate spec covers",

@@ -229,18 +229,18 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   begin(): void {
-    this.#changes = 0;
     this.#txn = undefined;
-  }
-
-  /** Must be called before the first change of a transaction. */
-  beginTxn(request: TxnRequest, path: TxnPath): void {
-    this.#txn = { request, path };
+    this.#changes = 0;
   }
 
   end(): void {
     this.#revision = this.visibleRevision;
     this.#changes = 0;
+  }
+
+  /** Must be called before the first change of a transaction. */
+  beginTxn(request: TxnRequest, path: TxnPath): void {
+    this.#txn = { request, path };
   }
 
   /** The request must have passed `checkPut`. */
