@@ -56,6 +56,21 @@ describe("RowCache", () => {
     expect(cache.get("idle")).toEqual(row(1000, 1));
   });
 
+  it("stays small if few rows change their lengths, or are deleted", () => {
+    const cache = new RowCache(32 * MIB);
+    cache.set("idle", row(1000, 1));
+    for (let number = 0; number < 20_000; number += 1) {
+      cache.set(`busy ${number % 50}`, row(500 + (number % 499), number % 251));
+      cache.set(`brief ${number}`, row(500, 2));
+      cache.take(`brief ${number}`);
+    }
+
+    expect(cache.bytes).toBeLessThanOrEqual(MIB);
+    expect(cache.get("idle")).toEqual(row(1000, 1));
+    expect(cache.get("busy 49")).toEqual(row(500 + (19_999 % 499), 19_999 % 251));
+    expect(cache.get("brief 0")).toBeUndefined();
+  });
+
   it("continues after a chunk that rows fill exactly", () => {
     const cache = new RowCache(MIB);
     const rowBytes = 16 * 1024 - 4 - 64 - 1; // a sixteenth of a chunk, with length field and name

@@ -9,13 +9,15 @@ const LENGTH_BYTES = 4;
 const TAKEN = CHUNK_BYTES;
 /** Heap bytes of a name besides its characters. */
 const NAME_BYTES = 64;
+/** The rows move into a new ring if they take less than this part of the old one. */
+const USED_PART_MIN = 1 / 4;
 
 /**
  * Keeps the rows written last, by key as a binary string. Keys are often written again soon, and a lookup in the engine costs more
  * than everything else that a put does here.
  *
  * The memory is a ring of chunks. A row with an unchanged length is overwritten in place; other rows are added at the end. When the
- * ring is full, it overwrites the rows that were added first.
+ * ring is full, it overwrites the rows that were added first. A ring with few current rows is replaced, so a small store has a small cache.
  */
 export class RowCache {
   readonly #chunks: Uint8Array[] = [];
@@ -23,10 +25,17 @@ export class RowCache {
   /** The position of each row, counted in bytes since the beginning. Also holds rows that the ring has overwritten. */
   readonly #places = new Map<string, number>();
   #end = 0;
+  /** The value of `#end` at which the next sweep is due. */
+  #sweepAt = CHUNK_BYTES;
 
   /** @param bytesMax For rows and names. 0 turns the cache off. */
   constructor(bytesMax: number) {
     this.#chunksMax = Math.floor(bytesMax / CHUNK_BYTES);
+  }
+
+  /** The memory of the ring. */
+  get bytes(): number {
+    return this.#chunks.length * CHUNK_BYTES;
   }
 
   /** @returns A view that is valid until the next `set`. */
@@ -35,7 +44,7 @@ export class RowCache {
     return place === undefined ? undefined : this.#rowAt(place);
   }
 
-  /** Like `get` and `delete`, with one search. The name stays until the ring overwrites its row. */
+  /** Like `get` and `delete`, with one search. The name stays until the next sweep. */
   take(name: string): Uint8Array | undefined {
     const place = this.#places.get(name);
     if (place === undefined) return undefined;
@@ -49,13 +58,14 @@ export class RowCache {
     if (name.length + row.length > CACHED_ROW_BYTES_MAX || this.#chunksMax === 0) return this.delete(name);
     let place = this.#places.get(name);
     if (place === undefined || !this.#isKept(place) || this.#lengthAt(place) !== row.length) {
-      place = this.#reserve(LENGTH_BYTES + row.length + NAME_BYTES + name.length);
+      place = this.#reserve(bytesOf(name, row.length));
       this.#places.set(name, place);
     }
     const chunk = this.#chunkOf(place);
     const start = place % CHUNK_BYTES;
     writeUint32(chunk, start, row.length);
     chunk.set(row, start + LENGTH_BYTES);
+    if (this.#end > this.#sweepAt) this.#sweep();
   }
 
   delete(name: string): void {
@@ -93,13 +103,31 @@ export class RowCache {
   #nextChunk(): void {
     if (this.#chunks.length > 0) this.#end = (chunkNumber(this.#end) + 1) * CHUNK_BYTES;
     if (this.#chunks.length < this.#chunksMax) this.#chunks.push(new Uint8Array(CHUNK_BYTES));
-    // Once per round of the ring, so the cost per row is small.
-    else if (chunkNumber(this.#end) % this.#chunksMax === 0) this.#forgetOverwritten();
   }
 
-  #forgetOverwritten(): void {
-    for (const [name, place] of this.#places) if (!this.#isKept(place)) this.#places.delete(name);
+  /** Forgets the names without a row. It runs each time that a ring's worth of bytes was added, so its cost for each row is small. */
+  #sweep(): void {
+    let usedBytes = 0;
+    for (const [name, place] of this.#places) {
+      const length = this.#isKept(place) ? this.#lengthAt(place) : TAKEN;
+      if (length === TAKEN) this.#places.delete(name);
+      else usedBytes += bytesOf(name, length);
+    }
+    if (usedBytes < USED_PART_MIN * this.bytes) this.#moveToNewRing();
+    this.#sweepAt = this.#end + this.bytes;
   }
+
+  #moveToNewRing(): void {
+    const rows = Array.from(this.#places, ([name, place]) => [name, this.#rowAt(place)!] as const);
+    this.#places.clear();
+    this.#chunks.length = this.#end = 0;
+    this.#sweepAt = Infinity;
+    for (const [name, row] of rows) this.set(name, row);
+  }
+}
+
+function bytesOf(name: string, rowBytes: number): number {
+  return LENGTH_BYTES + rowBytes + NAME_BYTES + name.length;
 }
 
 function chunkNumber(place: number): number {

@@ -39,6 +39,16 @@ describe("ValueCache", () => {
     ]);
   });
 
+  it("drops the rows that were not read again", () => {
+    const store = rows();
+    const cache = new ValueCache(store, 1 << 20);
+    for (const names of ["abc", "a"]) read(cache, names);
+    cache.dropUnused();
+    store.lookups = [];
+    expect(read(cache, "abc")).toBe("abc");
+    expect(store.lookups).toEqual([["event", 2]]);
+  });
+
   it("keeps the rows that were used last within its limit", () => {
     const store = rows();
     const cache = new ValueCache(store, 3 * (ROW_BYTES + 200));

@@ -64,6 +64,11 @@ export class ValueCache implements ReadView {
     return this.view.countKeys?.(from, to, options);
   }
 
+  /** Drops the rows that nobody has read again since the last call. Otherwise superseded values would fill the cache of a small store. */
+  dropUnused(): void {
+    for (const kept of this.#ages.drain()) this.#age(kept);
+  }
+
   #use(name: Name): Uint8Array | undefined {
     const kept = this.#rows.get(name);
     if (kept !== undefined) kept.isUsed = true;

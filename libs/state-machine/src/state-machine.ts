@@ -137,6 +137,7 @@ export class StateMachine {
   readonly #view: StateView;
   readonly #recorder: EventRecorder;
   readonly #cache: RowCache;
+  readonly #values: ValueCache;
   readonly #counted: CountedView;
   /** Answers the reads of clients. */
   readonly #scanned: ScannedRows;
@@ -169,8 +170,8 @@ export class StateMachine {
     this.#cache = new RowCache(options.cacheBytesMax ?? 32 << 20);
     this.#counted = new CountedView(this.#view);
     const { scannedBytesMax = 16 << 20 } = options;
-    const recent = new RecentRows(this.#counted, this.#cache);
-    this.#scanned = new ScannedRows(new ValueCache(recent, scannedBytesMax), scannedBytesMax);
+    this.#values = new ValueCache(new RecentRows(this.#counted, this.#cache), scannedBytesMax);
+    this.#scanned = new ScannedRows(this.#values, scannedBytesMax);
     this.#position = loadPosition(this.#view);
     this.#compaction = loadCompaction(this.#view);
     this.#alarms = new Alarms(this.#view);
@@ -251,6 +252,7 @@ export class StateMachine {
     const undoLog = new UndoLog(this.#view, batch);
     const room = new AnswerRoom(answerBytesMax);
     // The events of the running entry are those that steps have written, and those in the recorder from `eventsFrom` on.
+    // An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;
     let eventsFrom = 0;
     const writeStep = (): void => {
@@ -333,6 +335,7 @@ export class StateMachine {
     storeStoredBytes(batch, this.#storedBytes);
     membership.flush(batch);
     storePosition(batch, position);
+    if (position.compactRevision > this.#position.compactRevision) this.#values.dropUnused();
     this.#position = position;
     this.#membership = membership.membership;
     this.#markFormat(batch);

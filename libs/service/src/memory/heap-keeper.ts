@@ -92,7 +92,7 @@ export class HeapKeeper {
 
   #hasOldGarbage(): boolean {
     return (
-      this.#bytes - this.#floor > WORK_BYTES &&
+      this.#bytes - this.#floor > IDLE_BYTES &&
       this.dependencies.clock.now() - this.#collectedAt >= ROUTINE_MS
     );
   }
