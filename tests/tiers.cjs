@@ -24,6 +24,8 @@ const TIERS = {
   ],
   /** `npm run test:kubernetes`, which gives these specs a network of their own. No other command runs them. */
   kubernetes: ["tests/kubernetes/"],
+  /** `npm run test:memory`. These need a control group, and the whole machine. No other command runs them. */
+  memory: ["tests/memory/"],
 };
 
 const tierOf = (path) =>
@@ -36,6 +38,6 @@ const tierOf = (path) =>
  * @param path Relative to the workspace.
  */
 exports.runs = (tier, path) => {
-  if (tierOf(path) === "kubernetes") return tier === "kubernetes";
+  if (["kubernetes", "memory"].includes(tierOf(path))) return tier === tierOf(path);
   return tier === undefined || tier === "all" || tierOf(path) === tier;
 };

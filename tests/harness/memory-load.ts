@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
-import { framed } from "@quorate/grpc";
+import { framed, MessageReader } from "@quorate/grpc";
 import { etcdserverpb as pb } from "@quorate/wire";
 
 import { CallError, etcdMethods, type UnaryMethod } from "./etcd-client";
@@ -51,11 +51,11 @@ export class MemoryLoad implements Disposable {
   }
 
   /** Writes the keys `PREFIX000000000` and on. */
-  write(prefix: string, keys: number, valueBytes: number, callers: number): Promise<void> {
+  write(prefix: string, keys: number, valueBytes: number, callers: number, lease = 0): Promise<void> {
     return inParallel(keys, callers, (at) => {
       const from = Math.floor(Math.random() * (NOISE.length - valueBytes));
       const value = NOISE.subarray(from, from + valueBytes);
-      return this.call(etcdMethods.put, { key: keyOf(prefix, at), value }, at);
+      return this.call(etcdMethods.put, { key: keyOf(prefix, at), value, lease }, at);
     });
   }
 
@@ -78,6 +78,40 @@ export class MemoryLoad implements Disposable {
     return inParallel(count, callers, async (at) => {
       const { ID } = await this.call(etcdMethods.leaseGrant, { TTL: 3600 }, at);
       await this.call(etcdMethods.put, { key: keyOf("lease/", at), lease: ID }, at);
+    });
+  }
+
+  /** Sends one request many times at once, and drops the answers. @returns The status of each call. */
+  flood(path: string, request: Uint8Array, callers: number, timeoutMs: number): Promise<number[]> {
+    const calls = Array.from({ length: callers }, (_, at) => {
+      const stream = this.#open(this.#sessions[at % this.#sessions.length]!, path, {
+        "grpc-timeout": `${timeoutMs}m`,
+      });
+      return ended(stream.end(framed(request)), path, () => undefined).then(
+        () => 0,
+        ({ code }: CallError) => code,
+      );
+    });
+    return Promise.all(calls);
+  }
+
+  /** Opens a stream with watchers of random keys. @returns The first refusal, or `undefined` when all are created. */
+  watch(watchers: number, keyBytes: number): Promise<string | undefined> {
+    const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Watch/Watch");
+    const create = () =>
+      Buffer.from(framed(pb.WatchRequest.encode({ createRequest: { key: randomBytes(keyBytes) } }).finish()));
+    stream.write(Buffer.concat(Array.from({ length: watchers }, create)));
+    const reader = new MessageReader("", Infinity);
+    let created = 0;
+    return new Promise((resolve) => {
+      ended(stream, "Watch", (chunk) => {
+        reader.push(chunk);
+        for (let next = reader.next(); next instanceof Uint8Array; next = reader.next()) {
+          const { canceled, cancelReason } = pb.WatchResponse.decode(next);
+          if (canceled) resolve(cancelReason);
+          else if (++created === watchers) resolve(undefined);
+        }
+      }).catch(({ text }: CallError) => resolve(text));
     });
   }
 
@@ -154,10 +188,10 @@ export class MemoryLoad implements Disposable {
     return session.on("error", () => undefined); // its calls fail
   }
 
-  #open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+  #open(session: ClientHttp2Session, path: string, more = {}): ClientHttp2Stream {
     const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" };
     return session
-      .request({ ...headers, ...(this.token && { token: this.token }) })
+      .request({ ...headers, ...more, ...(this.token && { token: this.token }) })
       .on("error", () => undefined);
   }
 }

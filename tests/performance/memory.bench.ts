@@ -17,24 +17,16 @@ const usage = `Measures the memory of a member with its broker, at rest and unde
   --members N          (1); the table shows the largest
   --data-mib N         size of the data that is written and read (1024)
   --only STEP,…        rest, leases, write, pages, snapshot, puts, lists, watchers, readers, connections,
-                       large-keys, and after that: keep-value, create-else-get, change-lease, large-range, random; afterwards
-  --seed N             of the step "random" (1)`;
+                       large-keys, and after that: keep-value, create-else-get, change-lease, large-range; afterwards`;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const VALUE_BYTES = 10 * KIB;
 const PAGE_KEYS = 500;
-const RANDOM_ROUNDS = 20;
-const BYSTANDER_PAUSE_MS = 20;
 const REST_MS = 12_000;
 const QUOTA_FLAGS = ["--quota-backend-bytes", String(64 * 1024 * MIB)];
 
-function stepsOf(
-  load: MemoryLoad,
-  url: string,
-  dataMib: number,
-  seed: number,
-): Record<string, () => Promise<unknown>> {
+function stepsOf(load: MemoryLoad, dataMib: number): Record<string, () => Promise<unknown>> {
   const keys = Math.ceil((dataMib * MIB) / VALUE_BYTES);
   const pages = Math.ceil(keys / PAGE_KEYS);
   const list = (pages: number, callers: number) =>
@@ -68,30 +60,8 @@ function stepsOf(
     "create-else-get": () => small.createElseGet(),
     "change-lease": () => small.changeLease(),
     "large-range": () => small.listLargeKeys(),
-    random: () =>
-      withBystander(
-        url,
-        small.sendRandom(seed, RANDOM_ROUNDS, (what) => process.stderr.write(`${what}\n`)),
-      ),
     afterwards: () => pause(REST_MS),
   };
-}
-
-/** Another client puts a small key again and again while `work` runs. @throws One of its puts is refused. */
-async function withBystander(url: string, work: Promise<void>): Promise<void> {
-  using bystander = new MemoryLoad(url);
-  let isDone = false;
-  let longestMs = 0;
-  const putAgain = async (): Promise<void> => {
-    for (; !isDone; await pause(BYSTANDER_PAUSE_MS)) {
-      const startedAt = performance.now();
-      await bystander.write("bystander/", 1, 10, 1);
-      longestMs = Math.max(longestMs, performance.now() - startedAt);
-    }
-  };
-  await Promise.all([work.finally(() => (isDone = true)), putAgain()]);
-  if (bystander.refused > 0) throw new Error(`${bystander.refused} puts of the bystander were refused`);
-  process.stderr.write(`The bystander's longest put took ${longestMs.toFixed(0)} ms.\n`);
 }
 
 async function main(): Promise<void> {
@@ -102,7 +72,6 @@ async function main(): Promise<void> {
       program: { type: "string" },
       members: { type: "string", default: "1" },
       "data-mib": { type: "string", default: "1024" },
-      seed: { type: "string", default: "1" },
       only: { type: "string" },
     },
   });
@@ -113,7 +82,7 @@ async function main(): Promise<void> {
     ? await startEtcd(cleanUp, members)
     : await startQuorate(cleanUp, { members, flags: [...QUOTA_FLAGS, ...limit], build: values.program });
   using load = new MemoryLoad(`http://${address}`);
-  const steps = stepsOf(load, `http://${address}`, Number(values["data-mib"]), Number(values.seed));
+  const steps = stepsOf(load, Number(values["data-mib"]));
   const cpuSeconds = (): number => processUsage(pids.flatMap(processTree)).cpuSeconds;
   const rows: string[][] = [];
   for (const name of values.only?.split(",") ?? Object.keys(steps)) {
