@@ -1,6 +1,6 @@
 import type { Prng, VirtualTime } from "@quorate/base";
 import { newTokenProvider } from "@quorate/tokens";
-import { NO_TRACER } from "@quorate/service";
+import { NO_PRESSURE, NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { SourceId } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
@@ -41,8 +41,17 @@ export class SimulatedFanout {
   start(): void {
     const { time, prng, network, subjects } = this.dependencies;
     const source = ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as SourceId;
+    // In a quarter of the starts, memory is short and every delivery waits for its turn.
+    const isShort = source % 4n === 0n;
     this.#fanout = new Fanout(
-      { ...this.options, cluster: "sim", source, streamsMax: 1000, eventSubjects: false },
+      {
+        ...this.options,
+        cluster: "sim",
+        source,
+        streamsMax: 1000,
+        eventSubjects: false,
+        ...(isShort && { deliveryTurnBytes: 2048 }),
+      },
       {
         transport: network.connect(this.name),
         feedTransport: network.connect(this.name),
@@ -51,6 +60,7 @@ export class SimulatedFanout {
         scheduler: time,
         logger: listeningLogger((message) => this.#heard(message)),
         tracer: NO_TRACER,
+        memory: { ...NO_PRESSURE, isShort },
         tokens: newTokenProvider({ authToken: "simple", tokenTtlMs: 300_000 }, { now: () => time.now() }),
       },
     );

@@ -60,7 +60,8 @@ export {
 } from "./pages/health-check";
 export { PageServer, pageServerOptions } from "./pages/page-server";
 export { healthPage, probePages, runChecks } from "./pages/probe-pages";
-export { memoryBudget, type MemoryBudget } from "./memory/memory-budget";
+export { ClientMemory } from "./memory/client-memory";
+export { fatalBudget, memoryBudget, type MemoryBudget } from "./memory/memory-budget";
 export type { ThreadName } from "./memory/memory-cells";
 export { MEMORY_LIMIT_MIN, memoryLimitOf } from "./memory/memory-limit";
 export { NO_PRESSURE, type MemoryPressure } from "./memory/memory-pressure";

@@ -9,8 +9,8 @@ export interface CallerAccess {
   readonly access: AccessControl;
   /** `undefined`: the request names no caller. */
   readonly caller: Caller | undefined;
-  /** The keys that are attached to a lease. */
-  readonly keysOfLease: (id: LeaseId) => readonly Uint8Array[];
+  /** The keys that are attached to a lease, in any order. */
+  readonly keysOfLease: (id: LeaseId) => Iterable<Uint8Array>;
 }
 
 /**
@@ -147,7 +147,7 @@ function refusalOfLeaseKeys(
 }
 
 function firstRefusal<Item>(
-  items: readonly Item[],
+  items: Iterable<Item>,
   refusalOf: (item: Item) => AuthError | undefined,
 ): AuthError | undefined {
   for (const item of items) {

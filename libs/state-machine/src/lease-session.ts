@@ -9,7 +9,7 @@ import {
   recordKey,
   recordOf,
 } from "./lease-rows";
-import { keysOfNames, storedLeaseNames, storedLeasePages } from "./leases";
+import { keysOfNames, storedLeasePages } from "./leases";
 import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
@@ -54,13 +54,16 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     return record;
   }
 
-  /** The attached keys, ascending. */
-  keysOf(id: LeaseId): readonly Uint8Array[] {
-    return keysOfNames(withMoved(this.#storedKeysOf(id), this.#attachments.get(id)));
+  /** The attached keys in no particular order. They are read page by page. */
+  *keysOf(id: LeaseId): Generator<Uint8Array, void, void> {
+    const moved = this.#attachments.get(id);
+    for (const page of this.#storedPagesOf(id))
+      yield* keysOfNames(page.filter((name) => moved?.has(name) !== true));
+    yield* keysOfNames(withMoved([], moved));
   }
 
-  #storedKeysOf(id: LeaseId): readonly string[] {
-    return this.#endedAttachments.has(id) ? [] : storedLeaseNames(this.#view, id);
+  #storedPagesOf(id: LeaseId): Iterable<readonly string[]> {
+    return this.#endedAttachments.has(id) ? [] : storedLeasePages(this.#view, id);
   }
 
   /**
@@ -72,7 +75,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     const moved = this.#attachments.get(id);
     this.#attachments.delete(id);
     this.#ending = id;
-    for (const page of this.#endedAttachments.has(id) ? [] : storedLeasePages(this.#view, id)) {
+    for (const page of this.#storedPagesOf(id)) {
       const ended = this.#endedAttachments.get(id) ?? [];
       pushAll(ended, page);
       this.#endedAttachments.set(id, ended);

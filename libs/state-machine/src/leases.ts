@@ -22,7 +22,7 @@ const READ_KEYS_MAX = 1000;
 
 /** The keys attached to one lease, ascending. O(keys of the lease). */
 export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
-  return keysOfNames(storedLeaseNames(view, id));
+  return keysOfNames([...storedLeasePages(view, id)].flat());
 }
 
 export function keysOfNames(names: readonly string[]): Uint8Array[] {
@@ -30,12 +30,7 @@ export function keysOfNames(names: readonly string[]): Uint8Array[] {
   return names.map((name) => keyOfName(name, memory));
 }
 
-/** The same keys as binary strings. */
-export function storedLeaseNames(view: StateView, id: LeaseId): string[] {
-  return [...storedLeasePages(view, id)].flat();
-}
-
-/** The same names in pages, none of which is empty. No scan stays open between two pages. */
+/** The same keys as binary strings in pages, none of which is empty. No scan stays open between two pages. */
 export function* storedLeasePages(view: StateView, id: LeaseId): Generator<readonly string[], void, void> {
   const { from: prefix, to } = attachmentsOf(id);
   const scan = { to, sharedBytes: prefix.length, keysOnly: true, rowsMax: READ_KEYS_MAX };

@@ -367,7 +367,7 @@ export class StateMachine {
    */
   read(command: ReadCommand, budget: RangeBudget = unlimited()): ReadOutcome {
     if (this.#auth.state.isEnabled) {
-      const keysOfLease = (id: LeaseId): readonly Uint8Array[] => this.leaseKeys(id);
+      const keysOfLease = (id: LeaseId): Iterable<Uint8Array> => new LeaseSession(this.#view).keysOf(id);
       const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
       const by = { access: this.#auth.access, caller: command.caller, keysOfLease };
       const refusal = refusalOfRead(by, command, leases);

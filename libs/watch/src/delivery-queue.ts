@@ -15,6 +15,11 @@ export class DeliveryQueue {
     return this.#items.length === 0;
   }
 
+  /** The size of the next delivery. */
+  get waitingBytes(): number {
+    return this.#itemBytes;
+  }
+
   /** True if no more events may be pushed until the subscriber acknowledges some. An item may exceed the window by itself. */
   get isFull(): boolean {
     return (

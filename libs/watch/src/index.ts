@@ -8,3 +8,4 @@ export {
   type WatchHubOptions,
 } from "./watch-hub";
 export { WatchSubscriber, type Control, type Received, type SeenRevision } from "./watch-subscriber";
+export { hubBytesOf } from "./watcher";

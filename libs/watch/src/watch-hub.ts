@@ -1,6 +1,7 @@
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { CatchUpTurns } from "./catch-up-turns";
+import { DeliveryTurns } from "./delivery-turns";
 import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";
 import { EventWindow } from "./event-window";
@@ -14,7 +15,7 @@ import type {
   WatcherNumber,
   WatchEvent,
 } from "./types";
-import { HubStream, Watcher } from "./watcher";
+import { hubBytesOf, HubStream, Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 
 export interface WatchHubOptions {
@@ -26,10 +27,14 @@ export interface WatchHubOptions {
   readonly itemBytesMax: number;
   /** Events from the window that are replayed between two calls of `takeDeliveries`. Default: no limit. */
   readonly replayEventsMax?: number;
+  /** Larger deliveries take turns. Default: none does. */
+  readonly smallDeliveryBytesMax?: number;
 }
 
 /** In a stream with more watchers, those that get the same events of a revision are found first, and share one item. */
 const CROWDED_WATCHERS = 32;
+/** The memory of a stream without watchers. */
+const STREAM_BYTES = 3 * 1024;
 const NO_CLIENT: StreamShare = ["", ""];
 
 /** All events of the revisions after `prevRevision` up to `revision`. */
@@ -76,8 +81,7 @@ export class WatchHub {
   readonly #synced = new WatcherIndex<Watcher>();
   /** Streams with unsynced watchers. */
   readonly #lagging = new Set<HubStream>();
-  /** Streams with items to deliver, in order. */
-  readonly #pending = new Set<HubStream>();
+  readonly #pending: DeliveryTurns;
   readonly #window: EventWindow;
   /** The watchers that need previous key-values, and the first revision from which on the window has these. */
   readonly #needPrevious = new Set<Watcher>();
@@ -98,7 +102,10 @@ export class WatchHub {
     private readonly options: WatchHubOptions,
     /** The position at which the feed starts. */
     at: { readonly revision: Revision; readonly compactRevision: Revision },
+    /** Hears of the memory that streams and watchers take and free. */
+    private readonly memory?: { count(share: StreamShare, bytes: number): void },
   ) {
+    this.#pending = new DeliveryTurns(options.smallDeliveryBytesMax);
     this.#window = new EventWindow(options.windowBytesMax, at.revision);
     this.#compactRevision = at.compactRevision;
   }
@@ -124,6 +131,10 @@ export class WatchHub {
   /** True if the owner should take deliveries again soon, because the window has more for some watchers. */
   get isReplaying(): boolean {
     return this.#replayDue.size > 0;
+  }
+
+  get deliveryTurns(): Readonly<Pick<DeliveryTurns, "hasLarge" | "takenBytes">> {
+    return this.#pending;
   }
 
   get unsyncedCount(): number {
@@ -159,7 +170,9 @@ export class WatchHub {
   open(id: StreamId, windowBytes: number, takesParts: boolean, share = NO_CLIENT): void {
     if (this.#streams.has(id)) return;
     const { deliveriesMax } = this.options;
-    this.#streams.set(id, new HubStream(id, share, { windowBytes, deliveriesMax, takesParts }));
+    const stream = new HubStream(id, share, { windowBytes, deliveriesMax, takesParts });
+    this.#streams.set(id, stream);
+    this.#count(stream, STREAM_BYTES);
   }
 
   close(id: StreamId): void {
@@ -168,6 +181,12 @@ export class WatchHub {
     for (const watcher of stream.watchers.values()) this.#remove(watcher);
     this.#streams.delete(id);
     this.#pending.delete(stream);
+    this.#count(stream, -stream.bytes);
+  }
+
+  /** Reports all memory as freed. The hub must not be used afterwards. */
+  abandon(): void {
+    for (const stream of this.#streams.values()) this.#count(stream, -stream.bytes);
   }
 
   /** Carries out `commands`, numbered from `first` on. Skips repeated commands, and all commands after a lost one. */
@@ -294,35 +313,32 @@ export class WatchHub {
     this.#catchUpAll();
   }
 
-  /** Takes everything that can be delivered now, with one delivery for each stream. */
-  takeDeliveries(): WatchDelivery[] {
+  /** Takes everything that can be delivered now, with one delivery for each stream. Large ones are taken until they reach `largeBytes`. */
+  takeDeliveries(largeBytes = Infinity): WatchDelivery[] {
     this.#catchUp();
-    const deliveries: WatchDelivery[] = [];
-    for (const stream of this.#pending) deliveries.push(this.#delivery(stream));
-    this.#pending.clear();
     this.#replayed = 0;
-    return deliveries;
+    return this.#pending.take(largeBytes).map((stream) => this.#delivery(stream));
   }
 
-  /** Returns a delivery with the stream's position, and with waiting items if there are any. `undefined`: no such stream. */
+  /** Returns a delivery with the stream's position, and with waiting items unless they are large. `undefined`: no such stream. */
   position(id: StreamId): WatchDelivery | undefined {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#catchUp();
+    // A newer position would let the subscriber skip the items that wait for their turn.
+    if (this.#pending.isLarge(stream))
+      return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.told };
     this.#pending.delete(stream);
     return this.#delivery(stream);
   }
 
   #delivery(stream: HubStream): WatchDelivery {
     const items = stream.queue.take();
-    return {
-      stream: stream.id,
-      sequence: stream.queue.sequence,
-      commands: stream.commands,
-      items,
-      revision: this.revision,
-      behind: Array.from(stream.unsynced, (watcher) => watcher.number),
-    };
+    const { commands } = stream;
+    const { revision } = this;
+    const behind = Array.from(stream.unsynced, (watcher) => watcher.number);
+    stream.told = { commands, revision, behind };
+    return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind };
   }
 
   #perform(stream: HubStream, command: WatchCommand): void {
@@ -347,6 +363,7 @@ export class WatchHub {
     const next = command.next > 0 ? command.next : ((now + 1) as Revision);
     const watcher = new Watcher(stream, command.watcher, { spec, seen }, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
+    this.#count(stream, hubBytesOf(spec.range));
     if (spec.prevKv) this.#needPrevious.add(watcher);
     if (watcher.sub > 0) stream.inParts = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
@@ -632,10 +649,15 @@ export class WatchHub {
     if (watcher.synced) this.#synced.delete(watcher.spec.range, watcher);
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
-    stream.watchers.delete(number);
+    if (stream.watchers.delete(number)) this.#count(stream, -hubBytesOf(watcher.spec.range));
     this.#needPrevious.delete(watcher);
     if (stream.inParts === watcher) stream.inParts = undefined;
     stream.joiner?.forget(number);
+  }
+
+  #count(stream: HubStream, bytes: number): void {
+    stream.bytes += bytes;
+    this.memory?.count(stream.share, bytes);
   }
 
   #push(stream: HubStream, item: WatchDelivery["items"][number]): void {

@@ -1,8 +1,21 @@
 import { binaryString } from "@quorate/base";
-import type { Revision } from "@quorate/mvcc";
+import type { KeyRange, Revision } from "@quorate/mvcc";
 import { DeliveryQueue } from "./delivery-queue";
 import { PartJoiner } from "./part-joiner";
-import type { EventPosition, StreamId, StreamShare, WatcherNumber, WatcherSpec, WatchEvent } from "./types";
+import type {
+  EventPosition,
+  StreamId,
+  StreamShare,
+  WatchDelivery,
+  WatcherNumber,
+  WatcherSpec,
+  WatchEvent,
+} from "./types";
+
+/** Returns the memory that a watcher takes in the hub. Its keys are held as bytes, in the index and in `specText`. */
+export function hubBytesOf({ key, rangeEnd }: KeyRange): number {
+  return 1024 + 3 * (key.length + (rangeEnd?.length ?? 0));
+}
 
 /** The hub's state of one stream. */
 export class HubStream {
@@ -16,6 +29,14 @@ export class HubStream {
   readonly joiner: PartJoiner | undefined;
   /** The number of the last command carried out. */
   commands = 0;
+  /** The memory of the stream and its watchers. */
+  bytes = 0;
+  /** The position in the last delivery. */
+  told: Pick<WatchDelivery, "commands" | "revision" | "behind"> = {
+    commands: 0,
+    revision: 0 as Revision,
+    behind: [],
+  };
   /** Equal for the streams of one share, and never empty. */
   readonly connection: string;
 

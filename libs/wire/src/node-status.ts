@@ -126,6 +126,7 @@ export interface LeaderNotice {
   /** The sender's own attributes, so that every member can list all members. */
   readonly member: NodeMember | undefined;
   readonly room?: Room | undefined;
+  readonly isFullOfLeases?: boolean;
   /** The sender's history. Missing from earlier builds. */
   readonly lineage?: Lineage | undefined;
 }
@@ -260,6 +261,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     leader: wireId(leader ?? 0n),
     member: member === undefined ? null : wireMember(member),
     room: room ?? null,
+    isFullOfLeases: notice.isFullOfLeases || null,
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireHistory),
   }).finish();
 }
@@ -274,6 +276,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
     leader: knownMember(message.leader),
     member: message.member ? memberOf(message.member) : undefined,
     ...(message.room && { room: roomOf(message.room) }),
+    ...(message.isFullOfLeases && { isFullOfLeases: true }),
     ...(history && { lineage: { ...history, ancestors } }),
   };
 }

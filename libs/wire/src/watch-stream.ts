@@ -240,7 +240,11 @@ function commandOf(message: quorate.api.v1.WatchCommand.$Properties): WatchComma
       kind: "create",
       watcher: watcherOf(create.watcher),
       spec: {
-        range: { key: create.key ?? new Uint8Array(0), rangeEnd: create.rangeEnd ?? undefined },
+        // The keys are copied, because a view would keep the whole message alive for as long as the watcher.
+        range: {
+          key: new Uint8Array(create.key ?? []),
+          rangeEnd: create.rangeEnd ? new Uint8Array(create.rangeEnd) : undefined,
+        },
         prevKv: create.prevKv ?? false,
         noPut: create.noPut ?? false,
         noDelete: create.noDelete ?? false,

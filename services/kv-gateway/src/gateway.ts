@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
-import { type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
+import { ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
@@ -115,6 +115,8 @@ export interface GatewayDependencies {
   readonly limitReached?: LimitListener;
   /** Default: memory is never short. */
   readonly memory?: MemoryPressure | undefined;
+  /** Default: watchers and streams may take any memory. */
+  readonly clientMemory?: ClientMemory | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
 }
@@ -154,6 +156,7 @@ export class Gateway {
   readonly rates: RequestRates;
   /** Slows streams down while memory is short. */
   readonly memoryGuard: MemoryGuard;
+  readonly clientMemory: ClientMemory;
   readonly answers: AnswerBudget;
   readonly #routing: Routing;
   readonly users: AuthView;
@@ -209,6 +212,7 @@ export class Gateway {
       activity: this.activity,
     });
     this.memoryGuard = new MemoryGuard(memory, clock, limitReached);
+    this.clientMemory = dependencies.clientMemory ?? new ClientMemory();
     const attempts = new LoginAttempts(clock);
     const members = new ClusterVersionWait(queries, tracker, clock);
     this.auth = new AuthApi({
@@ -252,6 +256,7 @@ export class Gateway {
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,
       proposer,
+      tracker,
       leaseReader,
       leaseKeys: routing.leaseKeys,
       leaderState: routing.leaderState,

@@ -178,6 +178,7 @@ async function startAudited(
       wallClock: () => Date.now(),
       limitReached: limits.reached,
       memory: processMemory(),
+      clientMemory: processMemory()?.clients,
       audit: audit?.requests,
     },
   );

@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { type Clock, type Scheduler, seededPrng } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { NO_TRACER, type Tracer } from "@quorate/service";
+import { ClientMemory, NO_TRACER, type Tracer } from "@quorate/service";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
@@ -69,6 +69,7 @@ export function testGateway(
       prng: seededPrng(8),
       subjects,
       tracer,
+      clientMemory: new ClientMemory(),
       drawLeaseId: () => DRAWN_LEASE,
       drawId: () => (drawn += 1n),
       drawTokenKey: () => "ab".repeat(32),

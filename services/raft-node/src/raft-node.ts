@@ -24,6 +24,7 @@ import type { ReadCounts } from "./consensus/reads";
 import { Ticker } from "./messages/ticker";
 import { Integrity, type IntegrityOptions } from "./integrity/integrity";
 import { ExpiredLeases } from "./leases/expired-leases";
+import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
 import { createLessor, type LessorMessage } from "./leases/lessor-actor";
 import { MembershipTasks } from "./membership/membership-tasks";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
@@ -45,6 +46,8 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly quota: QuotaOptions;
   /** How often the remaining TTL of a long lease is written to the log; by default once a minute. */
   readonly leaseCheckpointMs?: number | undefined;
+  /** Default: any number of leases. */
+  readonly leases?: LeaseLimitOptions;
   readonly integrity: IntegrityOptions;
   readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
   /** Whether this member comes back by itself after it was replaced. */
@@ -164,9 +167,12 @@ export class RaftNode {
     const view = (): NodeView => this.#consensus.view();
 
     const electionTimeoutMs = options.tickMs * options.raft.electionTimeoutTicks;
+    const limit =
+      options.leases &&
+      new LeaseLimit(options.leases, { logger, tell: (isFull) => this.#consensus.tellLeases(isFull) });
     this.#lessor = createLessor(
       { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
-      { raft, applier, clock, tracer, position, isAuthEnabled: () => view().condition.isAuthEnabled },
+      { raft, applier, clock, tracer, position, limit, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
     this.#quota = new QuotaActor({ ...options.quota, memberId }, { raft, condition });
     this.#space = this.#createSpace(raft, view);

@@ -10,6 +10,7 @@ import {
   MetricRegistry,
   QUORATE_VERSION,
   type Tracer,
+  fatalBudget,
   memoryBudget,
   parseDurationMs,
   processFacts,
@@ -360,6 +361,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     tickMs,
     applyBacklogMax: options.applyBacklogMax,
     readsMax: options.readsMax,
+    leases: { advised: budget.leases, max: fatalBudget().leases },
     quota: { quotaBytes: options.quotaBytes, alarmClearing: options.alarmClear },
     integrity: {
       corruptCheckMs: options.corruptCheckMs,

@@ -1,6 +1,9 @@
 import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer } from "@quorate/base";
 import type { NamedWatchers } from "@quorate/inspection";
 import {
+  type ClientMemory,
+  type MemoryPressure,
+  NO_PRESSURE,
   type Logger,
   QUORATE_VERSION,
   type TraceContext,
@@ -52,6 +55,8 @@ export interface FanoutOptions {
   readonly streamsMax: number;
   /** Bytes of events that one read of history asks for. */
   readonly historyChunkBytes: number;
+  /** The large deliveries of one turn. Default: {@link DELIVERY_TURN_BYTES}. */
+  readonly deliveryTurnBytes?: number;
   /** Whether this fan-out is a candidate for publishing event subjects. */
   readonly eventSubjects: boolean;
   /** Only changes below these prefixes are published, whether authentication is on or off. */
@@ -70,6 +75,10 @@ export interface FanoutDependencies {
   readonly tracer: Tracer;
   /** Checks the tokens of applications, as gateways do. */
   readonly tokens: TokenProvider;
+  /** Default: memory is never short. */
+  readonly memory?: MemoryPressure | undefined;
+  /** Default: watchers may take any memory. */
+  readonly clientMemory?: ClientMemory | undefined;
   /** Returns the JSON that overviews get about this fan-out. */
   readonly describe?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
 }
@@ -79,6 +88,9 @@ const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
 /** Replaying this many recent events takes a few milliseconds. Then new events and other clients get a turn. */
 const REPLAY_EVENTS_MAX = 4096;
+const DELIVERY_TURN_BYTES = 1024 * 1024;
+/** A delivery is large if a turn has room for fewer of its size. */
+const LARGE_DELIVERIES_MAX = 256;
 const STREAM_IDLE_MS = 6000;
 const TICK_MS = 1000;
 /** Limit for events on event subjects that the broker has not confirmed. */
@@ -112,12 +124,15 @@ export class Fanout {
     const { feedTransport, transport, subjects, clock, scheduler, logger, tracer, tokens } = dependencies;
     const held = (): Map<string, number> => this.#actor.watchersByUser();
     this.#quotas = new WatcherQuotas(options.source.toString(16), { transport, subjects, clock, held });
+    const { deliveryTurnBytes = DELIVERY_TURN_BYTES } = options;
     this.#actor = new FanoutActor(
       {
         ...options,
         deliveriesMax: DELIVERIES_MAX,
         itemBytesMax: ITEM_BYTES_MAX,
         replayEventsMax: REPLAY_EVENTS_MAX,
+        deliveryTurnBytes,
+        smallDeliveryBytesMax: deliveryTurnBytes / LARGE_DELIVERIES_MAX,
         streamIdleMs: STREAM_IDLE_MS,
         eventWindowBytes: EVENT_WINDOW_BYTES,
       },
@@ -127,6 +142,8 @@ export class Fanout {
         tracer,
         tokens,
         quotas: this.#quotas,
+        memory: dependencies.memory ?? NO_PRESSURE,
+        clientMemory: dependencies.clientMemory,
         subjects,
         publish: (subject, payload, headers) =>
           void transport.publish(subject, payload, { headers, lasting: true }),

@@ -14,6 +14,7 @@ import {
   StopNotice,
   type Tracer,
   memoryBudget,
+  processMemory,
 } from "@quorate/service";
 import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
@@ -107,6 +108,8 @@ export async function startFanout(
       logger,
       tracer,
       tokens,
+      memory: processMemory(),
+      clientMemory: processMemory()?.clients,
       describe: (streams, natsWatchers) =>
         JSON.stringify({
           name: options.name,

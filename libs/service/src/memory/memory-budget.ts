@@ -1,4 +1,4 @@
-import { memoryLimitOf, type MemoryLimit } from "./memory-limit";
+import { fatalMemory, memoryLimitOf, type MemoryLimit } from "./memory-limit";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -8,6 +8,9 @@ const FIXED_BYTES = 176 * MIB;
 
 /** A container below the least limit gets smaller sizes, down to those for this much. */
 const SIZED_BYTES_MIN = 256 * MIB;
+
+/** A lease takes the most while a new leader loads it. */
+const LEASE_BYTES = 768;
 
 /** From this limit on, nothing is made slower to save memory. */
 export const AMPLE_BYTES = 2048 * MIB;
@@ -59,6 +62,10 @@ export interface MemoryBudget {
   /** Rows that one snapshot for a client sorts in memory. */
   readonly sortBytes: number;
   readonly connections: number;
+  /** Watchers and open streams. See `ClientMemory`. */
+  readonly clientBytes: number;
+  /** The leases that a leader can hold. */
+  readonly leases: number;
 
   /** New objects of one thread between two collections. */
   readonly youngBytes: number;
@@ -117,6 +124,8 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     watchWindowsBytes: share(48, 2 * MIB, Infinity),
     sortBytes: share(40, 2 * MIB, 16 * MIB),
     connections: Math.min(50_000, Math.floor(spare / (36 * KIB))),
+    clientBytes: share(2.5, 0, Infinity),
+    leases: Math.floor(spare / 2.5 / LEASE_BYTES),
 
     youngBytes: spare < 512 * MIB ? 4 * MIB : 8 * MIB,
     shrinkAfterMs: bytes < AMPLE_BYTES ? 2000 : 30_000,
@@ -127,4 +136,9 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     brokerBytes: share(8, 24 * MIB, 1024 * MIB),
     brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),
   };
+}
+
+/** The sizes for all memory of the container or machine. Beyond them, clients can get this process killed. */
+export function fatalBudget(): MemoryBudget {
+  return memoryBudget(fatalMemory());
 }

@@ -45,6 +45,11 @@ export function memoryLimitOf(
   };
 }
 
+/** The memory at which the system kills this process. */
+export function fatalMemory(): number {
+  return Math.min(totalmem(), containerMemory());
+}
+
 function availableMemory(): AvailableMemory {
   return { machineBytes: totalmem(), containerBytes: containerMemory() };
 }

@@ -3,8 +3,9 @@ import { systemClock } from "@quorate/base";
 import { mebibytes } from "../options/file-system";
 import type { Logger } from "../telemetry/logger";
 import { tuneAllocator } from "./allocator";
+import { ClientMemory } from "./client-memory";
 import type { HeapKeeper } from "./heap-keeper";
-import { memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
+import { fatalBudget, memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
 import { MemoryCells, THREADS } from "./memory-cells";
 import { residentBytes } from "./resident-bytes";
 import { textOf } from "./memory-limit";
@@ -35,6 +36,7 @@ const TRIM_DELAYS_MS = [0, 2500, 10_000, 60_000];
 export class ProcessMemory implements MemoryPressure {
   /** The broker that this process has started. */
   brokerPid: number | undefined;
+  readonly clients: ClientMemory;
   readonly #cells = new MemoryCells();
   readonly #gauge: PressureGauge;
   readonly #keeper: HeapKeeper | undefined;
@@ -44,7 +46,14 @@ export class ProcessMemory implements MemoryPressure {
   #shortages = 0;
   #shortAt = -Infinity;
 
-  constructor(readonly budget: MemoryBudget) {
+  constructor(
+    readonly budget: MemoryBudget,
+    logger?: Logger,
+  ) {
+    this.clients = new ClientMemory(
+      { advisedBytes: budget.clientBytes, bytesMax: fatalBudget().clientBytes },
+      logger,
+    );
     const allocator = tuneAllocator(budget);
     this.#gauge = new PressureGauge(budget, {
       clock: systemClock,
@@ -126,7 +135,7 @@ export function processMemory(): ProcessMemory | undefined {
  */
 export function keepMemoryLimit(given: number | undefined, logger?: Logger): ProcessMemory {
   if (governed !== undefined) return governed;
-  governed = new ProcessMemory(memoryBudget(given));
+  governed = new ProcessMemory(memoryBudget(given), logger);
   const { bytes, source, availableBytes } = governed.budget.limit;
   if (availableBytes !== undefined)
     logger?.warn(

@@ -94,6 +94,11 @@ const STATUS = {
   ],
   "too-many-revisions": [GrpcCode.INVALID_ARGUMENT, DETAIL],
   "too-much-history": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
+  "too-many-streams": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
+  "too-many-leases": [
+    GrpcCode.RESOURCE_EXHAUSTED,
+    "quorate: too many leases: the leader has no memory for more. Revoke some, or give the members more memory",
+  ],
   "corrupt-cluster": [GrpcCode.DATA_LOSS, "etcdserver: corrupt cluster"],
   "no-revision-left": [
     GrpcCode.FAILED_PRECONDITION,

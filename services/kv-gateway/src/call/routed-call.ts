@@ -122,8 +122,8 @@ export class RoutedCall<K extends CallKind = CallKind> {
   inParts = false;
   /** A cost that the request may have beyond its size. It counts until the answer tells the real one. */
   deposit = 0;
-  /** True if a batch of such writes could pass a limit. Each takes a whole batch, unless the last one of its kind was cheap. */
-  isNearLimit = false;
+  /** A deposit that is not asked for if the last call of this kind, connection and prefix was cheap. */
+  firstDeposit = 0;
   /** Set if the write must be checked right before it is sent. @returns Why it is refused. */
   lastCheck: (() => RequestFailure | undefined) | undefined;
   /** The bytes that the write has stored beyond those of its request. Set with the answer. */

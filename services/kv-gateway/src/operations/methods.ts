@@ -1,6 +1,7 @@
 import type { RequestAudit } from "../middleware/audit/request-audit";
 import { guardedMethod, guardedStream } from "../middleware/auth/guards";
 import type { Login } from "../middleware/auth/login";
+import { withinMemory } from "../middleware/limits/open-streams";
 import type { CallMeters } from "../middleware/metrics/call-meters";
 import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
 import { refusingProbeAtLearner } from "../api/kv/learner-probe";
@@ -43,7 +44,8 @@ export function apiMethods(
       unary[name] = meter ? countedMethod(method, meter) : method;
     }
     if (stream !== undefined) {
-      const rated = gateway.rates.stream(name, gateway.memoryGuard.stream(name, stream(gateway)));
+      const paced = gateway.memoryGuard.stream(name, stream(gateway));
+      const rated = gateway.rates.stream(name, withinMemory(paced, gateway.clientMemory));
       const guarded = login === undefined ? rated : guardedStream(permission, rated, login);
       const method = audit?.stream(name, guarded) ?? guarded;
       streams[name] = meter ? countedStream(method, meter) : method;

@@ -25,14 +25,14 @@ const CHEAP_CALLS_MAX = 20_000;
 export class CallCosts {
   /** Only costs of bulk work, so that other calls usually need no lookup. */
   readonly #learned = new Map<string, number>();
-  /** The kinds of calls with `isNearLimit` whose last one has written little. */
-  readonly #cheapNearLimit = new Set<string>();
+  /** The kinds of calls with a `firstDeposit` whose last one has cost little. */
+  readonly #cheapKinds = new Set<string>();
   #cheapCalls = 0;
 
   of(call: RoutedCall): number {
     const cost = call.bytes.length + CALL_COST + operationsOf(call.request) * OPERATION_COST;
     const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(kindOf(call)) ?? 0);
-    const least = call.isNearLimit && !this.#cheapNearLimit.has(kindOf(call)) ? BATCH_COST.max : 0;
+    const least = call.firstDeposit > 0 && !this.#cheapKinds.has(kindOf(call)) ? call.firstDeposit : 0;
     return cost + Math.max(learned, least, Math.min(call.deposit, COST_MAX));
   }
 
@@ -51,16 +51,16 @@ export class CallCosts {
         (result.ok ? result.bytes.length : 0) +
         (ranges > 0 && touchesMany(call) ? (workMs * COST_PER_MS) / ranges : 0);
       const cost = Math.max(estimated, (result.cost?.bytes ?? 0) - call.bytes.length);
-      if (call.isNearLimit && result.ok) this.#noteNearLimit(kindOf(call), cost);
+      if (call.firstDeposit > 0 && result.ok) this.#noteKind(kindOf(call), cost);
       if (cost > BULK_COST) this.#remember(kindOf(call), Math.min(cost, COST_MAX));
       else if (this.#learned.size > 0) this.#forget(kindOf(call));
     }
   }
 
-  #noteNearLimit(kind: string, cost: number): void {
-    if (this.#cheapNearLimit.size >= LEARNED_MAX) this.#cheapNearLimit.clear();
-    if (cost > BULK_COST) this.#cheapNearLimit.delete(kind);
-    else this.#cheapNearLimit.add(kind);
+  #noteKind(kind: string, cost: number): void {
+    if (this.#cheapKinds.size >= LEARNED_MAX) this.#cheapKinds.clear();
+    if (cost > BULK_COST) this.#cheapKinds.delete(kind);
+    else this.#cheapKinds.add(kind);
   }
 
   #forget(kind: string): void {
@@ -80,7 +80,7 @@ function kindOf(call: RoutedCall): string {
   return `${call.address} ${call.kind} ${prefixOf(call.key, 2)} ${touchesMany(call)}`;
 }
 
-function touchesMany({ kind, request }: RoutedCall): boolean {
+export function touchesMany({ kind, request }: RoutedCall): boolean {
   return request === undefined ? kind === "lease-revoke" : !everyRange(request, isOneKey);
 }
 

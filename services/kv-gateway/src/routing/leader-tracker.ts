@@ -15,6 +15,8 @@ export interface KnownRoom extends Room {
 
 /** The time in which a node must name the leader again after a follower has lost it. */
 const CONFIRM_MS = 1000;
+/** A leader that is full of leases says so twice a second. */
+const FULL_OF_LEASES_MS = 5000;
 
 /**
  * Tracks the leader by the notices on `q.<cluster>.leader`. Nodes publish one when their view changes, and when somebody
@@ -29,6 +31,7 @@ export class LeaderTracker {
   #leader: KnownLeader | undefined;
   #newest: KnownLeader | undefined;
   #room: KnownRoom | undefined;
+  #fullOfLeasesUntil = -Infinity;
   #asking: Timer | undefined;
   #confirming: Timer | undefined;
   #closed = false;
@@ -75,6 +78,11 @@ export class LeaderTracker {
     return this.#room;
   }
 
+  /** True if the leader has no memory for more leases. */
+  get isFullOfLeases(): boolean {
+    return this.clock.now() < this.#fullOfLeasesUntil;
+  }
+
   /** All members that ever sent a notice, in the order of their first one. */
   get members(): Iterable<MemberId> {
     return this.#view.members;
@@ -115,8 +123,10 @@ export class LeaderTracker {
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
     this.learn(notice);
-    if (notice.sender === this.#leader?.member && notice.term === this.#leader.term)
-      this.#room = notice.room && { ...notice.room, since: this.clock.now() };
+    if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
+    this.#fullOfLeasesUntil =
+      notice.isFullOfLeases === true ? this.clock.now() + FULL_OF_LEASES_MS : -Infinity;
+    this.#room = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
   /** A killed leader sends no last notice. Without a majority no later term begins, so only its silence shows that it is gone. */

@@ -57,6 +57,8 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 const LEASE_BATCHES_IN_FLIGHT = 16;
 /** Reads in steps share one thread, so more at once would only make each slower. An early second attempt would double the work. */
 const IN_STEPS = { batchesInFlightMax: 2, attemptMs: 4000 };
+/** The leases of one batch whose keys are listed. Writes wait while the leader reads them. */
+const LISTED_LEASES_MAX = 4;
 const BACK_OFF = { firstMs: 10, maxMs: 500 };
 
 /** Finds the leader and the other members, and sends them the calls in batches. */
@@ -126,9 +128,12 @@ export class Routing {
       serializable: this.#newReader(true, readPreference, { ...inSteps, question: longRead(true, "steps") }),
     };
     this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
-    this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(IN_STEPS.attemptMs, electionTimeoutMs));
+    this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(IN_STEPS.attemptMs, electionTimeoutMs), {
+      batchesInFlightMax: IN_STEPS.batchesInFlightMax,
+      queue: { ...this.#vitalQueue, batchCallsMax: LISTED_LEASES_MAX },
+    });
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
-    this.leaseLister = this.#newReader(true, "leader");
+    this.leaseLister = this.#newReader(true, "leader", { ...inSteps, attemptMs: electionTimeoutMs });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
   }
 
@@ -233,6 +238,7 @@ export class Routing {
   #newLeaderReader<C extends RoutedCall>(
     question: NodeRequestType<C>,
     attemptMs = this.options.electionTimeoutMs,
+    others: Partial<ReaderOptions<C>> = {},
   ): Reader<C> {
     const { tracker, answerAs, newest } = this;
     return new Reader(
@@ -245,6 +251,7 @@ export class Routing {
         attemptMs,
         attemptMsMax: 4 * attemptMs,
         backOff: BACK_OFF,
+        ...others,
       },
       { ...this.dependencies, answerAs, newest, targets: new LeaderTarget(tracker) },
     );

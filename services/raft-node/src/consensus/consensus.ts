@@ -216,6 +216,10 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#leaderNotices.roomChanged(room);
   }
 
+  tellLeases(isFull: boolean): void {
+    this.#leaderNotices.tellLeases(isFull);
+  }
+
   /** Listens to the other members. */
   connect(): void {
     this.peers.start();

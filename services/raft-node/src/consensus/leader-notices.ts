@@ -31,6 +31,7 @@ export class LeaderNotices {
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined };
   #subscription: Subscription | undefined;
   #room: (() => Room) | undefined;
+  #isFullOfLeases = false;
 
   constructor(
     private readonly options: LeaderNoticesOptions,
@@ -80,6 +81,11 @@ export class LeaderNotices {
     if (this.#leadership.leader === this.options.self.id) this.repeat();
   }
 
+  tellLeases(isFull: boolean): void {
+    this.#isFullOfLeases = isFull;
+    if (this.#leadership.leader === this.options.self.id) this.repeat();
+  }
+
   /** Called after a reconnection, because notices may have been lost meanwhile. */
   repeat(): void {
     this.#publish(this.dependencies.subjects.leader);
@@ -94,6 +100,7 @@ export class LeaderNotices {
       member: this.options.self,
       lineage: this.options.lineage,
       room: leader === this.options.self.id ? this.#room?.() : undefined,
+      isFullOfLeases: this.#isFullOfLeases,
     });
     this.dependencies.transport.publish(subject, notice);
   }

@@ -15,6 +15,7 @@ import {
   type RefusalReason,
   type Result,
 } from "@quorate/wire";
+import type { LeaseLimit } from "./lease-limit";
 import { LeaseQueryBatch, type LeaseWaiter } from "./lease-query-batch";
 import { UnappliedEntries } from "./unapplied-entries";
 import { startOwnSpan, type RequestSpan } from "../meters/request-span";
@@ -51,6 +52,7 @@ export interface LessorActorDependencies {
   readonly position: AppliedPosition;
   /** Whether authentication is on in the applied state. */
   readonly isAuthEnabled: () => boolean;
+  readonly limit?: LeaseLimit | undefined;
 }
 
 /** Batches of queries that may wait at once. Further ones are refused as overloaded. */
@@ -118,6 +120,7 @@ export class LessorActor implements Actor<LessorMessage> {
   receive(message: LessorMessage): void {
     switch (message.kind) {
       case "tick":
+        this.dependencies.limit?.check(this.#lessor.size);
         return this.#scan();
       case "query":
         return this.#query(message.queries, message.requester);

@@ -8,7 +8,7 @@ import {
 } from "@quorate/auth";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { createLogger, NO_TRACER } from "@quorate/service";
+import { ClientMemory, createLogger, NO_PRESSURE, NO_TRACER } from "@quorate/service";
 import { newTokenProvider } from "@quorate/tokens";
 import type { SourceId, StreamId, WatchCommand, WatcherNumber } from "@quorate/watch";
 import { decodeWatchDelivery, mvccpb, parseClusterName, Subjects, type FeedPosition } from "@quorate/wire";
@@ -74,7 +74,7 @@ function feedOf(main: number, authVersion: number, bare = false): FanoutMessage 
 }
 
 /** An actor that follows a node. Each stream delivers to a subject of its own. */
-function start() {
+function start(clientMemory = new ClientMemory()) {
   const published: string[] = [];
   const logged: string[] = [];
   const json: string[] = [];
@@ -92,6 +92,7 @@ function start() {
       streamIdleMs: 1000,
       streamsMax: 10,
       eventWindowBytes: 1000,
+      deliveryTurnBytes: 1000,
     },
     {
       clock,
@@ -101,6 +102,8 @@ function start() {
         { write: (line) => void logged.push(line) },
       ),
       tracer: NO_TRACER,
+      memory: NO_PRESSURE,
+      clientMemory,
       subjects: new Subjects(parseClusterName("c1")),
       publish: (subject, payload) => {
         if (subject === broken) throw new RangeError("the message cannot be made");
@@ -533,5 +536,21 @@ describe("FanoutActor", () => {
       expect.stringContaining("publishing event subjects"),
       expect.stringContaining("no longer publishing"),
     ]);
+  });
+});
+
+describe("the memory of watchers", () => {
+  it("is refused to applications when it is used up, and is freed with the hub", () => {
+    const memory = new ClientMemory({ advisedBytes: 5000, bytesMax: 5000 });
+    const { actor, open, lead, told } = start(memory);
+    for (const id of [1, 2]) open(id, create, ANYBODY);
+    lead(NO_AUTH);
+    expect(told()).toEqual([
+      "opened1",
+      expect.stringContaining("refused opened2: 8 quorate: too many watchers"),
+      "to1",
+    ]);
+    actor.receive({ kind: "feed-lost" });
+    expect(memory.bytes).toBe(0);
   });
 });

@@ -2,7 +2,7 @@ import { type Actor, assertNever } from "@quorate/base";
 import { mostWatching, type NamedWatchers } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 import type { TokenProvider } from "@quorate/tokens";
-import type { TraceContext, Tracer } from "@quorate/service";
+import type { MemoryPressure, TraceContext, Tracer } from "@quorate/service";
 import {
   WatchHub,
   type HistoryQuery,
@@ -20,6 +20,7 @@ import {
   type EventPublisherMessage,
   type PublisherElectionMessage,
 } from "../publishing/event-publisher";
+import { DeliveryPace } from "./delivery-pace";
 import { FanoutSpans } from "./fanout-spans";
 import type { FeedMessage } from "../feed/feed-follower";
 import type { HistoryMessage } from "../feed/history-reader";
@@ -42,13 +43,15 @@ export type FanoutMessage =
   | JsonOpenMessage
   | OpenMessage
   | ControlMessage
-  /** Only begins a turn, in which the hub replays more events. */
+  /** Only begins a turn, in which the hub replays or delivers more events. */
   | { readonly kind: "replay" }
   | WatchersCountedMessage
   /** Time to drop subscribers that were silent for too long. */
   | { readonly kind: "tick" };
 
 export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
+  /** The large deliveries of one turn. */
+  readonly deliveryTurnBytes: number;
   /** Limit for events on event subjects that the broker has not confirmed. */
   readonly eventWindowBytes: number;
   /** Only changes below these prefixes are published, whether authentication is on or off. */
@@ -60,6 +63,7 @@ export interface FanoutActorDependencies extends Omit<
   "tell" | "hub" | "origin" | "guard" | "permissions"
 > {
   readonly tokens: TokenProvider;
+  readonly memory: MemoryPressure;
   readonly tracer: Tracer;
   readonly subjects: Subjects;
   /** Asks the broker to confirm all published messages. The answer comes as "flushed". */
@@ -83,6 +87,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   readonly #permissions: WatchPermissions;
   readonly #eventPublisher: EventPublisher;
   readonly #spans: FanoutSpans;
+  readonly #pace: DeliveryPace;
   #hub: WatchHub | undefined;
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0 };
   /** The revision in the last position from the followed node. */
@@ -95,6 +100,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     private readonly options: FanoutActorOptions,
     private readonly dependencies: FanoutActorDependencies,
   ) {
+    this.#pace = new DeliveryPace(options.deliveryTurnBytes, { ...dependencies, goOn: () => this.#goOn() });
     this.#spans = new FanoutSpans(dependencies.tracer);
     this.#permissions = new WatchPermissions(dependencies.tokens);
     this.#streams = new SubscriberStreams(options, {
@@ -116,7 +122,9 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   /** The history that watchers need, if any. */
   nextHistoryQuery(): HistoryQuery | undefined {
-    return this.#permissions.areOutdated ? undefined : this.#hub?.nextHistoryQuery();
+    const hub = this.#hub;
+    if (hub === undefined || this.#permissions.areOutdated || this.#pace.isBackedUp(hub)) return undefined;
+    return hub.nextHistoryQuery();
   }
 
   /** What the cluster must be asked now, if anything. */
@@ -237,15 +245,18 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   turnEnded(): void {
     let deliveries: readonly WatchDelivery[] = [];
-    this.#guard(undefined, () => (deliveries = this.#hub?.takeDeliveries() ?? []));
+    this.#guard(undefined, () => (deliveries = this.#hub === undefined ? [] : this.#pace.take(this.#hub)));
     for (const delivery of deliveries) this.#guard(delivery.stream, () => this.#deliver(delivery));
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
-    if (this.#hub?.isReplaying === true && !this.#isReplayTold) {
-      this.#isReplayTold = true;
-      this.dependencies.tell({ kind: "replay" });
-    }
+    if (this.#hub?.isReplaying === true) this.#goOn();
     this.#streams.answerPositions();
     this.dependencies.turnDone();
+  }
+
+  #goOn(): void {
+    if (this.#isReplayTold) return;
+    this.#isReplayTold = true;
+    this.dependencies.tell({ kind: "replay" });
   }
 
   #moveTo(position: FeedPosition): void {
@@ -256,7 +267,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     if (this.areEventsForbidden) this.#eventPublisher.silence(this.#hub, revision);
     if (this.#hub === undefined) {
       this.dependencies.logger.info("serving watches", { revision });
-      this.#hub = new WatchHub(this.options, position);
+      this.#hub = new WatchHub(this.options, position, this.dependencies.clientMemory);
       this.#eventPublisher.hubOpened(revision);
       return;
     }
@@ -301,6 +312,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   #forgetHub(): void {
+    this.#hub?.abandon();
     this.#hub = undefined;
     this.#eventPublisher.hubLost();
     this.#streams.hubLost();

@@ -1,10 +1,17 @@
 import type { Clock } from "@quorate/base";
 import { NAMELESS, type NamedWatchers } from "@quorate/inspection";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import type { Logger, TraceContext } from "@quorate/service";
+import type { ClientMemory, Logger, TraceContext } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Headers } from "@quorate/transport";
-import type { SourceId, StreamId, WatchCommand, WatchDelivery, WatchHub } from "@quorate/watch";
+import {
+  hubBytesOf,
+  type SourceId,
+  type StreamId,
+  type WatchCommand,
+  type WatchDelivery,
+  type WatchHub,
+} from "@quorate/watch";
 import {
   encodeWatchDelivery,
   encodeWatchOpened,
@@ -12,6 +19,7 @@ import {
   type WatchOpen,
   type WatchOrigin,
   type RevisionTraces,
+  type Share,
 } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
 import type { Application, Refusal, WatchPermissions } from "../watch-permissions";
@@ -60,6 +68,8 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly logger: Logger;
   readonly permissions: WatchPermissions;
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
+  /** Default: watchers may take any memory. */
+  readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void;
   /** Sends a message in one piece. @returns False if it is larger than the broker allows. */
   readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
@@ -74,6 +84,8 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
 
 interface Stream {
   readonly deliver: string;
+  /** The reply subject of the request that opened the stream. It tells the connection. */
+  readonly reply: string;
   /** The subscriber can't join a message that comes in parts. */
   readonly whole: boolean;
   /** `undefined`: the subscriber is a gateway, which checks its clients itself. */
@@ -197,7 +209,7 @@ export class SubscriberStreams {
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
     if (application === undefined) return this.#serve(message);
     this.#afterLeader(open.stream, (revision) => {
-      this.#admit(open.stream, application, rangesOf(open.commands), (forbidden) => {
+      this.#admit(open.stream, { application, reply }, rangesOf(open.commands), (forbidden) => {
         if (forbidden === undefined) this.#serve(message, revision);
         else this.dependencies.refuse(reply, forbidden);
       });
@@ -209,7 +221,7 @@ export class SubscriberStreams {
     if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
     if (this.#isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
     this.#afterLeader(undefined, (revision) => {
-      this.#admit(undefined, application, [request.spec.range], (forbidden) => {
+      this.#admit(undefined, { application, reply: message.inbox }, [request.spec.range], (forbidden) => {
         if (forbidden === undefined) this.#serveJson(message, revision);
         else this.#json.refuse(message, forbidden);
       });
@@ -301,7 +313,7 @@ export class SubscriberStreams {
     // Only a gateway may name the client. One of an earlier build doesn't, so each of its streams takes turns.
     const share = application === undefined ? open.share : permissions.shareOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, share ?? ["", deliver]);
-    this.#streams.set(id, { deliver, whole, application, heardAt: clock.now() });
+    this.#streams.set(id, { deliver, reply, whole, application, heardAt: clock.now() });
     this.#carryOut({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
@@ -346,8 +358,9 @@ export class SubscriberStreams {
       if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
       const carriedOut = this.dependencies.hub()?.commandsOf(id) ?? 0;
       const fresh = rangesOf(commands.slice(Math.max(0, carriedOut + 1 - first)));
+      if (fresh.length === 0) return this.#carryOut(request, revision);
       stream.isAdmitting = true;
-      this.#admit(id, stream.application!, fresh, (forbidden) => {
+      this.#admit(id, { application: stream.application!, reply: stream.reply }, fresh, (forbidden) => {
         stream.isAdmitting = false;
         if (this.#streams.get(id) !== stream) return;
         // The subscriber opens the stream again, and is told why it may not.
@@ -357,23 +370,32 @@ export class SubscriberStreams {
     });
   }
 
-  /** Checks the permissions for new watchers, and the user's quota. Users may change while the quota is asked, so they are checked twice. */
+  /** Checks the permissions for new watchers, the memory and the user's quota. The first two may change while the quota is asked. */
   #admit(
     id: StreamId | undefined,
-    application: Application,
+    { application, reply }: { readonly application: Application; readonly reply: string },
     ranges: readonly KeyRange[],
     done: (refusal: Refusal | undefined) => void,
   ): void {
     const { permissions, quotas, guard, tell } = this.dependencies;
-    const forbidden = permissions.refusalOfNew(application, ranges);
+    const refusal = (): Refusal | undefined =>
+      permissions.refusalOfNew(application, ranges) ??
+      this.#refusalForMemory(permissions.shareOf(application, reply), ranges);
+    const forbidden = refusal();
     const user =
       forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
     if (user === undefined || ranges.length === 0) return done(forbidden);
     quotas!.claim(user, ranges.length, (text) => {
       const overQuota = text === undefined ? undefined : { code: GrpcCode.RESOURCE_EXHAUSTED, text };
-      guard(id, () => done(permissions.refusalOfNew(application, ranges) ?? overQuota));
+      guard(id, () => done(refusal() ?? overQuota));
       tell({ kind: "watchers-counted" });
     });
+  }
+
+  #refusalForMemory(share: Share, ranges: readonly KeyRange[]): Refusal | undefined {
+    const bytes = ranges.reduce((sum, range) => sum + hubBytesOf(range), 0);
+    const text = this.dependencies.clientMemory?.refusalOf(share, bytes);
+    return text === undefined ? undefined : { code: GrpcCode.RESOURCE_EXHAUSTED, text };
   }
 
   /** @param revision Watches of new events start after it. */

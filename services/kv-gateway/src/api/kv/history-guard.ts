@@ -22,6 +22,7 @@ const RECENT_MS_MIN = 10_000;
 const UNTOLD_MS_MAX = 1000;
 /** A write that is smaller than this part of the free space can't matter in that time. */
 const UNTOLD_PART_MIN = 2 ** -16;
+/** With less free space, a few batches of writes with `ignore_value` could fill the store. */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
 const RETRY_MS_MIN = 100;
 /** With depth 2, each resource of Kubernetes has its own prefix. */

@@ -32,6 +32,7 @@ import { unknownOutcome, type FailureCode, type RequestFailure } from "../../cal
 import { comparedRangesOf, keptValuesOf } from "./hidden-work";
 import type { HistoryGuard } from "./history-guard";
 import type { SliceOptions, SliceReader } from "./range-slices";
+import { touchesMany } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
 /** The cost that is assumed for an operation whose work its request doesn't show. So one batch takes at most 16 of them. */
@@ -202,10 +203,12 @@ export class KvApi implements SliceReader {
     call.isIndependent = kind === "compact";
     const keptValues = request === undefined ? 0 : keptValuesOf(request);
     call.deposit = DEPOSIT * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
+    if (touchesMany(call)) call.firstDeposit = DEPOSIT;
     if (keptValues > 0) {
       // Only the answers tell how much such writes store. So each is checked as late as possible: when it is sent.
       call.lastCheck = () => this.#refusalOf(call, context, addsData);
-      call.isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
+      const isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
+      if (isNearLimit) call.firstDeposit = BATCH_COST.max; // a batch of such writes could pass the limit
     }
     const refusal = keptValues > 0 ? undefined : this.#refusalOf(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);

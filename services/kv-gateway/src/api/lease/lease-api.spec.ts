@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { decodeCommand, etcdserverpb } from "@quorate/wire";
+import { decodeCommand, encodeLeaderNotice, etcdserverpb } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import { acceptAll, refuse, responseAt } from "../../../testing/scripted-node";
 import { DRAWN_LEASE, testGateway, type TestGateway } from "../../../testing/test-gateway";
@@ -56,6 +56,17 @@ describe("LeaseApi", () => {
     time.advance(10);
     expect([asked, seen]).toEqual([serializable, kind]);
     expect(parts.nodes[0].leaseAsks).toHaveLength(kind === "ok" ? 1 : 0);
+  });
+
+  it("refuses grants while the leader says that it is full", () => {
+    const grant = () => call(parts.gateway.lease.grant, LeaseGrantRequest.encode({ TTL: 9 }).finish());
+    const { member: leader, term } = parts.gateway.tracker.leader!;
+    const notice = { sender: leader, term, leader, member: undefined, isFullOfLeases: true };
+    parts.network.connect("leader").publish(parts.subjects.leader, encodeLeaderNotice(notice));
+    time.advance(10);
+    expect(grant()).toMatchObject({ failure: { code: "too-many-leases", unknownOutcome: false } });
+    time.advance(5000);
+    expect(grant()).toMatchObject({ kind: "ok" });
   });
 
   it("chooses the id and raises the TTL to the minimum before it proposes a grant", () => {

@@ -12,12 +12,14 @@ import {
   type LeaseAccess,
 } from "@quorate/wire";
 import type { LeaseQueryCall, ReadCall, WriteCall } from "../../call/routed-call";
+import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { ApiCalls } from "../api-calls";
 import type { AnswerCallback, ApiMethod, CallContext, Abandonable } from "../../call/api-method";
 
 export interface LeaseApiDependencies {
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
+  readonly tracker: Pick<LeaderTracker, "isFullOfLeases">;
   /** Sends queries to the leader, and repeats them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
   /** The same for queries that list the keys of a lease. */
@@ -45,6 +47,7 @@ export class LeaseApi {
     this.dependencies.calls.checked(context, done, () => {
       const request = decodeLeaseGrantRequest(bytes);
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
+      if (this.dependencies.tracker.isFullOfLeases) return "too-many-leases";
       // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
       const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));

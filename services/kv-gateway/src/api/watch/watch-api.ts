@@ -1,6 +1,6 @@
 import { WatchConnection } from "@quorate/client";
 import type { Clock, Prng, Scheduler, Timer } from "@quorate/base";
-import { parseTraceContext, type Tracer } from "@quorate/service";
+import { parseTraceContext, type ClientMemory, type Tracer } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Transport } from "@quorate/transport";
 import type { SeenRevision, StreamId } from "@quorate/watch";
@@ -12,6 +12,7 @@ import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
 import { WatchStream, type WatchSink } from "./watch-stream";
+import { WatchTurns } from "./watch-turns";
 
 export interface WatchApiOptions {
   /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
@@ -48,6 +49,7 @@ export interface WatchApiDependencies {
   readonly answerAs: () => AnswerAs;
   readonly newest: SeenRevision;
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
+  readonly clientMemory?: ClientMemory | undefined;
 }
 
 const HEARTBEAT_MS = 1000;
@@ -64,6 +66,7 @@ export class WatchApi {
   readonly #streams = new Set<WatchStream>();
   readonly #probe: LeaderProbe;
   readonly #answers: AnswerBudget;
+  readonly #turns: WatchTurns;
   #opened = 0;
 
   constructor(
@@ -71,6 +74,7 @@ export class WatchApi {
     private readonly dependencies: WatchApiDependencies,
   ) {
     const { clock, tracker, queries } = dependencies;
+    this.#turns = new WatchTurns(dependencies.scheduler);
     this.probe = new WatchProbe((delivered) => this.#connect(shareOfSender({}), delivered), clock);
     this.#unserved = new UnservedStreams({
       clock,
@@ -166,6 +170,8 @@ export class WatchApi {
         answerAs,
         newest,
         answers: this.#answers,
+        turns: this.#turns,
+        memory: this.dependencies.clientMemory,
         watchable,
         quotas: this.dependencies.quotas,
         connect: (consumer) => this.#connect(share, consumer, () => this.#unserved.lost(stream)),

@@ -325,3 +325,19 @@ describe("WatchStream", () => {
     expect(bench.fanout.hub.streamCount).toBe(0);
   });
 });
+
+describe("the memory of a watch stream", () => {
+  it("is counted with the keys of its watchers, until they or the stream end", () => {
+    const bench = new Bench();
+    const { clientMemory } = bench.parts.gateway;
+    bench.create();
+    const before = clientMemory.bytes;
+    bench.create({ watchId: 5n, range: { key: new Uint8Array(10_000), rangeEnd: undefined } });
+    bench.received();
+    expect(clientMemory.bytes).toBeGreaterThan(before + 10_000);
+    bench.stream.receive({ kind: "cancel", watchId: 5n });
+    expect(clientMemory.bytes).toBe(before);
+    bench.stream.end();
+    expect(clientMemory.bytes).toBe(0);
+  });
+});

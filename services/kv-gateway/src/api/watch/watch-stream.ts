@@ -1,7 +1,7 @@
 import { assertNever, Deque, type Clock, type Timer, messageOf } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client";
 import { isEmptyRange, type Revision } from "@quorate/mvcc";
-import { traceHeaders, type Span } from "@quorate/service";
+import { traceHeaders, type ClientMemory, type Span } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
 import {
@@ -25,7 +25,8 @@ import type { WatchableRanges } from "../../call/api-method";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AnswerBudget } from "../answer-budget";
 import { fragmentsOf, LargeRevision } from "./large-revision";
-import { WaitingLine, type Wait } from "./waiting-line";
+import { inSequence, noWait, WaitingLine, type Wait } from "./waiting-line";
+import { costOfItems, CREATE_COST, type WatchTurns } from "./watch-turns";
 
 /** Receives the answers of a stream. */
 export interface WatchSink {
@@ -60,6 +61,8 @@ export interface WatchStreamDependencies {
   readonly newest: SeenRevision;
   /** Memory for revisions that come in parts. */
   readonly answers: AnswerBudget;
+  readonly turns: WatchTurns;
+  readonly memory: ClientMemory | undefined;
   readonly connect: (
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
   ) => WatchConnection;
@@ -121,7 +124,10 @@ const NO_WATCH_ID = -1n;
 /** Leaves the id out of the part of an answer that several watchers share. */
 const SHARED_ID = 0n;
 const LEADER_CHECKS = 3;
-const WAITING_REQUESTS_MAX = 1000;
+/** No more requests are read while those that wait for their turn or check take this much memory. */
+const WAITING_BYTES_MAX = 1024 * 1024;
+/** The memory of a stream without watchers. */
+const STREAM_BYTES = 6 * 1024;
 /**
  * The time after which a large revision no longer counts against the budget if its client doesn't read. Other streams wait for
  * it.
@@ -151,6 +157,10 @@ export class WatchStream {
   readonly #requests = new WaitingLine();
   readonly #deliveries = new WaitingLine();
   #isBusy = false;
+  /** The memory of the requests in `#requests`. */
+  #waitingBytes = 0;
+  /** The memory of the stream and its watchers. */
+  #bytes = 0;
   readonly #outgoing = new Deque<Outgoing>();
   /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
   readonly #unwritten = new Deque<number>();
@@ -172,6 +182,7 @@ export class WatchStream {
     this.#connection = dependencies.connect((items, delivery, origin) =>
       this.#admit(items, delivery, origin),
     );
+    this.#count(STREAM_BYTES);
     if (options.leaderCheckMs !== undefined) this.#checkLeader(options.leaderCheckMs);
     this.#forgetPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
   }
@@ -202,29 +213,32 @@ export class WatchStream {
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
     let overQuota: string | undefined;
-    const wait = request.kind === "create" ? this.#untilCounted((reason) => (overQuota = reason)) : undefined;
+    const turn = this.dependencies.turns.wait(this.options.share, CREATE_COST);
+    const wait =
+      request.kind === "create"
+        ? inSequence(
+            this.#untilCurrent(undefined),
+            inSequence(
+              turn,
+              this.#untilCounted((reason) => (overQuota = reason)),
+            ),
+          )
+        : turn;
+    this.#waitingBytes += bytesOf(request);
     this.#requests.add(() => this.#handle(request, overQuota), wait);
-    if (this.#requests.size >= WAITING_REQUESTS_MAX) this.#setBusy(true);
+    if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#setBusy(true);
   }
 
-  /** Waits for the current users, and then for room in the user's quota of watchers. */
-  #untilCounted(refused: (reason: string) => void): Wait | undefined {
+  /** Waits for room in the user's quota of watchers. */
+  #untilCounted(refused: (reason: string) => void): Wait {
     const { watchable, quotas } = this.dependencies;
-    if (watchable === undefined) return undefined;
     return (done) => {
-      let endClaim: (() => void) | undefined;
-      const endWait = watchable.whenCurrent(undefined, () => {
-        const user = quotas?.isOn === true ? watchable.user() : undefined;
-        if (user === undefined) return done();
-        endClaim = quotas!.claim(user, 1, (refusal) => {
-          if (refusal !== undefined) refused(refusal);
-          done();
-        });
+      const user = quotas?.isOn === true ? watchable?.user() : undefined;
+      if (user === undefined) return noWait(done);
+      return quotas!.claim(user, 1, (refusal) => {
+        if (refusal !== undefined) refused(refusal);
+        done();
       });
-      return () => {
-        endWait();
-        endClaim?.();
-      };
     };
   }
 
@@ -240,6 +254,7 @@ export class WatchStream {
   }
 
   #handle(request: WatchRequest, overQuota: string | undefined): void {
+    this.#waitingBytes -= bytesOf(request);
     this.#carryOut(request, overQuota);
     if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
   }
@@ -269,6 +284,7 @@ export class WatchStream {
   /** Frees everything. The client gets no more answers. Idempotent. */
   end(): void {
     if (this.#isEnded) return;
+    this.#count(-this.#bytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
     this.#leaderTimer?.cancel();
@@ -294,7 +310,7 @@ export class WatchStream {
   }
 
   #create(request: CreateRequest, overQuota: string | undefined): void {
-    const reason = this.#refusal(request) ?? overQuota;
+    const reason = this.#refusal(request) ?? overQuota ?? this.#refusalForMemory(request);
     if (reason !== undefined) {
       this.#creates.push({ kind: "refused", reason });
       this.#connection.open();
@@ -318,6 +334,7 @@ export class WatchStream {
       span,
       large: undefined,
     };
+    this.#count(bytesOf(request));
     this.#byId.set(watcher.watchId, watcher);
     this.#byNumber.set(number, watcher);
     this.#creates.push({ kind: "watcher", watcher });
@@ -331,6 +348,18 @@ export class WatchStream {
     if (isEmptyRange(range)) return REFUSED_RANGE;
     if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
     return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
+  }
+
+  /** The gateway's own watchers serve locks and elections, which have their own limits. */
+  #refusalForMemory(request: CreateRequest): string | undefined {
+    const { watchable, memory } = this.dependencies;
+    return watchable && memory?.refusalOf(this.options.share, bytesOf(request));
+  }
+
+  #count(bytes: number): void {
+    if (this.#isEnded) return;
+    this.#bytes += bytes;
+    this.dependencies.memory?.count(this.options.share, bytes);
   }
 
   #cancelForbidden(): void {
@@ -365,7 +394,7 @@ export class WatchStream {
 
   #finishCancel(watcher: ClientWatcher): void {
     const { cancelReason } = watcher;
-    this.#byId.delete(watcher.watchId);
+    if (this.#byId.delete(watcher.watchId)) this.#count(-bytesOf(watcher.request));
     if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#forget(watcher);
     this.#answerWith({
@@ -391,7 +420,9 @@ export class WatchStream {
     const mayPass =
       this.dependencies.watchable?.knows(authVersion) === true ||
       (authVersion === undefined && !items.some(({ kind }) => kind === "events"));
-    const wait = mayPass ? undefined : this.#untilCurrent(authVersion);
+    const turn =
+      items.length === 0 ? undefined : this.dependencies.turns.wait(this.options.share, costOfItems(items));
+    const wait = inSequence(mayPass ? undefined : this.#untilCurrent(authVersion), turn);
     this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }
 
@@ -613,6 +644,12 @@ export class WatchStream {
       else if ("answer" in next) this.#isBlocked = !sink.write(next.answer);
     }
   }
+}
+
+/** Returns the memory of a request, or of the watcher that it creates. The keys are copied on their way to the fan-out. */
+function bytesOf(request: WatchRequest): number {
+  const { key, rangeEnd } = request.kind === "create" ? request.range : {};
+  return 1024 + 3 * ((key?.length ?? 0) + (rangeEnd?.length ?? 0));
 }
 
 /** Go clients log in again when they find etcd's whole text. */

@@ -1,0 +1,54 @@
+import { FairQueue, type Ticket } from "@quorate/fair";
+import type { HubStream } from "./watcher";
+
+/**
+ * The streams that have items to deliver. All streams share an event until its delivery is encoded, so one large value could become hundreds
+ * of copies at once. Therefore large deliveries take turns by client, and only small ones leave at once.
+ */
+export class DeliveryTurns {
+  readonly #small = new Set<HubStream>();
+  readonly #large = new FairQueue<HubStream>();
+  readonly #tickets = new Map<HubStream, Ticket<HubStream>>();
+  /** The bytes of all large deliveries that were taken. */
+  takenBytes = 0;
+
+  constructor(private readonly smallBytesMax = Infinity) {}
+
+  get hasLarge(): boolean {
+    return this.#large.size > 0;
+  }
+
+  isLarge(stream: HubStream): boolean {
+    return stream.queue.waitingBytes > this.smallBytesMax;
+  }
+
+  /** Called after each item that a stream gets. */
+  add(stream: HubStream): void {
+    if (!this.isLarge(stream)) return void this.#small.add(stream);
+    if (this.#tickets.has(stream)) return;
+    this.#small.delete(stream);
+    this.#tickets.set(stream, this.#large.push(stream.share, stream, stream.queue.waitingBytes));
+  }
+
+  delete(stream: HubStream): void {
+    this.#small.delete(stream);
+    const ticket = this.#tickets.get(stream);
+    if (ticket !== undefined) this.#large.remove(ticket);
+    this.#tickets.delete(stream);
+  }
+
+  /** Takes all streams with small deliveries, and others until their deliveries reach `largeBytes`. */
+  take(largeBytes: number): HubStream[] {
+    const streams = [...this.#small];
+    this.#small.clear();
+    for (const end = this.takenBytes + largeBytes; this.hasLarge && this.takenBytes < end;) {
+      const { item: stream, cost } = this.#large.next!;
+      this.#large.shift();
+      this.#large.charge(stream.share, stream.queue.waitingBytes - cost); // the items that came while it waited
+      this.#tickets.delete(stream);
+      this.takenBytes += stream.queue.waitingBytes;
+      streams.push(stream);
+    }
+    return streams;
+  }
+}

@@ -1,0 +1,18 @@
+import { CREATE_COST, WatchTurns } from "./watch-turns";
+
+describe("WatchTurns", () => {
+  it("serves another client in the first turn after a flood, and the flood over many turns", () => {
+    const posted: (() => void)[] = [];
+    const turns = new WatchTurns({ post: (task) => void posted.push(task) });
+    const served: string[] = [];
+    const ask = (client: string) => turns.wait([client, ""], CREATE_COST)(() => served.push(client));
+    for (let count = 0; count < 1000; count += 1) ask("flood");
+    ask("other");
+    ask("gone")();
+    posted.shift()!();
+    expect(served).toContain("other");
+    expect(served.length).toBeLessThan(200);
+    while (posted.length > 0) posted.shift()!();
+    expect(served).toHaveLength(1001);
+  });
+});

@@ -1,0 +1,44 @@
+import type { ClientMemory } from "@quorate/service";
+import { definite } from "../../call/request-failure";
+import { shareOf } from "../../call/shares";
+import { ENDED, type StreamMethod } from "../../call/stream-method";
+
+/** The memory of an open call, from its HTTP/2 stream to its method. */
+const STREAM_BYTES = 5 * 1024;
+
+/** Counts the open streams of a method, and refuses those for which there is no memory. */
+export function withinMemory(method: StreamMethod, memory: ClientMemory): StreamMethod {
+  return (context, sink) => {
+    const share = shareOf(context);
+    const refusal = memory.refusalOf(share, STREAM_BYTES);
+    if (refusal !== undefined) {
+      sink.end(definite("too-many-streams", refusal));
+      return ENDED;
+    }
+    memory.count(share, STREAM_BYTES);
+    let isOpen = true;
+    const ended = (): void => {
+      if (isOpen) memory.count(share, -STREAM_BYTES);
+      isOpen = false;
+    };
+    const call = method(context, {
+      send: (answer) => sink.send(answer),
+      sendShared: (shared) => sink.sendShared(shared),
+      pause: () => sink.pause(),
+      resume: () => sink.resume(),
+      end: (failure) => {
+        ended();
+        sink.end(failure);
+      },
+    });
+    return {
+      receive: (request) => call.receive(request),
+      endOfRequests: () => call.endOfRequests(),
+      drained: () => call.drained(),
+      cancel: () => {
+        ended();
+        call.cancel();
+      },
+    };
+  };
+}

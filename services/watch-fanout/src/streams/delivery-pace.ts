@@ -1,0 +1,46 @@
+import type { Clock } from "@quorate/base";
+import type { MemoryPressure } from "@quorate/service";
+import type { WatchDelivery, WatchHub } from "@quorate/watch";
+
+/** The pause after a whole turn near the memory limit. In it the sockets free memory, and clients that don't read are disconnected. */
+const PAUSE_MS = { short: 30, full: 250 };
+
+/** Takes a hub's large deliveries a few at a time, and slowly while memory is short. */
+export class DeliveryPace {
+  #isPaused = false;
+
+  constructor(
+    private readonly turnBytes: number,
+    private readonly dependencies: {
+      readonly clock: Clock;
+      readonly memory: MemoryPressure;
+      /** Asks for another turn. */
+      readonly goOn: () => void;
+    },
+  ) {}
+
+  take(hub: WatchHub): readonly WatchDelivery[] {
+    const { clock, memory, goOn } = this.dependencies;
+    const { takenBytes: before } = hub.deliveryTurns;
+    const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.turnBytes);
+    const bytes = hub.deliveryTurns.takenBytes - before;
+    if (bytes === 0) return deliveries;
+    memory.took(bytes);
+    if (memory.isShort) {
+      this.#isPaused = true;
+      clock.setTimer(
+        Math.ceil(((memory.isFull ? PAUSE_MS.full : PAUSE_MS.short) * bytes) / this.turnBytes),
+        () => {
+          this.#isPaused = false;
+          goOn();
+        },
+      );
+    } else if (hub.deliveryTurns.hasLarge) goOn();
+    return deliveries;
+  }
+
+  /** True if deliveries wait for memory. More history would only wait with them. */
+  isBackedUp(hub: WatchHub): boolean {
+    return this.#isPaused && hub.deliveryTurns.hasLarge;
+  }
+}
