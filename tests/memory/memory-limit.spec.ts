@@ -66,15 +66,19 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
   it.each([
     { what: "watchers", watchers: 5000, keyBytes: 20 },
     { what: "watchers of long keys", watchers: 20, keyBytes: 200_000 },
+    { what: "watchers on many streams at once", watchers: 1000, keyBytes: 20, streams: CALLERS },
     { what: "streams", watchers: 1, keyBytes: 20 },
   ])(
     "refuses $what before they fill it, and still lets another client watch",
-    async ({ what, watchers, keyBytes }) => {
+    async ({ what, watchers, keyBytes, streams = 1 }) => {
       await fill(KINDS[0]!);
       await besideBystander(what, async () => {
         using flood = connect();
         let refusal;
-        while (refusal === undefined) refusal = await flood.watch(watchers, keyBytes);
+        while (refusal === undefined)
+          refusal = (
+            await Promise.all(Array.from({ length: streams }, () => flood.watch(watchers, keyBytes)))
+          ).find(Boolean);
         expect(refusal).toContain("too many watchers and streams");
         expect(await load.watch(10, 20)).toBeUndefined();
       });

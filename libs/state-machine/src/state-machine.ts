@@ -329,13 +329,13 @@ export class StateMachine {
     }
     this.#flushKeys(session, leases, batch);
     undoLog.finish();
+    if (position.compactRevision > this.#position.compactRevision) this.#values.dropUnused();
     this.#alarms.flush(batch);
     this.#auth.flush(batch);
     quotas.flush(batch, position.compactRevision);
     storeStoredBytes(batch, this.#storedBytes);
     membership.flush(batch);
     storePosition(batch, position);
-    if (position.compactRevision > this.#position.compactRevision) this.#values.dropUnused();
     this.#position = position;
     this.#membership = membership.membership;
     this.#markFormat(batch);

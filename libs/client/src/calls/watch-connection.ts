@@ -29,6 +29,7 @@ import {
 import type { QuorateError } from "../errors";
 import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
 import { attemptResultOf } from "./transport-failure";
 
@@ -271,11 +272,10 @@ export class WatchConnection {
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
     const error = callError(failure.code, failure.message, "definite");
-    // The fan-out has no room for the watchers, in the user's quota or in its memory.
-    const isOverQuota =
-      result.kind === "answer" &&
-      error.code === "RESOURCE_EXHAUSTED" &&
-      (!this.#mayBeCounted || this.#attempts >= OVER_QUOTA_ATTEMPTS);
+    // The watchers exceed the user's quota, or the fan-out's memory. Another fan-out may have memory for them.
+    const isFinal =
+      (error instanceof QuotaError && !this.#mayBeCounted) || this.#attempts >= OVER_QUOTA_ATTEMPTS;
+    const isOverQuota = result.kind === "answer" && error.code === "RESOURCE_EXHAUSTED" && isFinal;
     if (!(error instanceof AccessError) && !isOverQuota) return false;
     if (login !== undefined && !this.#hasRenewed && needsLogin(error)) {
       this.#hasRenewed = true;

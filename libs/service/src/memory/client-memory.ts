@@ -54,7 +54,7 @@ export class ClientMemory {
     if (this.#hasWarned || this.#bytes <= advisedBytes * (1 - 2 * RESERVE.part)) return;
     this.#hasWarned = true;
     this.logger?.warn(
-      `watchers and streams take ${mebibytes(this.#bytes)}, and only ${mebibytes(advisedBytes)} of them fit into the memory limit`,
+      `watchers and streams take ${mebibytes(this.#bytes)} of the ${mebibytes(advisedBytes)} that the memory limit has for them`,
       { remedy: "raise the limit, or spread the clients over more servers" },
     );
   }

@@ -45,7 +45,7 @@ export function memoryLimitOf(
   };
 }
 
-/** The memory at which the system kills this process. */
+/** The memory at which the system kills or stalls this process. */
 export function fatalMemory(): number {
   return Math.min(totalmem(), containerMemory());
 }

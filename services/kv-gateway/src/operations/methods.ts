@@ -45,7 +45,7 @@ export function apiMethods(
     }
     if (stream !== undefined) {
       const paced = gateway.memoryGuard.stream(name, stream(gateway));
-      const rated = gateway.rates.stream(name, withinMemory(paced, gateway.clientMemory));
+      const rated = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
       const guarded = login === undefined ? rated : guardedStream(permission, rated, login);
       const method = audit?.stream(name, guarded) ?? guarded;
       streams[name] = meter ? countedStream(method, meter) : method;

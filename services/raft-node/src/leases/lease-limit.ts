@@ -28,7 +28,7 @@ export class LeaseLimit {
     if (leases < advised / 2) this.#hasWarned = false;
     if (this.#hasWarned || leases < 0.75 * advised) return;
     this.#hasWarned = true;
-    logger.warn(`there are ${leases} leases, and only ${advised} fit into the memory limit`, {
+    logger.warn(`there are ${leases} leases, and the memory limit has room for ${advised}`, {
       remedy: "raise the limit of all members, or let keys share leases",
     });
   }

@@ -16,7 +16,13 @@ function start(isShort: boolean) {
   bench.feed([{ ...event("large", 11), bytes: new Uint8Array(1000), headBytes: 1000 }, event("small", 12)]);
   const [clock, goOn] = [new VirtualTime(), jest.fn()];
   const pace = new DeliveryPace(TURN_BYTES, { clock, memory: { ...NO_PRESSURE, isShort }, goOn });
-  return { hub: bench.hub, clock, goOn, take: () => pace.take(bench.hub).map((each) => Number(each.stream)) };
+  return {
+    hub: bench.hub,
+    pace,
+    clock,
+    goOn,
+    take: () => pace.take(bench.hub).map((each) => Number(each.stream)),
+  };
 }
 
 describe("large deliveries", () => {
@@ -33,6 +39,16 @@ describe("large deliveries", () => {
     clock.advance(100);
     expect(goOn).toHaveBeenCalledTimes(1);
     expect(take()).toEqual([2, 3]);
+  });
+
+  it("leave one read of history to each pause", () => {
+    const { hub, pace, take, clock } = start(true);
+    take();
+    pace.historyRead();
+    expect(pace.mayReadHistory(hub)).toBe(false);
+    clock.advance(100);
+    take();
+    expect(pace.mayReadHistory(hub)).toBe(true);
   });
 
   it("are not passed by the position of their stream", () => {

@@ -8,6 +8,7 @@ const PAUSE_MS = { short: 30, full: 250 };
 /** Takes a hub's large deliveries a few at a time, and slowly while memory is short. */
 export class DeliveryPace {
   #isPaused = false;
+  #hasReadHistory = false;
 
   constructor(
     private readonly turnBytes: number,
@@ -31,7 +32,7 @@ export class DeliveryPace {
       clock.setTimer(
         Math.ceil(((memory.isFull ? PAUSE_MS.full : PAUSE_MS.short) * bytes) / this.turnBytes),
         () => {
-          this.#isPaused = false;
+          this.#isPaused = this.#hasReadHistory = false;
           goOn();
         },
       );
@@ -39,8 +40,12 @@ export class DeliveryPace {
     return deliveries;
   }
 
-  /** True if deliveries wait for memory. More history would only wait with them. */
-  isBackedUp(hub: WatchHub): boolean {
-    return this.#isPaused && hub.deliveryTurns.hasLarge;
+  /** While deliveries wait for memory, history is read once in each pause. More would only wait with them. */
+  mayReadHistory(hub: WatchHub): boolean {
+    return !(this.#isPaused && this.#hasReadHistory && hub.deliveryTurns.hasLarge);
+  }
+
+  historyRead(): void {
+    this.#hasReadHistory = true;
   }
 }

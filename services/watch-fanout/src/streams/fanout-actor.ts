@@ -123,7 +123,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
   /** The history that watchers need, if any. */
   nextHistoryQuery(): HistoryQuery | undefined {
     const hub = this.#hub;
-    if (hub === undefined || this.#permissions.areOutdated || this.#pace.isBackedUp(hub)) return undefined;
+    if (hub === undefined || this.#permissions.areOutdated || !this.#pace.mayReadHistory(hub))
+      return undefined;
     return hub.nextHistoryQuery();
   }
 
@@ -320,6 +321,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   #history(message: HistoryMessage): void {
     const { read } = message;
+    this.#pace.historyRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
     this.#permissions.note(message);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);

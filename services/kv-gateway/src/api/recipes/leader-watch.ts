@@ -94,6 +94,10 @@ export class LeaderWatch {
       this.failed(failureFor("recipe", definite(this.#refusal)));
       return false;
     }
+    if (response.created && response.canceled) {
+      this.failed(definite("quota-exceeded", response.cancelReason));
+      return false;
+    }
     if (signedId(response.watchId) !== this.#watchId) return true; // of a cancelled watcher
     if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
     for (const { type, kv } of response.events) {

@@ -11,7 +11,7 @@ import { AnswerBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
-import { WatchStream, type WatchSink } from "./watch-stream";
+import { WatchStream, type WatchSink, type WatchStreamDependencies } from "./watch-stream";
 import { WatchTurns } from "./watch-turns";
 
 export interface WatchApiOptions {
@@ -57,6 +57,9 @@ const ANSWER_MS = 1000;
 /** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
+const OWN_SHARE = shareOfSender({});
+/** The memory of the requests that wait for their turn. Deliveries need no such limit, because each stream has a window. */
+const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
@@ -66,16 +69,19 @@ export class WatchApi {
   readonly #streams = new Set<WatchStream>();
   readonly #probe: LeaderProbe;
   readonly #answers: AnswerBudget;
-  readonly #turns: WatchTurns;
+  readonly #turns: WatchStreamDependencies["turns"];
   #opened = 0;
 
   constructor(
     private readonly options: WatchApiOptions,
     private readonly dependencies: WatchApiDependencies,
   ) {
-    const { clock, tracker, queries } = dependencies;
-    this.#turns = new WatchTurns(dependencies.scheduler);
-    this.probe = new WatchProbe((delivered) => this.#connect(shareOfSender({}), delivered), clock);
+    const { clock, scheduler, tracker, queries } = dependencies;
+    this.#turns = {
+      requests: new WatchTurns(scheduler, WAITING_REQUEST_BYTES_MAX),
+      deliveries: new WatchTurns(scheduler),
+    };
+    this.probe = new WatchProbe((delivered) => this.#connect(OWN_SHARE, delivered), clock);
     this.#unserved = new UnservedStreams({
       clock,
       isLed: (timeoutMs, tell) => {
@@ -145,7 +151,7 @@ export class WatchApi {
     traceparent?: string,
     answerBytesMax = WATCH_ANSWER_BYTES_MAX,
     watchable?: WatchableRanges,
-    share = shareOfSender({}),
+    share = OWN_SHARE,
   ): WatchStream | undefined {
     const { prng, tracker, clock, tracer, answerAs, newest } = this.dependencies;
     if (requireLeader && tracker.isLeaderless) {
@@ -157,6 +163,7 @@ export class WatchApi {
     const stream: WatchStream = new WatchStream(
       {
         share,
+        isOwn: share === OWN_SHARE,
         progressNotifyMs: progressNotifyMs * jitter,
         leaderCheckMs: requireLeader ? electionTimeoutMs : undefined,
         fragmentBytes,

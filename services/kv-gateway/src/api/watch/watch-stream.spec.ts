@@ -6,7 +6,9 @@ import type { RequestFailure } from "../../call/request-failure";
 import type { SharedMessages } from "@quorate/grpc";
 import { acceptAll } from "../../../testing/scripted-node";
 import { testGateway } from "../../../testing/test-gateway";
+import { LeaderWatch } from "../recipes/leader-watch";
 import type { WatchStream } from "./watch-stream";
+import { WatchTurns } from "./watch-turns";
 
 type Create = Extract<WatchRequest, { kind: "create" }>;
 
@@ -340,4 +342,36 @@ describe("the memory of a watch stream", () => {
     bench.stream.end();
     expect(clientMemory.bytes).toBe(0);
   });
+});
+
+describe("a watch stream under pressure", () => {
+  afterEach(() => jest.restoreAllMocks());
+
+  it("acknowledges a delivery for a canceled watcher, also while others wait for their turn", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.create({ range: { key: utf8("b"), rangeEnd: undefined } });
+    bench.received();
+    bench.fanout.put("a", 11);
+    bench.fanout.put("b", 12, "x".repeat(1_100_000));
+    bench.stream.receive({ kind: "cancel", watchId: 1n });
+    const wait = jest.fn((_done: () => void) => () => undefined);
+    jest.spyOn(WatchTurns.prototype, "wait").mockReturnValueOnce(wait);
+    bench.received();
+    wait.mock.calls[0]![0]();
+    bench.received();
+    bench.fanout.put("a", 13);
+    expect(bench.received()).toEqual(["0@13 13"]);
+  });
+
+  it("serves an election's observer without room in memory", async () => {
+    const { parts, time, fanout } = new Bench();
+    jest.spyOn(parts.gateway.clientMemory, "refusalOf").mockReturnValue("full");
+    const observer = new LeaderWatch(parts.gateway.watch, { requireLeader: false }, jest.fn());
+    const next = observer.events({ start: utf8("a"), end: undefined }, 11).next();
+    time.advance(20);
+    fanout.put("a", 11);
+    time.advance(20);
+    expect((await next).value).toMatchObject({ type: "put" });
+  }, 5000);
 });

@@ -26,7 +26,7 @@ import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AnswerBudget } from "../answer-budget";
 import { fragmentsOf, LargeRevision } from "./large-revision";
 import { inSequence, noWait, WaitingLine, type Wait } from "./waiting-line";
-import { costOfItems, CREATE_COST, type WatchTurns } from "./watch-turns";
+import { costOfItems, type WatchTurns } from "./watch-turns";
 
 /** Receives the answers of a stream. */
 export interface WatchSink {
@@ -42,6 +42,8 @@ export interface WatchSink {
 
 export interface WatchStreamOptions {
   readonly share: Share;
+  /** True if the gateway watches for a lock or an election. That call was admitted already, so its watchers need no room in memory. */
+  readonly isOwn: boolean;
   readonly progressNotifyMs: number;
   /** The interval of checks for a leader. `undefined`: the stream doesn't need one. */
   readonly leaderCheckMs: number | undefined;
@@ -61,7 +63,7 @@ export interface WatchStreamDependencies {
   readonly newest: SeenRevision;
   /** Memory for revisions that come in parts. */
   readonly answers: AnswerBudget;
-  readonly turns: WatchTurns;
+  readonly turns: { readonly requests: WatchTurns; readonly deliveries: WatchTurns };
   readonly memory: ClientMemory | undefined;
   readonly connect: (
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
@@ -156,6 +158,7 @@ export class WatchStream {
   readonly #creates = new Deque<PendingCreate>();
   readonly #requests = new WaitingLine();
   readonly #deliveries = new WaitingLine();
+  #lastDelivery = 0;
   #isBusy = false;
   /** The memory of the requests in `#requests`. */
   #waitingBytes = 0;
@@ -213,7 +216,7 @@ export class WatchStream {
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
     let overQuota: string | undefined;
-    const turn = this.dependencies.turns.wait(this.options.share, CREATE_COST);
+    const turn = this.dependencies.turns.requests.wait(this.options.share, bytesOf(request));
     const wait =
       request.kind === "create"
         ? inSequence(
@@ -350,10 +353,9 @@ export class WatchStream {
     return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
   }
 
-  /** The gateway's own watchers serve locks and elections, which have their own limits. */
   #refusalForMemory(request: CreateRequest): string | undefined {
-    const { watchable, memory } = this.dependencies;
-    return watchable && memory?.refusalOf(this.options.share, bytesOf(request));
+    const { isOwn, share } = this.options;
+    return isOwn ? undefined : this.dependencies.memory?.refusalOf(share, bytesOf(request));
   }
 
   #count(bytes: number): void {
@@ -414,14 +416,17 @@ export class WatchStream {
 
   /** A fan-out of an earlier build tells no version. Its events wait for a linearizable read. */
   #admit(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
-    // A position is of no use while deliveries wait. The next one follows within a second.
-    if (items.length === 0 && this.#deliveries.size > 0) return;
+    // A position repeats the last number. It is of no use while deliveries wait. The next one follows within a second.
+    if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
+    this.#lastDelivery = delivery;
     const { authVersion } = origin;
     const mayPass =
       this.dependencies.watchable?.knows(authVersion) === true ||
       (authVersion === undefined && !items.some(({ kind }) => kind === "events"));
     const turn =
-      items.length === 0 ? undefined : this.dependencies.turns.wait(this.options.share, costOfItems(items));
+      items.length === 0
+        ? undefined
+        : this.dependencies.turns.deliveries.wait(this.options.share, costOfItems(items));
     const wait = inSequence(mayPass ? undefined : this.#untilCurrent(authVersion), turn);
     this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }

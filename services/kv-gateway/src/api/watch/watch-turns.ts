@@ -6,7 +6,6 @@ import { noWait, type Wait } from "./waiting-line";
 
 /** Costs are in bytes. A put needs several turns of the event loop, so each must be short. */
 const TURN_COST = 64 * 1024;
-export const CREATE_COST = 1024;
 /** The cost of a response besides its events. */
 const RESPONSE_COST = 256;
 
@@ -16,7 +15,11 @@ export class WatchTurns {
   #leftCost = TURN_COST;
   #isTurnPosted = false;
 
-  constructor(private readonly scheduler: Scheduler) {}
+  /** @param waitingCostMax If more waits, the work that is next is done at once. */
+  constructor(
+    private readonly scheduler: Scheduler,
+    private readonly waitingCostMax = Infinity,
+  ) {}
 
   wait(share: Share, cost: number): Wait {
     return (done) => {
@@ -25,6 +28,7 @@ export class WatchTurns {
         return noWait(done);
       }
       const ticket = this.#waiting.push(share, done, cost);
+      while (this.#waiting.waitingCost() > this.waitingCostMax) this.#waiting.shift()!();
       this.#postTurn();
       return () => this.#waiting.remove(ticket);
     };

@@ -14,7 +14,7 @@ describe("open streams", () => {
       end: jest.fn(),
     };
     const open = () =>
-      withinMemory(streams.method, memory)({ timeoutMs: Infinity, requireLeader: false }, sink);
+      withinMemory("Watch", streams.method, memory)({ timeoutMs: Infinity, requireLeader: false }, sink);
     const calls = [open(), open(), open()];
     expect(sink.end.mock.calls).toMatchObject([[{ code: "too-many-streams" }]]);
     (await streams.next()).sink.end();

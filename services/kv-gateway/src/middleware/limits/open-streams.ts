@@ -7,9 +7,11 @@ import { ENDED, type StreamMethod } from "../../call/stream-method";
 const STREAM_BYTES = 5 * 1024;
 
 /** Counts the open streams of a method, and refuses those for which there is no memory. */
-export function withinMemory(method: StreamMethod, memory: ClientMemory): StreamMethod {
+export function withinMemory(name: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
   return (context, sink) => {
-    const share = shareOf(context);
+    // Each method counts apart, so that a connection with many watchers can still renew its leases.
+    const [client, connection] = shareOf(context);
+    const share = [client, `${connection} ${name}`] as const;
     const refusal = memory.refusalOf(share, STREAM_BYTES);
     if (refusal !== undefined) {
       sink.end(definite("too-many-streams", refusal));
