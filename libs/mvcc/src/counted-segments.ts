@@ -18,6 +18,9 @@ export interface Segment extends Amount {
 /** The part of a range that has its last keys. */
 export type Tail = Readonly<Pick<Segment, "from" | "to" | "count">>;
 
+/** A range without keys. */
+export type Gap = Readonly<Record<"from" | "to", Uint8Array>>;
+
 /** A segment, or a part of the key space that isn't counted yet. */
 export interface Place {
   readonly from: Uint8Array;
@@ -109,6 +112,18 @@ export class CountedSegments {
       tail.count += segment.count;
     }
     return tail;
+  }
+
+  /** Returns the run of empty segments that begins with the segment of `key`, or with the next one. */
+  gapNear(key: Uint8Array): Gap | undefined {
+    let index = this.#indexAfter(key) - 1;
+    if (this.at(key)?.count !== 0) index += 1;
+    let gap: Gap | undefined;
+    for (let next = this.#segments[index]; next?.count === 0; next = this.#segments[(index += 1)]) {
+      if (next.to === undefined || (gap !== undefined && !isSameBorder(gap.to, next.from))) break;
+      gap = { from: gap?.from ?? next.from, to: next.to };
+    }
+    return gap;
   }
 
   /** Adds neighbours in key order. They must not overlap other segments. */

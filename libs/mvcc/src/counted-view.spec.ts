@@ -124,6 +124,13 @@ describe("CountedView", () => {
           const { store, view, write } = counted(chosen);
           write(...puts(0, KEYS / 2));
           for (const step of steps) {
+            if (step.kind === "count") {
+              // The view skips empty segments, and the store doesn't.
+              const request = rangeRequest(keyOf(step.key), step.to === undefined ? END : keyOf(step.to));
+              expect(range(view, request, store.revision).count).toBe(
+                range(store, request, store.revision).count,
+              );
+            }
             if (step.kind === "ahead") view.countAhead(step.readMax);
             else if (step.kind === "count") check(view, store.revision, step);
             else {

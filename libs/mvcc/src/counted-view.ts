@@ -51,7 +51,9 @@ export class CountedView implements ReadView {
   }
 
   scan(column: MvccColumn, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator {
-    return this.view.scan(column, from, to, options);
+    // RocksDB passes deleted keys one by one, for as long as it keeps their tombstones.
+    const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
+    return this.view.scan(column, maySkip ? this.#present.startOf(from, to) : from, to, options);
   }
 
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {

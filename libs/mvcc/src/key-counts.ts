@@ -107,6 +107,14 @@ export class KeyCounts {
     return this.#segments.tail(from, to, keys);
   }
 
+  /** Returns a start for the range that skips no key, but skips the empty segments at its beginning. */
+  startOf(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
+    const gap = this.#segments.gapNear(from);
+    if (gap === undefined || !isBefore(gap.from, to)) return from;
+    if (isBefore(from, gap.from) && this.#countByReading(from, gap.from, 0).next !== undefined) return from;
+    return isBefore(gap.to, to) ? gap.to : to!;
+  }
+
   /** Returns the key with which a range that was measured exceeds `bytes`; `undefined` if that would take many reads. */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
     const near = this.#segments.skip(from, bytes);

@@ -45,3 +45,23 @@ describe.each(["ascend", "descend"] as const)(
     });
   },
 );
+
+it("a write passes no more keys of an emptied range after ten times as many deletions", () => {
+  const passed = (deleted: number): number => {
+    const state = new StateFixture();
+    const gone = Array.from({ length: deleted }, (_, at) => keyAt(at));
+    state.apply([
+      state.entry(...["a", ...gone, "z"].map((key) => ({ kind: "put", request: putRequest(key) }) as const)),
+    ]);
+    while (!state.machine.isCounted) state.machine.countAhead(1000);
+    const remove = () =>
+      state.apply([state.entry({ kind: "delete-range", request: deleteRequest("k", "l") })]);
+    remove();
+    const scan = jest.spyOn(state.view, "scan");
+    remove();
+    return scan.mock.calls.flatMap(([, from, to]) =>
+      gone.filter((key) => key >= textOf(from) && key < textOf(to!)),
+    ).length;
+  };
+  expect(passed(10_240)).toBe(passed(1024));
+});
