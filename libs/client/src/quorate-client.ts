@@ -97,6 +97,8 @@ import {
   writes,
   type TransactionPlan,
 } from "./kv/transaction";
+import { newWatchPace } from "./watch/new-watch-connection";
+import type { WatchPace } from "./calls/watch-connection";
 import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
 import { givenId, givenWholeNumber } from "./values/whole-number";
 
@@ -205,6 +207,7 @@ export class QuorateClient implements AsyncDisposable {
   readonly #markers: Markers;
   readonly #turns: KeyTurns;
   readonly #expiring: ExpiringLeases;
+  readonly #watchPace: WatchPace;
   #closed = false;
 
   constructor(
@@ -230,6 +233,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#markers = namespace === undefined ? new Markers(this, this.#clock) : namespace.root.#markers;
     this.#turns = namespace === undefined ? new KeyTurns(this.#scheduler) : namespace.root.#turns;
     this.#expiring = namespace === undefined ? this.#newExpiringLeases() : namespace.root.#expiring;
+    this.#watchPace = namespace === undefined ? newWatchPace(this.#clock) : namespace.root.#watchPace;
     this.#login = namespace === undefined ? this.#newLogin() : namespace.root.#login;
     this.#sender = namespace === undefined ? this.#newSender() : namespace.root.#sender;
   }
@@ -775,6 +779,7 @@ export class QuorateClient implements AsyncDisposable {
   #watchDependencies(): WatchDependencies {
     return {
       transport: this.#transport,
+      pace: this.#watchPace,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
       named: serviceHeaders(this.#options.name),

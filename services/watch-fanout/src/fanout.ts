@@ -1,4 +1,5 @@
 import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer } from "@quorate/base";
+import { WorkTurns } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
 import {
   type ClientMemory,
@@ -26,6 +27,7 @@ import {
 import type { SourceId } from "@quorate/watch";
 import {
   ANONYMOUS_INBOX,
+  inboxOf,
   isServiceInbox,
   decodeWatchControl,
   decodeWatchOpen,
@@ -34,6 +36,7 @@ import {
   type Subjects,
   tryDecode,
   serviceOf,
+  shareOfSender,
 } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
 import type { Application } from "./watch-permissions";
@@ -97,7 +100,10 @@ const TICK_MS = 1000;
 const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
 /** The leader waits for the same time before it elects another publisher. */
 const PUBLISHER_HOLD_MS = 3000;
-/** Far more messages than arrive in one turn. If the process is too slow, the transport drops messages before this limit. */
+/** A request of an application costs its bytes and this much. That is about the memory which it takes while it waits. */
+const REQUEST_COST = 1024;
+const APPLICATION_TURNS = { turnCost: 256 * REQUEST_COST, waitingCostMax: 16 * 1024 * REQUEST_COST };
+/** Far more messages than arrive in one turn. Those of applications wait for their turn before they enter the mailbox. */
 const MAILBOX_CAPACITY = 1_000_000;
 const TURN_MAX = 1024;
 /** How long the broker may take to tell that a subject has no subscribers. */
@@ -107,6 +113,7 @@ const HEARD_MS = 1000;
 export class Fanout {
   readonly #actor: FanoutActor;
   readonly #mailbox: Mailbox<FanoutMessage>;
+  readonly #applicationTurns: WorkTurns;
   readonly #follower: FeedFollower;
   readonly #history: HistoryReader;
   readonly #revision: RevisionReader;
@@ -165,6 +172,7 @@ export class Fanout {
       { name: "watch-fanout", capacity: MAILBOX_CAPACITY, turnMax: TURN_MAX },
       { actor: this.#actor, scheduler },
     );
+    this.#applicationTurns = new WorkTurns(APPLICATION_TURNS, scheduler);
     this.#follower = new FeedFollower({
       transport: feedTransport,
       subjects,
@@ -195,7 +203,7 @@ export class Fanout {
       fanout: this.#mailbox,
       wanted: () => this.#actor.question,
     });
-    this.#json = new JsonRequests(transport, this.#mailbox, () => ({
+    this.#json = new JsonRequests(transport, this.#tellInTurn, () => ({
       subjects,
       published: this.#actor.eventsPublished,
       areForbidden: this.#actor.areEventsForbidden,
@@ -335,14 +343,10 @@ export class Fanout {
       return this.#refuse(reply, `deliver must begin with ${inboxes.join(" or ")}`);
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
       return this.#refuse(reply, "deliver must be a subject");
-    this.#mailbox.tell({
-      kind: "open",
-      open,
-      application,
-      whole: !takesParts(message),
-      reply,
-      trace: this.#traceOf(message),
-    });
+    const whole = !takesParts(message);
+    const request = { kind: "open", open, application, whole, reply, trace: this.#traceOf(message) } as const;
+    if (isPublic) this.#tellInTurn(request, message);
+    else this.#mailbox.tell(request);
   }
 
   #control(message: InboundMessage, isPublic: boolean): void {
@@ -350,8 +354,30 @@ export class Fanout {
     const control = decoded(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
-    this.#mailbox.tell({ kind: "control", control, application, reply, trace: this.#traceOf(message) });
+    const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;
+    if (isPublic) this.#tellInTurn(request, message);
+    else this.#mailbox.tell(request);
   }
+
+  /**
+   * Passes on the request of an application. The broker delivers requests faster than the actor handles them, so connections take turns.
+   *
+   * @param refuse Called if too many requests wait. Default: the request counts as lost, which the protocol of streams allows.
+   */
+  readonly #tellInTurn = (
+    request: FanoutMessage,
+    { payload, reply }: InboundMessage,
+    refuse = (): void => undefined,
+  ): void => {
+    // Messages without a reply subject don't tell their sender. A flood of closed streams must not delay the acknowledgements.
+    const isClose = request.kind === "control" && request.control.close;
+    const address = reply === undefined ? (isClose ? "closes" : "acknowledgements") : inboxOf(reply);
+    this.#applicationTurns.add(shareOfSender({ address }), {
+      cost: REQUEST_COST + payload.length,
+      run: () => this.#mailbox.tell(request),
+      refuse,
+    });
+  };
 
   #refuse(reply: string, text: string, code: number = GrpcCode.INVALID_ARGUMENT): void {
     const headers = serviceErrorHeaders({ code, message: text });

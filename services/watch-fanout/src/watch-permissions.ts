@@ -36,6 +36,11 @@ export interface Refusal {
   readonly text: string;
 }
 
+export const TOO_MANY_STREAMS: Refusal = {
+  code: GrpcCode.UNAVAILABLE,
+  text: "too many watches: ask again in a moment",
+};
+
 const UNKNOWN_USERS: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",

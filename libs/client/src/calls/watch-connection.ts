@@ -31,6 +31,7 @@ import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
+import type { RequestLine } from "./request-line";
 import { attemptResultOf } from "./transport-failure";
 
 export interface WatchConnectionOptions {
@@ -54,8 +55,13 @@ export interface WatchConnectionOptions {
   readonly answerMs: number;
 }
 
+/** Opens and heartbeats wait apart, so that a flood of new watches doesn't delay the heartbeats of those that work. */
+export type WatchPace = Readonly<Record<"open" | "heartbeat", RequestLine>>;
+
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
+  /** Shared by all streams of a client. Default: requests are sent at once. */
+  readonly pace?: WatchPace | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
@@ -97,6 +103,8 @@ export class WatchConnection {
   readonly #status: Subscription;
   #timer: Timer | undefined;
   #isSendPosted = false;
+  /** The kinds of requests that wait in their line. */
+  readonly #isWaiting = { open: false, heartbeat: false };
   #isReopening = false;
   #isLoggingIn = false;
   /** True after a new login, until the stream has worked. */
@@ -219,7 +227,23 @@ export class WatchConnection {
     }
   }
 
+  /** Calls `send` when it is the turn of this stream. One request of each kind waits at most, and it is made when it leaves. */
+  #inTurn(kind: keyof WatchPace, send: () => void): void {
+    const line = this.dependencies.pace?.[kind];
+    if (line === undefined) return send();
+    if (this.#isWaiting[kind]) return;
+    this.#isWaiting[kind] = true;
+    line.whenFree(() => {
+      this.#isWaiting[kind] = false;
+      send();
+    });
+  }
+
   #open(): void {
+    this.#inTurn("open", () => this.#openNow());
+  }
+
+  #openNow(): void {
     if (this.#closed || this.#isLoggingIn) return;
     const { login } = this.dependencies;
     if (login?.isReady === false) return this.#logIn(login, login.session);
@@ -228,7 +252,7 @@ export class WatchConnection {
     this.#reopensWithRoom = !this.#hasRoom;
     if (this.#reopensWithRoom) return;
     this.#isReopening = false;
-    const { transport, newStreamId } = this.dependencies;
+    const { transport, newStreamId, pace } = this.dependencies;
     const { deliverSubject: deliver, windowBytes, share, named } = this.options;
     const stream = newStreamId();
     const commands = this.#subscriber.begin(stream);
@@ -237,7 +261,9 @@ export class WatchConnection {
     this.#timer?.cancel();
     const session = this.#session;
     if (named !== undefined) this.#nextHeaders = { ...this.#nextHeaders, ...named };
+    const answered = pace?.open.take();
     transport.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
+      answered?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#isRefused(result, session)) return;
       this.#mayBeCounted ||= result.kind === "no-answer";
@@ -341,16 +367,22 @@ export class WatchConnection {
     this.#timer = this.dependencies.clock.setTimer(ms, () => this.#sendHeartbeat());
   }
 
-  /** Sends all unconfirmed commands and requests the stream's position. */
   #sendHeartbeat(): void {
+    this.#inTurn("heartbeat", () => this.#sendHeartbeatNow());
+  }
+
+  /** Sends all unconfirmed commands and requests the stream's position. */
+  #sendHeartbeatNow(): void {
     const { stream, source } = this.#subscriber;
     if (this.#closed || this.#isReopening || source === undefined) return;
     const { heartbeatMs, controlSubject } = this.options;
     this.#later(heartbeatMs);
     const control = this.#control(false);
-    const { transport } = this.dependencies;
+    const { transport, pace } = this.dependencies;
     const session = this.#session;
+    const answered = pace?.heartbeat.take();
     transport.request(controlSubject(source), control, this.#requestOptions(session), (result) => {
+      answered?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#isRefused(result, session)) return;
       if (result.kind === "answer") return this.#receive(result);

@@ -4,12 +4,14 @@ import type { StreamId, WatcherNumber } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 import type { ClientTransport, WatchListener, WatchStream } from "../calls/client-transport";
 import type { RequestLogin } from "../calls/login-session";
+import { RequestLine } from "../calls/request-line";
 import type { KeySpace } from "../kv/key-space";
-import { WatchConnection } from "../calls/watch-connection";
+import { WatchConnection, type WatchPace } from "../calls/watch-connection";
 
 /** The client's parts that a watch uses. */
 export interface WatchPorts {
   readonly transport: ClientTransport;
+  readonly pace?: WatchPace | undefined;
   readonly subjects: Subjects;
   /** The keys that the watcher sees. */
   readonly keys: KeySpace;
@@ -39,6 +41,11 @@ export const NO_STREAM: WatchStream = {
 const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 1000;
+
+/** A heartbeat waits for one interval at most, because a fan-out closes a stream that is silent for six. */
+export function newWatchPace(clock: Clock): WatchPace {
+  return { open: new RequestLine(clock), heartbeat: new RequestLine(clock, HEARTBEAT_MS) };
+}
 
 /** Opens a watch stream: at the client address, or on the subjects that applications may use. */
 export function newWatchConnection(ports: WatchPorts, listener: WatchListener): WatchStream {

@@ -61,6 +61,23 @@ describe("QuorateClient.watch", () => {
     expect((await bench.settled(waiting)).value).toMatchObject({ revision: 13, previous: undefined });
   });
 
+  it("has only a few requests under way for thousands of watches, also if no answer comes", async () => {
+    const bench = new Bench();
+    const fanout = bench.fanout(1, 10);
+    [fanout.answersOpen, fanout.deliversLate] = [false, true];
+    const watches = Array.from({ length: 2000 }, (_, at) => bench.client.watch(`key${at}`));
+    bench.time.advance(20);
+    expect(fanout.wanted).toHaveLength(128);
+    bench.time.advance(50);
+    expect(fanout.wanted).toHaveLength(256);
+    [fanout.answersOpen, fanout.deliversLate] = [true, false];
+    await bench.settled(Promise.all(watches.map(({ started }) => started)));
+    bench.time.advance(2000);
+    expect(fanout.wanted).toHaveLength(2000);
+    fanout.put("key1999", 11);
+    expect(await bench.next(watches[1999]!)).toBe("key1999=v11@11");
+  });
+
   it("continues with another fan-out and misses nothing", async () => {
     const bench = new Bench();
     const first = bench.fanout(1, 10);

@@ -1,6 +1,7 @@
-import { type ActorRef, utf8 } from "@quorate/base";
+import { utf8 } from "@quorate/base";
 import type { InboundMessage, Transport } from "@quorate/transport";
-import type { Application } from "../watch-permissions";
+import { TOO_MANY_STREAMS, type Application } from "../watch-permissions";
+import { refusalOf } from "./json-watch";
 import { eventStatus, type Publishing } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";
 
@@ -16,7 +17,8 @@ export interface JsonOpenMessage {
 export class JsonRequests {
   constructor(
     private readonly transport: Transport,
-    private readonly fanout: ActorRef<JsonOpenMessage>,
+    /** Calls `refuse` if too many requests wait. */
+    private readonly tell: (request: JsonOpenMessage, message: InboundMessage, refuse: () => void) => void,
     private readonly publishing: () => Publishing,
   ) {}
 
@@ -24,15 +26,15 @@ export class JsonRequests {
   open(message: InboundMessage, inbox: string, application: Application): boolean {
     const encoding = jsonEncodingOf(message);
     if (encoding === undefined) return false;
+    const answer = (json: string): void =>
+      void this.transport.publish(inbox, utf8(json), { whole: true, headers: { "Content-Type": encoding } });
     try {
       const request = readJsonRequest(message.payload, encoding);
-      this.fanout.tell({ kind: "json-open", request, inbox, application });
+      this.tell({ kind: "json-open", request, inbox, application }, message, () =>
+        answer(refusalOf(request, TOO_MANY_STREAMS)),
+      );
     } catch (error) {
-      const refusal = { sequence: 1, canceled: true, cancel_reason: reasonOf(error) };
-      this.transport.publish(inbox, utf8(JSON.stringify(refusal)), {
-        whole: true,
-        headers: { "Content-Type": encoding },
-      });
+      answer(JSON.stringify({ sequence: 1, canceled: true, cancel_reason: reasonOf(error) }));
     }
     return true;
   }

@@ -2,6 +2,10 @@ import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
 import { messageToJson, type JsonValue, type WatchOrigin, type RevisionTraces } from "@quorate/wire";
 import { type EventPlace, NOW, textOfPlace, type JsonWatchRequest } from "./json-request";
+import { GrpcCode } from "@quorate/grpc";
+import type { Refusal } from "../watch-permissions";
+
+export const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1024 };
 
 export interface JsonWatchOptions {
   /** A message ends after the event with which its text reaches this length. */
@@ -146,4 +150,10 @@ function headerOf(revision: Revision, { clusterId, memberId, term }: WatchOrigin
     revision: `${revision}`,
     raft_term: `${term}`,
   };
+}
+
+/** Returns the only message of a watch that can't begin. */
+export function refusalOf(request: JsonWatchRequest, { code, text }: Refusal): string {
+  const watch = new JsonWatch(request, WATCH_LIMITS);
+  return code === GrpcCode.UNAVAILABLE ? watch.ended(text) : watch.refused(text);
 }

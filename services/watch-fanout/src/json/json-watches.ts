@@ -12,7 +12,7 @@ import { type WatchOrigin, type RevisionTraces } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
 import type { Application, Refusal } from "../watch-permissions";
 import type { JsonOpenMessage } from "./json-requests";
-import { JsonWatch } from "./json-watch";
+import { JsonWatch, refusalOf, WATCH_LIMITS } from "./json-watch";
 import type { JsonEncoding } from "./json-request";
 
 /** Messages about JSON watches that the fan-out sends itself. */
@@ -48,7 +48,6 @@ interface Served {
   unheard: number;
 }
 
-const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1024 };
 const WINDOW_BYTES = 512 * 1024;
 /** Subscribers ask again after a few missing heartbeats. */
 const HEARTBEAT_MS = 2000;
@@ -118,10 +117,8 @@ export class JsonWatches {
   }
 
   /** Refuses a watch. @param code With UNAVAILABLE, the client should ask again, maybe another fan-out. */
-  refuse({ inbox, request }: Pick<JsonOpenMessage, "inbox" | "request">, { code, text }: Refusal): void {
-    const watch = new JsonWatch(request, WATCH_LIMITS);
-    const message = code === GrpcCode.UNAVAILABLE ? watch.ended(text) : watch.refused(text);
-    this.#send({ inbox, encoding: request.encoding }, message);
+  refuse({ inbox, request }: Pick<JsonOpenMessage, "inbox" | "request">, refusal: Refusal): void {
+    this.#send({ inbox, encoding: request.encoding }, refusalOf(request, refusal));
   }
 
   /** Ends a watch whose sender may no longer read the keys. */

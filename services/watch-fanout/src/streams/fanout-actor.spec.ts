@@ -24,7 +24,7 @@ const revision = 10 as Revision;
 const compactRevision = -1 as Revision;
 const range = { key: utf8("a"), rangeEnd: undefined };
 
-const create: WatchCommand = {
+const create: Extract<WatchCommand, { kind: "create" }> = {
   kind: "create",
   watcher: 1 as WatcherNumber,
   spec: { range, prevKv: false, noPut: false, noDelete: false },
@@ -179,6 +179,17 @@ describe("FanoutActor", () => {
     ask(1);
     ask(2);
     expect(told()).toEqual(["unknown", "answer"]);
+  });
+
+  it("lets only 16 MiB of requests wait for the leader", () => {
+    const { open, lead, told } = start();
+    const spec = { ...create.spec, range: { key: new Uint8Array(3_000_000), rangeEnd: undefined } };
+    for (const id of [1, 2, 3]) open(id, { ...create, spec }, ANYBODY);
+    expect(told()).toEqual(["refused opened3: 14 too many watches: ask again in a moment"]);
+    lead(undefined);
+    open(3, create, ANYBODY);
+    lead(undefined);
+    expect(told()).toEqual(expect.arrayContaining(["opened1", "opened2", "opened3"]));
   });
 
   it("ends a stream whose command fails, and serves the others", () => {

@@ -22,7 +22,12 @@ import {
   type Share,
 } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
-import type { Application, Refusal, WatchPermissions } from "../watch-permissions";
+import {
+  TOO_MANY_STREAMS,
+  type Application,
+  type Refusal,
+  type WatchPermissions,
+} from "../watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import { JsonWatches, type JsonWatchesDependencies, type JsonWatchesMessage } from "../json/json-watches";
 import { EVENT_STREAM } from "../publishing/event-publisher";
@@ -117,10 +122,9 @@ const TAKEN_STREAM: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   text: "the id of the stream is taken: use another one",
 };
-const TOO_MANY_STREAMS: Refusal = {
-  code: GrpcCode.UNAVAILABLE,
-  text: "too many watches: ask again in a moment",
-};
+
+/** The memory of a waiting request without its watchers. */
+const REQUEST_BYTES = 1024;
 
 /** Limits for the window that a subscriber may ask for. */
 const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
@@ -208,8 +212,10 @@ export class SubscriberStreams {
     const refusal = this.#refusalOfStream(open.stream);
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
     if (application === undefined) return this.#serve(message);
-    this.#afterLeader(open.stream, (revision) => {
-      this.#admit(open.stream, { application, reply }, rangesOf(open.commands), (forbidden) => {
+    if (this.#waiting.isFull) return this.dependencies.refuse(reply, TOO_MANY_STREAMS);
+    const ranges = rangesOf(open.commands);
+    this.#afterLeader(open.stream, ranges, (revision) => {
+      this.#admit(open.stream, { application, reply }, ranges, (forbidden) => {
         if (forbidden === undefined) this.#serve(message, revision);
         else this.dependencies.refuse(reply, forbidden);
       });
@@ -219,9 +225,10 @@ export class SubscriberStreams {
   openJson(message: JsonOpenMessage): void {
     const { request, application } = message;
     if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
-    if (this.#isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
-    this.#afterLeader(undefined, (revision) => {
-      this.#admit(undefined, { application, reply: message.inbox }, [request.spec.range], (forbidden) => {
+    if (this.#isFull || this.#waiting.isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
+    const ranges = [request.spec.range];
+    this.#afterLeader(undefined, ranges, (revision) => {
+      this.#admit(undefined, { application, reply: message.inbox }, ranges, (forbidden) => {
         if (forbidden === undefined) this.#serveJson(message, revision);
         else this.#json.refuse(message, forbidden);
       });
@@ -343,9 +350,21 @@ export class SubscriberStreams {
     return Math.max(this.size, this.#waiting.size) >= this.options.streamsMax;
   }
 
-  /** Carries out a request of an application when the leader has told the revision of the store, and the users. */
-  #afterLeader(id: StreamId | undefined, carryOut: (revision: Revision) => void): void {
-    this.#waiting.add((revision) => this.dependencies.guard(id, () => carryOut(revision)));
+  /**
+   * Carries out a request of an application when the leader has told the revision of the store, and the users. If too many requests
+   * wait, this one is dropped: subscribers repeat their commands and their token.
+   *
+   * @param ranges Those of the watchers that the request creates.
+   */
+  #afterLeader(
+    id: StreamId | undefined,
+    ranges: readonly KeyRange[],
+    carryOut: (revision: Revision) => void,
+  ): void {
+    if (this.#waiting.isFull) return;
+    this.#waiting.add(REQUEST_BYTES + bytesOf(ranges), (revision) =>
+      this.dependencies.guard(id, () => carryOut(revision)),
+    );
   }
 
   /** A new watch of an application waits for the leader: the application may have written anywhere, and its user may have changed. */
@@ -353,7 +372,7 @@ export class SubscriberStreams {
     const { id, first, commands } = request;
     const ranges = stream.application === undefined ? [] : rangesOf(commands);
     if (ranges.length === 0) return this.#carryOut(request);
-    this.#afterLeader(id, (revision) => {
+    this.#afterLeader(id, ranges, (revision) => {
       // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only once.
       if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
       const carriedOut = this.dependencies.hub()?.commandsOf(id) ?? 0;
@@ -393,8 +412,7 @@ export class SubscriberStreams {
   }
 
   #refusalForMemory(share: Share, ranges: readonly KeyRange[]): Refusal | undefined {
-    const bytes = ranges.reduce((sum, range) => sum + hubBytesOf(range), 0);
-    const text = this.dependencies.clientMemory?.refusalOf(share, bytes);
+    const text = this.dependencies.clientMemory?.refusalOf(share, bytesOf(ranges));
     return text === undefined ? undefined : { code: GrpcCode.RESOURCE_EXHAUSTED, text };
   }
 
@@ -414,7 +432,7 @@ export class SubscriberStreams {
 
   /** The old token counts until the new one is checked. */
   #changeToken(id: StreamId, stream: Stream, application: Application): void {
-    this.#afterLeader(id, () => {
+    this.#afterLeader(id, [], () => {
       const hub = this.dependencies.hub();
       if (hub === undefined || this.#streams.get(id) !== stream) return;
       if (this.dependencies.permissions.refusalOfNew(application, hub.rangesOf(id)) !== undefined)
@@ -432,6 +450,10 @@ export class SubscriberStreams {
       return publish(reply, encodeWatchDelivery({ kind: "unknown", source, stream: id }));
     publish(reply, encodeWatchDelivery({ kind: "delivery", source, origin: this.#origin, delivery }));
   }
+}
+
+function bytesOf(ranges: readonly KeyRange[]): number {
+  return ranges.reduce((sum, range) => sum + hubBytesOf(range), 0);
 }
 
 function rangesOf(commands: readonly WatchCommand[]): readonly KeyRange[] {

@@ -11,8 +11,8 @@ import { AnswerBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
-import { WatchStream, type WatchSink, type WatchStreamDependencies } from "./watch-stream";
-import { WatchTurns } from "./watch-turns";
+import { WatchStream, type WatchSink } from "./watch-stream";
+import { newWatchTurns, type WatchTurns } from "./watch-turns";
 
 export interface WatchApiOptions {
   /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
@@ -58,8 +58,6 @@ const ANSWER_MS = 1000;
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
 const OWN_SHARE = shareOfSender({});
-/** The memory of the requests that wait for their turn. Deliveries need no such limit, because each stream has a window. */
-const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
@@ -69,7 +67,7 @@ export class WatchApi {
   readonly #streams = new Set<WatchStream>();
   readonly #probe: LeaderProbe;
   readonly #answers: AnswerBudget;
-  readonly #turns: WatchStreamDependencies["turns"];
+  readonly #turns: WatchTurns;
   #opened = 0;
 
   constructor(
@@ -77,10 +75,7 @@ export class WatchApi {
     private readonly dependencies: WatchApiDependencies,
   ) {
     const { clock, scheduler, tracker, queries } = dependencies;
-    this.#turns = {
-      requests: new WatchTurns(scheduler, WAITING_REQUEST_BYTES_MAX),
-      deliveries: new WatchTurns(scheduler),
-    };
+    this.#turns = newWatchTurns(scheduler);
     this.probe = new WatchProbe((delivered) => this.#connect(OWN_SHARE, delivered), clock);
     this.#unserved = new UnservedStreams({
       clock,

@@ -1,55 +1,28 @@
 import type { Scheduler } from "@quorate/base";
-import { FairQueue } from "@quorate/fair";
+import { WorkTurns } from "@quorate/fair";
 import type { WatchItem } from "@quorate/watch";
 import type { Share } from "@quorate/wire";
-import { noWait, type Wait } from "./waiting-line";
+import type { Wait } from "./waiting-line";
 
 /** Costs are in bytes. A put needs several turns of the event loop, so each must be short. */
 const TURN_COST = 64 * 1024;
 /** The cost of a response besides its events. */
 const RESPONSE_COST = 256;
+/** The memory of the requests that wait for their turn. Deliveries need no such limit, because each stream has a window. */
+const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Lets clients take turns at creating watchers and getting events. Other requests are served between two turns. */
-export class WatchTurns {
-  readonly #waiting = new FairQueue<() => void>();
-  #leftCost = TURN_COST;
-  #isTurnPosted = false;
+/** Clients take turns at creating watchers, and at getting events. */
+export type WatchTurns = Readonly<Record<"requests" | "deliveries", WorkTurns>>;
 
-  /** @param waitingCostMax If more waits, the work that is next is done at once. */
-  constructor(
-    private readonly scheduler: Scheduler,
-    private readonly waitingCostMax = Infinity,
-  ) {}
+export function newWatchTurns(scheduler: Scheduler): WatchTurns {
+  return {
+    requests: new WorkTurns({ turnCost: TURN_COST, waitingCostMax: WAITING_REQUEST_BYTES_MAX }, scheduler),
+    deliveries: new WorkTurns({ turnCost: TURN_COST }, scheduler),
+  };
+}
 
-  wait(share: Share, cost: number): Wait {
-    return (done) => {
-      if (this.#waiting.size === 0 && this.#leftCost > 0) {
-        this.#leftCost -= cost;
-        return noWait(done);
-      }
-      const ticket = this.#waiting.push(share, done, cost);
-      while (this.#waiting.waitingCost() > this.waitingCostMax) this.#waiting.shift()!();
-      this.#postTurn();
-      return () => this.#waiting.remove(ticket);
-    };
-  }
-
-  #postTurn(): void {
-    if (this.#isTurnPosted) return;
-    this.#isTurnPosted = true;
-    this.scheduler.post(() => this.#turn());
-  }
-
-  #turn(): void {
-    this.#isTurnPosted = false;
-    this.#leftCost = TURN_COST;
-    for (let next = this.#waiting.next; next !== undefined; next = this.#waiting.next) {
-      if (this.#leftCost <= 0) return this.#postTurn();
-      this.#leftCost -= next.cost;
-      this.#waiting.take(next);
-      next.item();
-    }
-  }
+export function untilTurn(turns: WorkTurns, share: Share, cost: number): Wait {
+  return (run) => turns.add(share, { cost, run });
 }
 
 /** Returns the cost of writing the items to a client. */
