@@ -35,7 +35,10 @@ export interface SeedOptions {
   readonly mixes: readonly SimulatedClientOptions["mix"][];
   readonly hasListClients: boolean;
   readonly fanouts: readonly { readonly windowBytesMax: number; readonly historyChunkBytes: number }[];
-  readonly watchGateways: readonly { readonly streamWindowBytes: number }[];
+  readonly watchGateways: readonly {
+    readonly streamWindowBytes: number;
+    readonly largeAnswerBytesMax: number;
+  }[];
   readonly watchClients: readonly { readonly slowChance: number }[];
 }
 
@@ -113,7 +116,10 @@ export function drawSeedOptions(seed: number): SeedOptions {
       windowBytesMax: randomPick(prng, [1, 2000, 1024 * 1024]),
       historyChunkBytes: randomPick(prng, [1, 100, 100_000]),
     })),
-    watchGateways: times(2, () => ({ streamWindowBytes: randomPick(prng, [1024, 1024 * 1024]) })),
+    watchGateways: times(2, () => ({
+      streamWindowBytes: randomPick(prng, [1024, 1024 * 1024]),
+      largeAnswerBytesMax: randomPick(streamOf(seed, "large revisions"), [1, 100, 1024 * 1024]),
+    })),
     watchClients: times(WATCH_CLIENTS, () => ({ slowChance: randomPick(prng, [0, 0.1, 0.5]) })),
   };
 }

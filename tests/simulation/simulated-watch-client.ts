@@ -10,6 +10,7 @@ import {
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { etcdserverpb, type mvccpb, saturatingNumber, signedId, type WireInt64 } from "@quorate/wire";
 import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
+import { AnswerJoiner } from "../../services/kv-gateway/testing/answer-joiner";
 import type { KeySpan } from "../checkers/history";
 import { HistoryViolation } from "../checkers/violation";
 import type { WatchRecord } from "../checkers/watches";
@@ -122,9 +123,11 @@ export class SimulatedWatchClient {
       time.setTimer(randomInteger(prng, 1, 300), () => this.#open());
     };
     const running = gateways.filter((gateway) => gateway.running);
-    const write = (response: Uint8Array): boolean => {
+    const joiner = new AnswerJoiner();
+    const write = (bytes: Uint8Array, followingBytes?: number): boolean => {
       if (epoch !== this.#epoch) throw new HistoryViolation("a stream sent a response after its end");
-      this.#take(etcdserverpb.WatchResponse.decode(response));
+      const response = joiner.add(bytes, followingBytes);
+      if (response !== undefined) this.#take(etcdserverpb.WatchResponse.decode(response));
       if (this.#stopped || !randomChance(prng, this.options.slowChance)) return true;
       time.setTimer(randomInteger(prng, 1, 400), () => {
         if (epoch === this.#epoch) this.#stream?.drained();
@@ -135,7 +138,7 @@ export class SimulatedWatchClient {
     this.#stream =
       running.length === 0
         ? undefined
-        : randomPick(prng, running).open({ write, writeShared, fail: lost }, lost);
+        : randomPick(prng, running).open({ takesParts: true, write, writeShared, fail: lost }, lost);
     if (this.#stream === undefined) {
       time.setTimer(100, () => this.#open());
       return;

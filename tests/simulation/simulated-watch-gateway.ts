@@ -11,6 +11,8 @@ import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/w
 export interface SimulatedWatchGatewayOptions {
   readonly name: string;
   readonly streamWindowBytes: number;
+  /** A revision in parts that exceeds this is read a second time. */
+  readonly largeAnswerBytesMax: number;
 }
 
 interface Running {
@@ -53,7 +55,7 @@ export class SimulatedWatchGateway {
         fragmentBytes: 2 * 1024 * 1024,
         streamWindowBytes: this.options.streamWindowBytes,
         streamWatchersMax: 100_000,
-        largeAnswerBytesMax: 1024 * 1024,
+        largeAnswerBytesMax: this.options.largeAnswerBytesMax,
       },
       {
         transport,

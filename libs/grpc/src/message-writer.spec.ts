@@ -47,6 +47,19 @@ describe("MessageWriter", () => {
     expect(stream.chunks).toHaveLength(3);
   });
 
+  it("sends the parts of a message as one, between the messages before and after it", async () => {
+    const stream = new SlowStream(10_000_000);
+    const writer = new MessageWriter(stream, { chunks: new ChunkPool(), drained: () => undefined });
+    writer.write(new Uint8Array(1));
+    writer.write(new Uint8Array(2), 100_003);
+    writer.write(new Uint8Array(100_000), 3);
+    writer.write(new Uint8Array(3));
+    writer.write(new Uint8Array(4));
+    await Promise.resolve();
+    for (let at = 0; at < 10; at += 1) stream.take();
+    expect(lengths(stream.chunks)).toEqual([1, 100_005, 4]);
+  });
+
   it("reads a message before it returns", async () => {
     const stream = new SlowStream(1000);
     const writer = new MessageWriter(stream, { chunks: new ChunkPool(), drained: () => undefined });

@@ -1,6 +1,6 @@
 import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
 import type { SharedMessages } from "./shared-messages";
-import { framed, PREFIX_BYTES, writePrefix } from "./messages";
+import { framed, PREFIX_BYTES, prefixOf, writePrefix } from "./messages";
 
 /** An HTTP/2 stream, as far as the writer needs it. */
 export interface MessageSink {
@@ -24,6 +24,8 @@ export class MessageWriter {
   #chunk: Buffer | undefined;
   #used = 0;
   #blocked = false;
+  /** True while a message is written only in part. */
+  #isInMessage = false;
   /** True after a write returned false: `drained` must be called. */
   #mustCallDrained = false;
 
@@ -39,8 +41,14 @@ export class MessageWriter {
     });
   }
 
-  /** Writes one message. Its bytes are read before this returns. @returns False if the caller should wait for `drained`. */
-  write(message: Uint8Array): boolean {
+  /**
+   * Writes one message. Its bytes are read before this returns.
+   *
+   * @param followingBytes Above 0: the next calls complete the message with so many bytes. Its parts are not copied.
+   * @returns False if the caller should wait for `drained`.
+   */
+  write(message: Uint8Array, followingBytes = 0): boolean {
+    if (followingBytes > 0 || this.#isInMessage) return this.#writePart(message, followingBytes);
     const length = PREFIX_BYTES + message.length;
     this.#makeRoom(length);
     if (length > CHUNK_BYTES) {
@@ -72,6 +80,14 @@ export class MessageWriter {
       const heads = messages.takeAlike(Math.floor((CHUNK_BYTES - this.#used) / length));
       this.#writeAlike(heads, messages.rest);
     }
+    return this.#canContinue();
+  }
+
+  #writePart(part: Uint8Array, followingBytes: number): boolean {
+    this.flush();
+    if (!this.#isInMessage) this.#send(prefixOf(part.length + followingBytes));
+    this.#isInMessage = followingBytes > 0;
+    this.#send(part);
     return this.#canContinue();
   }
 

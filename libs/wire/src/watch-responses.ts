@@ -111,6 +111,11 @@ export function encodeWatchEvents(events: readonly Uint8Array[]): Uint8Array {
   return withEvents(EMPTY_BYTES, events);
 }
 
+/** The length of what {@link encodeWatchEvents} returns. */
+export function watchEventsSize(events: readonly Uint8Array[]): number {
+  return repeatedSize(events);
+}
+
 function withEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array {
   const writer = new PartWriter(head.length + repeatedSize(events), Buffer.allocUnsafe);
   writer.raw(head);

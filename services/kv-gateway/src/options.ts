@@ -94,7 +94,7 @@ export const GATEWAY_SETTINGS = {
   largeAnswerBytesMax: {
     schema: integer(1024 * 1024, Number.MAX_SAFE_INTEGER).optional(),
     description:
-      "Total size of the Range answers above about 2 MiB that may be in memory at once; others wait. An answer takes up to twice its size in memory. Watch responses for large revisions have a second budget of this size. Unless given: by --memory-limit, up to 512 MiB",
+      "Total size of the Range answers above about 2 MiB that may be in memory at once; others wait. An answer takes up to twice its size in memory. Watch responses for large revisions have a second budget of this size; a revision that exceeds it is read twice. Unless given: by --memory-limit, up to 512 MiB",
     unit: "bytes",
   },
   watchStreamWindowBytes: {

@@ -17,7 +17,7 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** The largest answer that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
   readonly answerBytesMax?: number | undefined;
-  /** True: a large answer may come in parts, see `parts` and `json` of `CallOutcome`. Otherwise it is joined first. */
+  /** True: a large answer may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
   readonly takesParts?: boolean;
   /** How a request in JSON is read, and its answer written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;

@@ -15,10 +15,12 @@ export interface StreamSink {
   /**
    * Sends one encoded answer. The bytes are read before this returns. Has no effect after the end of the stream.
    *
+   * @param followingBytes Only if the context has `takesParts`: these bytes are a part of an answer, and the next calls bring so many more.
+   * The bytes of a part must never change.
    * @returns False if the caller reads too slowly. This answer is still delivered, but the method should wait for
    * {@link StreamCall.drained} before it sends more.
    */
-  send(answer: Uint8Array): boolean;
+  send(answer: Uint8Array, followingBytes?: number): boolean;
   /** Sends answers until none is {@link SharedMessages.left}, or until `send` would return false. */
   sendShared(shared: SharedMessages): boolean;
   /** Stops reading requests until {@link resume}, which slows the caller down. Requests that were already read still come. */

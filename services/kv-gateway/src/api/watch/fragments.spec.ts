@@ -1,4 +1,4 @@
-import { fragmentsOf } from "./large-revision";
+import { fragmentsOf } from "./revision-answers";
 
 const sizes = (lengths: readonly number[], bytesMax: number): number[][] =>
   fragmentsOf(

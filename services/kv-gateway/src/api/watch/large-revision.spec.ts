@@ -4,6 +4,7 @@ import type { HistoryChunk, HistoryQuery, WatchEvent } from "@quorate/watch";
 import { etcdserverpb, mvccpb } from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../../call/request-failure";
+import { AnswerJoiner } from "../../../testing/answer-joiner";
 import { testGateway } from "../../../testing/test-gateway";
 import type { WatchSink, WatchStream } from "./watch-stream";
 
@@ -19,12 +20,19 @@ class Client {
   failure: RequestFailure | undefined;
   reads = true;
 
-  constructor(private readonly bench: Bench) {
-    const write = (response: Uint8Array): boolean => {
-      this.responses.push(etcdserverpb.WatchResponse.decode(Uint8Array.from(response)));
+  /** @param takesParts True for a client of gRPC. */
+  constructor(
+    private readonly bench: Bench,
+    takesParts = false,
+  ) {
+    const joiner = new AnswerJoiner();
+    const write = (bytes: Uint8Array, followingBytes?: number): boolean => {
+      const response = joiner.add(bytes, followingBytes);
+      if (response !== undefined) this.responses.push(etcdserverpb.WatchResponse.decode(response));
       return this.reads;
     };
     this.stream = bench.open({
+      takesParts,
       write,
       writeShared: (responses) => responses.sendWhole(write),
       fail: (failure) => void (this.failure = failure),
@@ -74,6 +82,9 @@ class Bench {
       history: (query) => this.#read(query),
     },
   );
+  /** The number of chunks that were read from history. */
+  reads = 0;
+  valueBytes = VALUE_BYTES;
   #keys: readonly string[] = [];
 
   constructor() {
@@ -97,12 +108,14 @@ class Bench {
     const { sub } = query.from;
     const isLast = sub + 2 >= this.#keys.length;
     const next = isLast ? { main: (LARGE + 1) as Revision, sub: 0 } : { main: LARGE, sub: sub + 2 };
-    return { ...query, next, events: this.#keys.slice(sub, sub + 2).map(eventOf) };
+    this.reads += 1;
+    const events = this.#keys.slice(sub, sub + 2).map((key) => eventOf(key, this.valueBytes));
+    return { ...query, next, events };
   }
 }
 
-function eventOf(key: string): WatchEvent {
-  const kv = { key: utf8(key), value: new Uint8Array(VALUE_BYTES), createRevision: 2, modRevision: LARGE };
+function eventOf(key: string, valueBytes: number): WatchEvent {
+  const kv = { key: utf8(key), value: new Uint8Array(valueBytes), createRevision: 2, modRevision: LARGE };
   const bytes = mvccpb.Event.encode({ kv }).finish();
   return { kind: "put", main: LARGE, key, bytes, headBytes: bytes.length };
 }
@@ -128,7 +141,7 @@ describe("a revision in parts", () => {
     expect(received).toHaveLength(5);
   });
 
-  it("ends only the watcher for which it exceeds the memory, with a reason", () => {
+  it("ends only the watcher for which it exceeds the memory, if the client takes whole answers only", () => {
     const bench = new Bench();
     const client = new Client(bench).watch("a").watch("b");
     bench.commit("a1", "b1", "a2", "a3", "a4", "a5", "a6", "b2");
@@ -168,5 +181,75 @@ describe("a revision in parts", () => {
     expect(waiting.received()).toEqual([]);
     bench.time.advance(30_000);
     expect(waiting.received()).toEqual(["0 b1 b2"]);
+  });
+});
+
+describe("a revision that exceeds the memory", () => {
+  const keys = Array.from({ length: 20 }, (_, at) => `a${at}`);
+
+  it("is one response, before the later events of all watchers", () => {
+    const bench = new Bench();
+    const client = new Client(bench, true).watch("a").watch("b");
+    bench.commit(...keys);
+    bench.fanout.put("a", 12);
+    bench.fanout.put("b", 13);
+    expect(client.received(5000)).toEqual([`0 ${keys.join(" ")}`, "0 a", "1 b"]);
+    expect(bench.fanout.hub.streamCount).toBe(1);
+  });
+
+  it("is sent as consecutive fragments, also to a client that takes whole answers only", () => {
+    const bench = new Bench();
+    const client = new Client(bench).watch("a", true);
+    bench.commit(...keys);
+    expect(client.received(5000)).toEqual(keys.map((key) => (key === "a19" ? "0 a19" : `0 fragment ${key}`)));
+  });
+
+  it("reaches two streams that wait for each other's memory", () => {
+    const bench = new Bench();
+    const clients = [new Client(bench, true).watch("a"), new Client(bench, true).watch("a")];
+    bench.commit("a1", "a2", "a3");
+    expect(clients.map((client) => client.received(5000))).toEqual([["0 a1 a2 a3"], ["0 a1 a2 a3"]]);
+  });
+
+  /** Returns a client that has stopped to read at the beginning of the answer. */
+  function stalled(bench: Bench): Client {
+    const client = new Client(bench, true).watch("a");
+    client.reads = false;
+    bench.commit(...keys);
+    bench.time.advance(5000);
+    return client;
+  }
+
+  it("is read only as fast as the client reads, and no further when the stream ends", () => {
+    const bench = new Bench();
+    const client = stalled(bench);
+    expect(bench.reads).toBe(keys.length / 2 + 1);
+    client.stream.end();
+    bench.time.advance(20);
+    expect(bench.fanout.hub.streamCount).toBe(0);
+  });
+
+  it("counts as unserved while no fan-out takes the second reading, so that the gateway gives the stream up", () => {
+    const bench = new Bench();
+    const client = new Client(bench, true).watch("a");
+    jest.spyOn(bench.fanout.hub, "open").mockReturnValue();
+    bench.fanout.answersOpen = false;
+    bench.commit(...keys);
+    bench.time.advance(3000);
+    expect(client.stream.isUnserved).toBe(true);
+  });
+
+  it.each([
+    ["is compacted", (bench: Bench) => bench.fanout.hub.compacted(12 as Revision)],
+    ["has shrunk", (bench: Bench) => (bench.valueBytes -= 1)],
+    ["has grown", (bench: Bench) => (bench.valueBytes *= 2)],
+  ])("ends the stream without a wrong answer if it %s meanwhile", (_, change) => {
+    const bench = new Bench();
+    const client = stalled(bench);
+    change(bench);
+    client.reads = true;
+    client.stream.drained();
+    expect(client.received(5000)).toEqual([]);
+    expect(client.failure).toMatchObject({ code: "stopped" });
   });
 });

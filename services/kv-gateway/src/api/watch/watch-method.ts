@@ -19,7 +19,8 @@ export function watchMethod(api: WatchApi): StreamMethod {
     const { requireLeader, traceparent, answerBytesMax, watchable } = context;
     const stream = api.open(
       {
-        write: (answer) => pauseIfFull(sink.send(answer)),
+        takesParts: context.takesParts,
+        write: (answer, followingBytes) => pauseIfFull(sink.send(answer, followingBytes)),
         writeShared: (shared) => pauseIfFull(sink.sendShared(shared)),
         fail: (failure) => sink.end(failure),
         busy: (is) => {

@@ -8,7 +8,7 @@ import { acceptAll } from "../../../testing/scripted-node";
 import { testGateway } from "../../../testing/test-gateway";
 import { LeaderWatch } from "../recipes/leader-watch";
 import type { WatchStream } from "./watch-stream";
-import { WatchTurns } from "./watch-turns";
+import { WorkTurns } from "@quorate/fair";
 
 type Create = Extract<WatchRequest, { kind: "create" }>;
 
@@ -355,10 +355,9 @@ describe("a watch stream under pressure", () => {
     bench.fanout.put("a", 11);
     bench.fanout.put("b", 12, "x".repeat(1_100_000));
     bench.stream.receive({ kind: "cancel", watchId: 1n });
-    const wait = jest.fn((_done: () => void) => () => undefined);
-    jest.spyOn(WatchTurns.prototype, "wait").mockReturnValueOnce(wait);
+    const add = jest.spyOn(WorkTurns.prototype, "add").mockReturnValueOnce(() => undefined);
     bench.received();
-    wait.mock.calls[0]![0]();
+    add.mock.calls[0]![1].run();
     bench.received();
     bench.fanout.put("a", 13);
     expect(bench.received()).toEqual(["0@13 13"]);

@@ -3,7 +3,7 @@ import type { WatchConnection } from "@quorate/client";
 import { isEmptyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type ClientMemory, type Span } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
-import type { SeenRevision, WatcherNumber, WatchItem } from "@quorate/watch";
+import type { SeenRevision, WatcherNumber, WatcherSpec, WatchItem } from "@quorate/watch";
 import {
   encodeBeforeEvent,
   encodeWatchId,
@@ -24,14 +24,18 @@ import {
 import type { WatchableRanges } from "../../call/api-method";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AnswerBudget } from "../answer-budget";
-import { fragmentsOf, LargeRevision } from "./large-revision";
+import { LargeRevision } from "./large-revision";
+import { fragmentsOf, RevisionAnswers, type AnswerForm, type AnswerPart } from "./revision-answers";
+import { RevisionRelay } from "./revision-relay";
 import { inSequence, noWait, WaitingLine, type Wait } from "./waiting-line";
-import { costOfItems, type WatchTurns } from "./watch-turns";
+import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
 
 /** Receives the answers of a stream. */
 export interface WatchSink {
-  /** Takes an encoded WatchResponse. @returns false if the stream should wait for `drained`. */
-  write(answer: Uint8Array): boolean;
+  /** True if an answer may be written in parts. */
+  readonly takesParts?: boolean | undefined;
+  /** Takes an encoded WatchResponse, like `StreamSink.send`. @returns false if the stream should wait for `drained`. */
+  write(answer: Uint8Array, followingBytes?: number): boolean;
   /** Takes as many of the answers as there is room for. @returns The same as `write`. */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
@@ -63,7 +67,7 @@ export interface WatchStreamDependencies {
   readonly newest: SeenRevision;
   /** Memory for revisions that come in parts. */
   readonly answers: AnswerBudget;
-  readonly turns: { readonly requests: WatchTurns; readonly deliveries: WatchTurns };
+  readonly turns: WatchTurns;
   readonly memory: ClientMemory | undefined;
   readonly connect: (
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
@@ -106,16 +110,17 @@ type PendingCreate =
 
 /** An entry of the output queue: an answer, or an action for when everything before it was written. */
 type Outgoing =
-  | { readonly answer: Uint8Array }
+  | AnswerPart
   | { readonly shared: SharedMessages }
   | { readonly consumed: number }
   | PartOfRevision
+  | { readonly relay: RevisionRelay }
   /** The client has read the whole revision. */
   | { readonly sent: LargeRevision; readonly timer: Timer };
 
 interface PartOfRevision {
   readonly part: EventsItem;
-  readonly watchId: bigint;
+  readonly watcher: ClientWatcher;
   readonly large: LargeRevision;
 }
 
@@ -200,7 +205,8 @@ export class WatchStream {
 
   /** True while no fan-out serves it. */
   get isUnserved(): boolean {
-    return this.#connection.isUnserved;
+    const next = this.#outgoing.peek();
+    return this.#connection.isUnserved || (next !== undefined && "relay" in next && next.relay.isUnserved);
   }
 
   get user(): string | undefined {
@@ -216,7 +222,7 @@ export class WatchStream {
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
     let overQuota: string | undefined;
-    const turn = this.dependencies.turns.requests.wait(this.options.share, bytesOf(request));
+    const turn = untilTurn(this.dependencies.turns.requests, this.options.share, bytesOf(request));
     const wait =
       request.kind === "create"
         ? inSequence(
@@ -297,6 +303,7 @@ export class WatchStream {
     this.#connection.close();
     for (const each of this.#outgoing.drain()) {
       if ("part" in each) each.large.release();
+      else if ("relay" in each) each.relay.close();
       else if ("sent" in each) release(each);
     }
     for (const { span, large } of this.#byNumber.values()) {
@@ -319,12 +326,15 @@ export class WatchStream {
       this.#connection.open();
       return this.#answerCreates();
     }
-    const { range, startRevision, prevKv, noPut, noDelete } = request;
     const span = this.dependencies.startSpan?.("watch.create");
-    const spec = { range, prevKv, noPut, noDelete };
     const { revision, compactRevision } = this.dependencies.newest;
     const seen = { revision, compactRevision };
-    const number = this.#connection.create(spec, startRevision, traceHeaders(span?.context), seen);
+    const number = this.#connection.create(
+      specOf(request),
+      request.startRevision,
+      traceHeaders(span?.context),
+      seen,
+    );
     const watchId = request.watchId === 0n ? this.#takeId() : request.watchId;
     const watcher: ClientWatcher = {
       watchId,
@@ -426,7 +436,7 @@ export class WatchStream {
     const turn =
       items.length === 0
         ? undefined
-        : this.dependencies.turns.deliveries.wait(this.options.share, costOfItems(items));
+        : untilTurn(this.dependencies.turns.deliveries, this.options.share, costOfItems(items));
     const wait = inSequence(mayPass ? undefined : this.#untilCurrent(authVersion), turn);
     this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }
@@ -519,12 +529,10 @@ export class WatchStream {
     const { watchId, request, number } = watcher;
     const { answers } = this.dependencies;
     const { answerBytesMax, share } = this.options;
-    const fragmentBytes = request.fragment ? this.options.fragmentBytes : undefined;
-    if (watcher.large?.isComplete !== false)
-      watcher.large = new LargeRevision(
-        { revision: part.next, share, fragmentBytes, answerBytesMax },
-        answers,
-      );
+    if (watcher.large?.isComplete !== false) {
+      const form = this.#formFor(request);
+      watcher.large = new LargeRevision({ revision: part.next, share, form, answerBytesMax }, answers);
+    }
     const { large } = watcher;
     const cancelReason = large.announce(part.events);
     if (cancelReason !== undefined) {
@@ -533,11 +541,17 @@ export class WatchStream {
       return this.#answerWith({ watchId, revision: part.revision, canceled: true, cancelReason });
     }
     large.isComplete = part.nextSub === undefined;
-    this.#outgoing.push({ part, watchId, large });
+    this.#outgoing.push({ part, watcher, large });
+  }
+
+  #formFor({ fragment }: CreateRequest): AnswerForm {
+    if (fragment) return { kind: "fragments", bytesMax: this.options.fragmentBytes };
+    return { kind: this.dependencies.sink.takesParts === true ? "parts" : "whole" };
   }
 
   /** Adds the part at the head of the queue to its revision, when there is memory for it. */
-  #hold({ part, watchId, large }: PartOfRevision): void {
+  #hold(held: PartOfRevision): void {
+    const { part, large } = held;
     let isLater = false;
     this.#waiting = large;
     large.add(
@@ -547,7 +561,7 @@ export class WatchStream {
         // All streams that hold memory wait for more. The client reopens this one and continues with the same revision.
         if (refusal !== undefined) return this.fail(definite("stopped"));
         this.#outgoing.shift();
-        if (part.nextSub === undefined) this.#sendNext(watchId, part.revision, large);
+        if (part.nextSub === undefined) this.#sendNext(held);
         if (isLater) this.#flush();
       },
       part.nextSub === undefined,
@@ -556,17 +570,30 @@ export class WatchStream {
   }
 
   /** Puts the answers of a complete revision before everything else in the queue. */
-  #sendNext(watchId: bigint, revision: Revision, large: LargeRevision): void {
+  #sendNext({ part: { revision }, watcher: { watchId, request }, large }: PartOfRevision): void {
     const behind = this.#outgoing.drain();
-    const shared = large.take();
-    shared.forEach((events, at) => {
-      const fragment = at < shared.length - 1;
-      const head = encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment });
-      this.#outgoing.push({ shared: new SharedMessages([head], events) });
-    });
-    const timer = this.dependencies.clock.setTimer(UNREAD_MS, () => large.release());
-    this.#outgoing.push({ sent: large, timer });
+    const answers = new RevisionAnswers(large.options.form, large.size.bytes, (fragment) =>
+      encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment }),
+    );
+    if (large.mustBeReadAgain) this.#outgoing.push({ relay: this.#relay(specOf(request), large, answers) });
+    else {
+      for (const part of answers.partsOf(large.take())) this.#outgoing.push(part);
+      const timer = this.dependencies.clock.setTimer(UNREAD_MS, () => large.release());
+      this.#outgoing.push({ sent: large, timer });
+    }
     for (const each of behind) this.#outgoing.push(each);
+  }
+
+  #relay(spec: WatcherSpec, { options, size }: LargeRevision, answers: RevisionAnswers): RevisionRelay {
+    return new RevisionRelay(
+      { spec, revision: options.revision, events: size.events, answers },
+      {
+        connect: this.dependencies.connect,
+        arrived: () => this.#flush(),
+        // An answer that has begun can't be taken back. The client reopens the stream, and then hears of the compaction.
+        compacted: () => this.fail(definite("stopped")),
+      },
+    );
   }
 
   #answerInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
@@ -637,6 +664,12 @@ export class WatchStream {
         this.#hold(next);
         continue;
       }
+      if ("relay" in next && !next.relay.isDone) {
+        const part = next.relay.next();
+        if (part === undefined) return;
+        this.#writePart(part);
+        continue;
+      }
       if ("shared" in next) {
         this.#isBlocked = !sink.writeShared(next.shared);
         if (next.shared.left > 0) continue;
@@ -646,9 +679,18 @@ export class WatchStream {
         this.#unwritten.shift();
         this.#connection.consumed(next.consumed);
       } else if ("sent" in next) release(next);
-      else if ("answer" in next) this.#isBlocked = !sink.write(next.answer);
+      else if ("answer" in next) this.#writePart(next);
     }
   }
+
+  #writePart({ head, answer, followingBytes }: AnswerPart): void {
+    const bytes = head === undefined ? answer : Buffer.concat([head, answer]);
+    this.#isBlocked = !this.dependencies.sink.write(bytes, followingBytes);
+  }
+}
+
+function specOf({ range, prevKv, noPut, noDelete }: CreateRequest): WatcherSpec {
+  return { range, prevKv, noPut, noDelete };
 }
 
 /** Returns the memory of a request, or of the watcher that it creates. The keys are copied on their way to the fan-out. */

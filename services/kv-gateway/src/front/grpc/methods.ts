@@ -86,10 +86,10 @@ export function streamGrpcMethod(method: StreamMethod, chunks: ChunkPool): GrpcM
     };
     const writer = new MessageWriter(stream, { chunks, drained });
     const sink: StreamSink = {
-      send: (answer) => {
+      send: (answer, followingBytes) => {
         if (!call.isOpen) return true;
         call.begin();
-        return writer.write(answer);
+        return writer.write(answer, followingBytes);
       },
       sendShared: (shared) => {
         if (!call.isOpen) return true;

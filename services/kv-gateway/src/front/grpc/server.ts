@@ -72,8 +72,6 @@ interface Served {
   readonly name: string;
   readonly run: GrpcMethod;
   readonly meter: CallMeter;
-  /** True for a method with one answer, which may come in parts. */
-  readonly takesParts: boolean;
 }
 
 /** The flow-control windows: bytes that a client may send before the server reads them. */
@@ -104,10 +102,9 @@ export class GrpcServer implements AsyncDisposable {
     private readonly dependencies: GrpcServerDependencies,
   ) {
     const { methods } = dependencies;
-    for (const [name, method] of Object.entries(methods.unary))
-      this.#add(name, unaryGrpcMethod(method), true);
+    for (const [name, method] of Object.entries(methods.unary)) this.#add(name, unaryGrpcMethod(method));
     for (const [name, method] of Object.entries(methods.streams)) {
-      this.#add(name, streamGrpcMethod(method, this.#chunks), false);
+      this.#add(name, streamGrpcMethod(method, this.#chunks));
     }
   }
 
@@ -144,8 +141,8 @@ export class GrpcServer implements AsyncDisposable {
     await this.stop(0);
   }
 
-  #add(name: string, run: GrpcMethod, takesParts: boolean): void {
-    this.#methods.set(`/${name}`, { name, run, takesParts, meter: this.dependencies.meters.ofRpc(name) });
+  #add(name: string, run: GrpcMethod): void {
+    this.#methods.set(`/${name}`, { name, run, meter: this.dependencies.meters.ofRpc(name) });
   }
 
   #begin(
@@ -180,7 +177,7 @@ export class GrpcServer implements AsyncDisposable {
     const context = contextOf(headers);
     if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
     const { failed, incomplete, largeRequests } = this.dependencies;
-    const { name, meter, takesParts } = served;
+    const { name, meter } = served;
     const call = new GrpcCall(
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
       {
@@ -202,7 +199,7 @@ export class GrpcServer implements AsyncDisposable {
       token: context.token,
       certifiedName,
       client,
-      takesParts,
+      takesParts: true,
     });
   }
 

@@ -61,7 +61,7 @@ export class RequestAudit {
       const call = new AuditedCall(streamed, context, this.dependencies);
       let first: Uint8Array | undefined;
       const audited: StreamSink = {
-        send: (answer) => sink.send(answer),
+        send: (answer, followingBytes) => sink.send(answer, followingBytes),
         sendShared: (shared) => sink.sendShared(shared),
         pause: () => sink.pause(),
         resume: () => sink.resume(),

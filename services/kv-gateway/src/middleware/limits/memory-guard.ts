@@ -84,7 +84,7 @@ export class MemoryGuard {
       return false;
     };
     return {
-      send: (answer) => sent(answer.length, sink.send(answer)),
+      send: (answer, followingBytes) => sent(answer.length, sink.send(answer, followingBytes)),
       sendShared: (shared) =>
         sent(shared.left > 0 ? shared.left * shared.nextLength : 0, sink.sendShared(shared)),
       pause: () => sink.pause(),

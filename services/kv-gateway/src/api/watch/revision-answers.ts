@@ -1,0 +1,78 @@
+import { encodeWatchEvents } from "@quorate/wire";
+
+/** An encoded answer, or a part of one that `followingBytes` complete. */
+export interface AnswerPart {
+  /** Stands before `answer`. The two are joined only when they are written, or a revision would be in memory twice. */
+  readonly head?: Uint8Array;
+  readonly answer: Uint8Array;
+  readonly followingBytes?: number;
+}
+
+/** How a client takes the events of one revision. */
+export type AnswerForm =
+  /** Several answers, each below this size. */
+  | { readonly kind: "fragments"; readonly bytesMax: number }
+  /** One answer, which is written in parts or all at once. */
+  | { readonly kind: "parts" | "whole" };
+
+/** Encodes events without the head of their answer. @returns One array for each fragment, or one for all events. */
+export function encodeEvents(events: readonly Uint8Array[], form: AnswerForm): Uint8Array[] {
+  const runs = form.kind === "fragments" ? fragmentsOf(events, form.bytesMax) : [events];
+  return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
+}
+
+/** Puts the heads before the encoded events of one revision. gRPC sends the length of an answer first, so their size must be known. */
+export class RevisionAnswers {
+  #missingBytes: number;
+
+  /** @param headOf Encodes an answer without events. */
+  constructor(
+    readonly form: AnswerForm,
+    private readonly bytes: number,
+    private readonly headOf: (fragment: boolean) => Uint8Array,
+  ) {
+    this.#missingBytes = bytes;
+  }
+
+  /** The bytes of events that `partsOf` hasn't got yet. */
+  get missingBytes(): number {
+    return this.#missingBytes;
+  }
+
+  /** @param encoded The next results of {@link encodeEvents}. For the form "whole": all of them. */
+  partsOf(encoded: readonly Uint8Array[]): AnswerPart[] {
+    const { form, headOf } = this;
+    if (form.kind === "whole") return [{ answer: Buffer.concat([headOf(false), ...encoded]) }];
+    return encoded.flatMap((events): AnswerPart[] => {
+      const isFirst = this.#missingBytes === this.bytes;
+      this.#missingBytes -= events.length;
+      if (form.kind === "fragments") return [{ head: headOf(this.#missingBytes > 0), answer: events }];
+      const part = { answer: events, followingBytes: this.#missingBytes };
+      return isFirst ? [{ answer: headOf(false), followingBytes: this.bytes }, part] : [part];
+    });
+  }
+}
+
+/** The most bytes of an answer without its events. */
+export const HEAD_BYTES = 128;
+/** The most bytes for the tag and length of an event. */
+const EVENT_HEAD_BYTES = 6;
+
+/** Splits the events of an answer into parts below `bytesMax`. A single larger event makes a part of its own. */
+export function fragmentsOf(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
+  const parts: Uint8Array[][] = [];
+  let part: Uint8Array[] = [];
+  let bytes = HEAD_BYTES;
+  for (const event of events) {
+    const size = event.length + EVENT_HEAD_BYTES;
+    if (part.length > 0 && bytes + size >= bytesMax) {
+      parts.push(part);
+      part = [];
+      bytes = HEAD_BYTES;
+    }
+    part.push(event);
+    bytes += size;
+  }
+  parts.push(part);
+  return parts;
+}
