@@ -1,8 +1,8 @@
 import { copyOf, EMPTY_BYTES, successorOf } from "@quorate/base";
 import { decodeEventRow, eventRowKey } from "./event-row";
 import { historyKey } from "./history-row";
-import { type StoredVersion, versionInHistory, versionInLatest, withValues } from "./stored-version";
-import type { Event, KeyValue, Revision } from "./types";
+import { versionInHistory, versionInLatest, withValues } from "./stored-version";
+import type { Event, KeyValue, Revision, StoredVersion } from "./types";
 import type { ReadView } from "./view";
 
 /**

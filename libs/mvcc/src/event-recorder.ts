@@ -59,7 +59,7 @@ export class EventRecorder {
     const start = this.#writer.length;
     encodeEvent(this.#writer, event);
     this.#appended(start, event, value);
-    this.dropValue(event.main, value);
+    this.dropValue(event.main, value.droppedSub);
   }
 
   /** The same as `append` with a delete, without an object for the event and its key-value. */
@@ -70,7 +70,7 @@ export class EventRecorder {
   }
 
   /** Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never visible. */
-  dropValue(main: Revision, { droppedSub }: ValueChange): void {
+  dropValue(main: Revision, droppedSub: number | undefined): void {
     if (droppedSub === undefined) return;
     const row = this.#rows.findLast((each) => each.main === main && each.sub === droppedSub);
     if (row !== undefined) row.holdsValue = false;

@@ -6,14 +6,9 @@ import { FixedValuesView } from "./fixed-values-view";
 import { modOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "./history-row";
 import { isSeparate, modOfLatest } from "./latest-row";
 import { writeStoredKeyValue, writeTombstone } from "./stored-key-value";
-import {
-  type StoredVersion,
-  UnreadValue,
-  versionInHistory,
-  versionInLatest,
-  withValue,
-} from "./stored-version";
-import type { Event, KeyValue, Revision } from "./types";
+import { versionInHistory, versionInLatest, withValue } from "./stored-version";
+import { UnreadValue } from "./unread-value";
+import type { Event, KeyValue, Revision, StoredVersion } from "./types";
 import { VersionRows, type VersionRow } from "./version-rows";
 import type { ReadView, Row, RowIterator } from "./view";
 

@@ -2,8 +2,8 @@ import type { Tail } from "./counted-segments";
 import { upperEndOf } from "./key-range";
 import { isSpent, type RangeBudget } from "./range-budget";
 import { bytesOf, isFiltered, withoutValue } from "./range-rows";
-import { type StoredVersion, versionInLatest, withoutLargeValue, withValues } from "./stored-version";
-import type { RangeRequest, RangeResponse, Revision } from "./types";
+import { versionInLatest, withoutLargeValue, withValues } from "./stored-version";
+import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "./types";
 import type { ReadView, Row } from "./view";
 
 const FEW_KEYS = 128;

@@ -4,7 +4,8 @@ import type { CompactionProgress } from "./compaction";
 import { EventRecorder, EVENT_ROW_BYTES } from "./event-recorder";
 import { decodeEventRow, encodeEvent, eventRow } from "./event-row";
 import { OverlayView } from "./overlay-view";
-import { UnreadValue, versionInLatest, withValue } from "./stored-version";
+import { versionInLatest, withValue } from "./stored-version";
+import { UnreadValue } from "./unread-value";
 import type { Event, KeyValue, Revision } from "./types";
 import type { ValueLayout } from "./value-layout";
 import type { ReadView, WriteBatch } from "./view";
@@ -50,7 +51,7 @@ export class LoadingSession {
     const { supersededRevision, historyBytes } = entry;
     // Before the compact revision, an event is only needed for its value, or to delete the version that it superseded.
     if (main < this.#compactRevision && supersededRevision === 0 && !entry.holdsValue)
-      this.#recorder.dropValue(main, entry);
+      this.#recorder.dropValue(main, entry.droppedSub);
     else this.#recorder.append({ ...change, supersededRevision, historyBytes }, entry);
     return ended;
   }

@@ -1,8 +1,7 @@
 import { successorOf } from "@quorate/base";
 import type { KeyCount } from "./key-counts";
 import { isEmptyRange, isSingleKey } from "./key-range";
-import type { StoredVersion } from "./stored-version";
-import type { KeyRange, KeyValue, Revision } from "./types";
+import type { KeyRange, KeyValue, Revision, StoredVersion } from "./types";
 import { VersionsWithoutValues, VersionsWithValues } from "./version-values";
 import { CurrentVersions, currentVersion, PastVersions, versionAt, type Versions } from "./versions";
 import type { ReadView } from "./view";

@@ -3,17 +3,18 @@ import type { AnswerRoom } from "./answer-room";
 import { isSingleKey, rangeContains } from "./key-range";
 import { range } from "./range";
 import { withValue } from "./stored-version";
+import { UnreadValue } from "./unread-value";
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
   KeyRange,
-  KeyValue,
   PutRequest,
   PutResponse,
   RangeRequest,
   RangeResponse,
   Revision,
   UnreadRange,
+  StoredVersion,
 } from "./types";
 import { currentVersion } from "./versions";
 import type { ReadView } from "./view";
@@ -23,8 +24,8 @@ export interface TxnStore {
   readonly view: ReadView;
   /** The revision that a read sees now. It rises by one after the first change of the command. */
   readonly visibleRevision: Revision;
-  /** False in the middle of a transaction that changes a key twice. The store cannot hold the state between those two changes. */
-  readonly isDivisible?: boolean;
+  /** True in the middle of a transaction that changes a key twice. No revision shows the state between those two changes. */
+  readonly changesKeyTwice?: boolean;
   put(request: PutRequest): PutResponse;
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse;
 }
@@ -35,7 +36,7 @@ const UNSET = 0 as Revision;
 export class Operations {
   readonly #before: Revision;
   readonly #changed: KeyRange[] = [];
-  #interim: Map<KeyRange, KeyValue> | undefined;
+  #interim: Map<KeyRange, StoredVersion> | undefined;
 
   constructor(
     private readonly store: TxnStore,
@@ -79,19 +80,21 @@ export class Operations {
     if (request.revision > 0) return { request, changed: [] };
     const changed = store.visibleRevision === this.#before ? [] : [...this.#changed];
     const unread = { request: { ...request, revision: this.#before }, changed };
-    return store.isDivisible === false ? { ...unread, interim: this.#interimIn(request) } : unread;
+    return store.changesKeyTwice === true ? { ...unread, interim: this.#interimIn(request) } : unread;
   }
 
-  /** The key-values that the command has put in a range so far. All ranges share one copy of each. */
-  #interimIn(keys: KeyRange): KeyValue[] {
+  /** The versions that the command has put in a range so far. All ranges share one copy of each. */
+  #interimIn(keys: KeyRange): StoredVersion[] {
     const { view } = this.store;
-    const copies = (this.#interim ??= new Map<KeyRange, KeyValue>());
-    const found = new Map<string, KeyValue>();
+    const copies = (this.#interim ??= new Map<KeyRange, StoredVersion>());
+    const found = new Map<string, StoredVersion>();
     for (const change of this.#changed) {
       const version =
         isSingleKey(change) && rangeContains(keys, change.key) ? currentVersion(view, change.key) : undefined;
       if (version === undefined) continue;
-      if (!copies.has(change)) copies.set(change, withValue(view, version));
+      // Compaction keeps the event row until this answer is sent. But the second change of the key removes a value in `history`.
+      const isInEvent = version.value instanceof UnreadValue && version.value.column === "event";
+      if (!copies.has(change)) copies.set(change, isInEvent ? version : withValue(view, version));
       found.set(binaryString(change.key), copies.get(change)!);
     }
     return [...found.values()];

@@ -270,6 +270,14 @@ export class OverlayView implements ReadView {
     return entry;
   }
 
+  /** Takes over a key that an earlier step has written, so that its second change within the revision supersedes the same version. */
+  continueWith({ key, row, changedIn, supersededRevision }: LatestEntry): void {
+    const entry = new LatestEntry(key, row);
+    entry.changedIn = changedIn;
+    entry.supersededRevision = supersededRevision;
+    this.#entries.set(binaryString(key), entry);
+  }
+
   #known(name: string, key: Uint8Array): LatestEntry | undefined {
     const known = this.#entries.get(name);
     if (known !== undefined) return known;

@@ -1,6 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import type { StoredVersion } from "./stored-version";
-import type { KeyValue, RangeRequest } from "./types";
+import type { KeyValue, RangeRequest, StoredVersion } from "./types";
 
 /** Maximum bytes of a key-value in an answer, without its key and value. It decides whether a command runs, so it must not change. */
 export const KEY_VALUE_BYTES = 64;

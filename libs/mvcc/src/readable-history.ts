@@ -8,8 +8,8 @@ import {
   userKeyOfPrefix,
 } from "./history-row";
 import { isSeparate, modOfLatest } from "./latest-row";
-import { type StoredVersion, versionInHistory, versionInLatest } from "./stored-version";
-import type { Event, KeyValue, Revision } from "./types";
+import { versionInHistory, versionInLatest } from "./stored-version";
+import type { Event, KeyValue, Revision, StoredVersion } from "./types";
 
 /*
  * Finds the readable data of a store, one row at a time. The versions that were readable at the compact revision are in `latest` and

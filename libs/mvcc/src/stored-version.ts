@@ -12,23 +12,9 @@ import {
   valueOfLatest,
   versionOfLatest,
 } from "./latest-row";
-import type { KeyValue, Revision } from "./types";
+import type { KeyValue, Revision, StoredVersion } from "./types";
+import { UnreadValue } from "./unread-value";
 import type { ReadView } from "./view";
-
-/** Names a large value that was not read yet. It is the end of a row in another column. */
-export class UnreadValue {
-  constructor(
-    readonly column: "history" | "event",
-    readonly rowKey: Uint8Array,
-    /** The length of the value. */
-    readonly length: number,
-  ) {}
-}
-
-/** A version as `latest` and `history` hold it. */
-export interface StoredVersion extends Omit<KeyValue, "value"> {
-  readonly value: Uint8Array | UnreadValue;
-}
 
 /** The version in a row of `latest`. The result refers to `key` and `row`, so copy a row of the engine first. */
 export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion {

@@ -1,9 +1,8 @@
-import { assertNever, binaryString, invariant } from "@quorate/base";
+import { assertNever, invariant } from "@quorate/base";
 import type { AnswerRoom } from "./answer-room";
 import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
 import { holds } from "./compare";
 import type { MvccError } from "./errors";
-import { rangeContains } from "./key-range";
 import { Operations, withoutPrevKv, type TxnStore } from "./operations";
 import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "./types";
 import type { ReadView } from "./view";
@@ -154,18 +153,6 @@ class PathRun {
         return assertNever(op);
     }
   }
-}
-
-/** True if a transaction puts a key and also deletes it or puts it again. As in etcd, validation lets a few of these pass. */
-export function changesKeyTwice(txn: TxnRequest, path: TxnPath): boolean {
-  const put: Uint8Array[] = [];
-  const deleted: KeyRange[] = [];
-  for (const op of operationsOf(txn, path)) {
-    if (op.kind === "put") put.push(op.request.key);
-    else if (op.kind === "delete-range") deleted.push(op.request);
-  }
-  if (new Set(put.map(binaryString)).size < put.length) return true;
-  return deleted.some((keys) => put.some((key) => rangeContains(keys, key)));
 }
 
 /** The operations that run, in order, including those of nested transactions. */

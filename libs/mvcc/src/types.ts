@@ -1,5 +1,6 @@
 import type { Brand } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
+import type { UnreadValue } from "./unread-value";
 
 /** The position of a change in the history of the store. A new store is at 1, and the first write gets 2. Maximum 2^53-1. */
 export type Revision = Brand<number, "Revision">;
@@ -107,6 +108,11 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 
+/** A version as `latest` and `history` hold it. */
+export interface StoredVersion extends Omit<KeyValue, "value"> {
+  readonly value: Uint8Array | UnreadValue;
+}
+
 /** Key-values of a response that are too large for memory. They are read from the history while the response is sent. */
 export interface UnreadRange {
   /** Its revision is above 0. */
@@ -114,7 +120,7 @@ export interface UnreadRange {
   /** The keys that earlier operations of the same transaction have put or deleted. The range shows them as of the next revision. */
   readonly changed: readonly KeyRange[];
   /** Set if the transaction changes a key twice: those of the changed keys that exist at this operation. No revision shows them. */
-  readonly interim?: readonly KeyValue[];
+  readonly interim?: readonly StoredVersion[];
 }
 
 interface PartlyRead {

@@ -3,8 +3,8 @@ import { isSingleKey, rangeContains } from "./key-range";
 import { openStoredVersions } from "./open-versions";
 import { bytesOf, isFiltered, passes, withoutValue } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
-import { type StoredVersion, withoutLargeValue, withValues } from "./stored-version";
-import type { KeyValue, RangeRequest, RangeResponse, Revision, UnreadRange } from "./types";
+import { withoutLargeValue, withValues } from "./stored-version";
+import type { KeyValue, RangeRequest, RangeResponse, Revision, UnreadRange, StoredVersion } from "./types";
 import { versionAt } from "./versions";
 import type { ReadView } from "./view";
 

@@ -48,3 +48,8 @@ export const UPDATES_IN_EVENTS: ValueLayout = {
   linksValues: true,
   largeValuesIn: "event",
 };
+
+/** True for state format 2. */
+export function hasSeparateValues({ largeValuesIn, inlineBytesMax }: ValueLayout): boolean {
+  return largeValuesIn === "history" && inlineBytesMax < Infinity;
+}

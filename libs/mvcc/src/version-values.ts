@@ -1,7 +1,8 @@
 import { successorOf } from "@quorate/base";
 import type { KeyCount } from "./key-counts";
-import { type StoredVersion, UnreadValue, withoutLargeValue, withValues } from "./stored-version";
-import type { KeyValue } from "./types";
+import { withoutLargeValue, withValues } from "./stored-version";
+import { UnreadValue } from "./unread-value";
+import type { KeyValue, StoredVersion } from "./types";
 import type { Versions } from "./versions";
 import type { ReadView } from "./view";
 

@@ -11,8 +11,8 @@ import {
 import type { KeyCount } from "./key-counts";
 import { isBefore, upperEndOf } from "./key-range";
 import { isSeparate, modOfLatest } from "./latest-row";
-import { type StoredVersion, versionInHistory, versionInLatest } from "./stored-version";
-import type { KeyRange, Revision } from "./types";
+import { versionInHistory, versionInLatest } from "./stored-version";
+import type { KeyRange, Revision, StoredVersion } from "./types";
 import { VersionRows, type VersionRow } from "./version-rows";
 import type { CountOptions, ReadView, Row, RowIterator } from "./view";
 

@@ -11,6 +11,7 @@ import {
   leaseOfLatest,
   liveBytesOf,
   modOfLatest,
+  referenceOf,
   valueBytesOfLatest,
   versionOfLatest,
 } from "./latest-row";
@@ -19,8 +20,9 @@ import type { TxnStore } from "./operations";
 import { OverlayView, type Deletion, type EarlyWrites, type LatestEntry } from "./overlay-view";
 import type { RemovedSpan } from "./removed-keys";
 import type { RowCache } from "./row-cache";
+import { RunningTxn } from "./running-txn";
 import type { ChangedLatestRow } from "./sorted-rows";
-import { changesKeyTwice, type TxnPath } from "./txn";
+import type { TxnPath } from "./txn";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
@@ -32,9 +34,10 @@ import {
   type PutResponse,
   type Revision,
   type TxnRequest,
+  type StoredVersion,
 } from "./types";
-import { type StoredVersion, versionInLatest, withValue, withValues } from "./stored-version";
-import type { ValueLayout } from "./value-layout";
+import { versionInLatest, withValue, withValues } from "./stored-version";
+import { hasSeparateValues, type ValueLayout } from "./value-layout";
 import type { ReadView, Row, WriteBatch } from "./view";
 
 /** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
@@ -125,8 +128,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #changedBytes = 0;
   /** What is left in memory of the steps that were written. */
   #written: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
-  /** The running transaction. Most are never divided, so `changesKeyTwice` is found out only when it is needed. */
-  #txn: { readonly request: TxnRequest; readonly path: TxnPath; changesKeyTwice?: boolean } | undefined;
+  #txn: RunningTxn | undefined;
 
   constructor(
     start: StoreRevisions,
@@ -157,10 +159,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#changes > 0 ? this.#nextRevision : this.#revision;
   }
 
-  get isDivisible(): boolean {
-    const txn = this.#txn;
-    if (txn === undefined || this.#changes === 0) return true;
-    return !(txn.changesKeyTwice ??= changesKeyTwice(txn.request, txn.path));
+  get changesKeyTwice(): boolean {
+    return this.#txn !== undefined && this.#changes > 0 && this.#txn.keysChangedTwice.length > 0;
   }
 
   /** True if a step was written. The events are only in the store then. */
@@ -240,7 +240,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   /** Must be called before the first change of a transaction. */
   beginTxn(request: TxnRequest, path: TxnPath): void {
-    this.#txn = { request, path };
+    this.#txn = new RunningTxn(request, path);
   }
 
   /** The request must have passed `checkPut`. */
@@ -263,6 +263,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);
     this.sizes?.resized(entry.key, liveBytesOf(entry.key, old), entry.key.length + value.length, this);
     this.#record("put", entry, kv);
+    if (this.#txn !== undefined) this.#txn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
     return { revision: main, prevKv };
   }
@@ -328,7 +329,9 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   get #isStepDue(): boolean {
     const { steps } = this.dependencies;
-    return steps !== undefined && this.unwrittenBytes > steps.bytesMax && this.isDivisible;
+    if (steps === undefined || this.unwrittenBytes <= steps.bytesMax) return false;
+    // In state format 2 the second change of a key removes a row of `history`, which no step can do.
+    return !hasSeparateValues(this.#overlay.layout) || !this.changesKeyTwice;
   }
 
   /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
@@ -337,12 +340,31 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const { steps, view, cache, early } = this.dependencies;
     const { cost } = this;
     const { layout } = this.#overlay;
+    const unfinished = this.#unfinishedEntries();
     this.#written = { counts: this.counts, prefixes: this.changedPrefixes };
     steps!.write();
     this.#overlay = new OverlayView(view, cache, early, cost);
     this.#overlay.layout = layout;
+    for (const entry of unfinished) this.#overlay.continueWith(entry);
     this.#events.length = this.#supersededRows.length = 0;
     this.#earlyDeletes = this.#changedBytes = 0;
+  }
+
+  /**
+   * Returns the entries that the running transaction has changed and may change again. A written event row can't be changed. So if the
+   * version in such an entry will end within this revision, its event is marked now as one that no version refers to.
+   */
+  #unfinishedEntries(): readonly LatestEntry[] {
+    const txn = this.#txn;
+    if (txn === undefined) return [];
+    const main = this.#nextRevision;
+    return txn.keysChangedTwice.flatMap(({ key, putsBeforeLast }) => {
+      const entry = this.#overlay.entry(key);
+      if (entry.changedIn !== main) return [];
+      if (entry.changed && entry.holdsValue && txn.puts <= putsBeforeLast)
+        this.#recorder.dropValue(main, referenceOf(entry.row!).sub);
+      return entry;
+    });
   }
 
   get #nextRevision(): Revision {

@@ -1,5 +1,7 @@
 import { isEndRowKey, modOfHistoryKey } from "../src/history-row";
-import { type StoredVersion, UnreadValue, versionInHistory, versionInLatest } from "../src/stored-version";
+import { versionInHistory, versionInLatest } from "../src/stored-version";
+import { UnreadValue } from "../src/unread-value";
+import type { StoredVersion } from "../src/types";
 
 export { holdsValue } from "../src/event-row";
 

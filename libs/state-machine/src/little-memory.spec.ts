@@ -30,7 +30,9 @@ function contentsOf(state: StateFixture): string {
   expect(state.machine.condition.storedBytes).toBe(state.storedBytes());
   const rows = (["latest", "history", "lease"] as const).map((column) => state.rows(column));
   const meta = state.rows("meta").filter(([key]) => key !== Buffer.from("size").toString("hex"));
-  return textOf([rows, meta, state.events(0)]);
+  // Compaction deletes an event row with one of these formats only together with the version that refers to it.
+  const valueRows = state.rows("event").filter(([, row]) => /^0[34]/.test(row));
+  return textOf([rows, meta, valueRows, state.events(0)]);
 }
 
 function textOf(value: unknown): string {
@@ -77,9 +79,31 @@ function completedOutcome(state: StateFixture, outcome: CommandOutcome): unknown
   return outcome.ok ? { ok: true, response: completed(state, outcome.response as ResponseOp) } : outcome;
 }
 
+/** Puts before and after a deletion without an upper end, with ranges between them. */
+const changingTwice = fc
+  .array(
+    fc.oneof(
+      putRequests.map((request) => ({ kind: "put", request }) as const),
+      rangeRequests.map((request) => ({ kind: "range", request }) as const),
+      fc
+        .tuple(putRequests, fc.boolean())
+        .map(
+          ([{ key }, prevKv]) =>
+            ({ kind: "delete-range", request: { key, rangeEnd: Uint8Array.of(0), prevKv } }) as const,
+        ),
+    ),
+    { minLength: 4 },
+  )
+  .map((success) => txnRequest({ success }));
+
 /** Logs with many keys and transactions, so that most operations have something to change or return. */
 const fullLogs = fc
-  .tuple(fc.array(fc.tuple(fc.array(putRequests, { minLength: 4 }), txnRequests), { minLength: 3 }), logs)
+  .tuple(
+    fc.array(fc.tuple(fc.array(putRequests, { minLength: 4 }), fc.oneof(txnRequests, changingTwice)), {
+      minLength: 3,
+    }),
+    logs,
+  )
   .map(([rounds, log]): readonly (readonly Command[])[] => [
     ...rounds.map(([puts, txn]): Command[] => [
       ...puts.map((request) => ({ kind: "put", request }) as const),
@@ -219,6 +243,21 @@ describe("a member with little memory", () => {
     expect(textOf(outcomes) === textOf(ample.apply([entry]).outcomes)).toBe(true);
     expect(contentsOf(little) === contentsOf(ample)).toBe(true);
     expect(steps).toBeGreaterThanOrEqual(4);
+  });
+
+  it.each([1, 3, 4])("divides a transaction that puts and deletes the same keys, in format %d", (format) => {
+    const [ample, little] = [stateOf(format), stateOf(format)];
+    for (const state of [ample, little]) state.apply([state.entry(putsOf(4500, {}, "value"))]);
+    const put = (at: number) => ({ kind: "put", request: putRequest(keyAt(at), "other value") }) as const;
+    const clear = { kind: "delete-range", request: deleteRequest("k", "\0", true) } as const;
+    const success = [put(1), put(4400), put(5000), clear, put(2), put(2500), put(5001)];
+    const entry = ample.entry({ kind: "txn", request: txnRequest({ success }) });
+    let steps = 0;
+    const { outcomes } = little.applyInSteps(entry, 100_000, () => (steps += 1), { answerBytesMax: 0 });
+    expect(steps).toBeGreaterThanOrEqual(4);
+    const expected = ample.apply([entry]).outcomes[0]![0];
+    expect(textOf(completedOutcome(little, outcomes[0]![0]!)) === textOf(expected)).toBe(true);
+    expect(contentsOf(little) === contentsOf(ample)).toBe(true);
   });
 
   it.each([1, 2, 3, 4])("leaves ranges unread between two changes of one key, in format %d", (format) => {
