@@ -1,4 +1,4 @@
-import { binaryString, ByteArena, OWN_MEMORY } from "@quorate/base";
+import { binaryString, ByteArena, OWN_MEMORY, pushAll } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import { keyOfName, readNamed, type NamedRows } from "@quorate/mvcc";
 import { ALL_RECORDS, attachmentsOf, idOfRecordKey, recordOf } from "./lease-rows";
@@ -23,6 +23,41 @@ const READ_KEYS_MAX = 1000;
 /** The keys attached to one lease, ascending. O(keys of the lease). */
 export function storedLeaseKeys(view: StateView, id: LeaseId): Uint8Array[] {
   return keysOfNames([...storedLeasePages(view, id)].flat());
+}
+
+/** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
+export function fewLeaseKeys(view: StateView, id: LeaseId, bytesMax: number): Uint8Array[] | undefined {
+  const names: string[] = [];
+  let bytes = 0;
+  for (const page of storedLeasePages(view, id)) {
+    for (const name of page) bytes += name.length;
+    if (bytes > bytesMax) return undefined;
+    pushAll(names, page);
+  }
+  return keysOfNames(names);
+}
+
+/** A chunk of a scan takes about a millisecond. */
+const CHUNK = { keys: 250, bytes: 128 * 1024 };
+
+/** Yields the keys of a lease in chunks, as they are at the time of this call. Must be closed. */
+export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly Uint8Array[]> & Disposable {
+  const { from, to } = attachmentsOf(id);
+  const rows = view.scan("lease", from, to, { keysOnly: true });
+  return {
+    *[Symbol.iterator]() {
+      let [chunk, bytes]: [Uint8Array[], number] = [[], 0];
+      for (let row = rows.next(); row !== undefined; row = rows.next()) {
+        chunk.push(row.key.subarray(from.length));
+        bytes += row.key.length;
+        if (chunk.length < CHUNK.keys && bytes < CHUNK.bytes) continue;
+        yield chunk;
+        [chunk, bytes] = [[], 0];
+      }
+      yield chunk;
+    },
+    [Symbol.dispose]: () => rows[Symbol.dispose](),
+  };
 }
 
 export function keysOfNames(names: readonly string[]): Uint8Array[] {
@@ -52,10 +87,11 @@ function firstPage(
 ): Omit<NamedRows, "values"> {
   const names: string[] = [];
   using rows = view.scan("lease", prefix, to, { keysOnly: true });
-  while (names.length < FEW_KEYS) {
+  for (let bytes = 0; names.length < FEW_KEYS && bytes < CHUNK.bytes;) {
     const row = rows.next();
     if (row === undefined) return { names, isLast: true };
     names.push(binaryString(row.key.subarray(prefix.length)));
+    bytes += row.key.length;
   }
   return { names, isLast: false };
 }

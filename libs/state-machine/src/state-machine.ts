@@ -47,7 +47,7 @@ import { CLUSTER_VERSION_MAX, SINCE } from "./cluster-version";
 import { refusalOfRead } from "./command-access";
 import { chainEffects, extendChecksum, type Checksum } from "./effect-hash";
 import { encodeLeaseChanges, LeaseSession } from "./lease-session";
-import { storedLeaseKeys, storedLeases } from "./leases";
+import { fewLeaseKeys, scanLeaseKeys, storedLeaseKeys, storedLeases } from "./leases";
 import type { Membership } from "./membership/membership";
 import { loadMembership } from "./membership/membership-row";
 import { MembershipSession } from "./membership-session";
@@ -420,6 +420,16 @@ export class StateMachine {
   /** The keys attached to a lease at the current position, ascending; none if there is no such lease. */
   leaseKeys(id: LeaseId): readonly Uint8Array[] {
     return storedLeaseKeys(this.#view, id);
+  }
+
+  /** Returns the keys of a lease, or `undefined` if they have more than `bytesMax`. */
+  fewLeaseKeys(id: LeaseId, bytesMax: number): readonly Uint8Array[] | undefined {
+    return fewLeaseKeys(this.#view, id, bytesMax);
+  }
+
+  /** Yields the keys of a lease in chunks. Later changes don't affect them. */
+  scanLeaseKeys(id: LeaseId): ReturnType<typeof scanLeaseKeys> {
+    return scanLeaseKeys(this.#view, id);
   }
 
   /**

@@ -122,7 +122,7 @@ describe("a response in parts", () => {
   it("contains the keys of a lease after its other fields", () => {
     const keys = Array.from({ length: 9000 }, (_, at) => Buffer.from(`${at}`.padStart(100, "0")));
     const { keys: decoded } = etcdserverpb.LeaseTimeToLiveResponse.decode(
-      joined(new Uint8Array(0), leaseKeyParts(keys)),
+      joined(new Uint8Array(0), leaseKeyParts([keys], [keys.slice(0, 1), keys.slice(1)])),
     );
     expect(decoded.map((key) => Buffer.from(key).toString())).toEqual(keys.map((key) => key.toString()));
   });

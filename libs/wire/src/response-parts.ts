@@ -22,6 +22,9 @@ export type ResponseParts = Generator<number | Uint8Array | undefined, void>;
 /** The field `count` of a RangeResponse, with the value 0. */
 const ZERO_COUNT = Uint8Array.of(0x20, 0);
 
+/** A field that a LeaseTimeToLiveResponse doesn't have. Clients skip it. */
+const UNKNOWN_FIELD = Uint8Array.of(0x78, 0);
+
 type KeyOp = Exclude<ResponseOp, { kind: "txn" }>;
 
 /** The approximate size of an operation with its header, and of a key-value without its key and value. */
@@ -70,13 +73,22 @@ export function* responseParts(op: ResponseOp, ranges: UnreadRanges): ResponsePa
   yield* partsOf(totalBytes, (writer) => response.write(writer, op));
 }
 
-/** The `keys` of a LeaseTimeToLiveResponse. */
-export function leaseKeyParts(keys: readonly Uint8Array[]): ResponseParts {
-  return partsOf(repeatedSize(keys), (writer) => writeLeaseKeys(writer, keys));
+type KeyChunks = Iterable<readonly Uint8Array[]>;
+
+/** The `keys` of a LeaseTimeToLiveResponse. Both arguments have the same keys: the first is read for their size. */
+export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): ResponseParts {
+  let totalBytes = 0;
+  for (const chunk of measured) {
+    totalBytes += repeatedSize(chunk);
+    yield undefined;
+  }
+  // A size of 0 means a lost answer. The keys may have been deleted before the gateway asked for them in parts.
+  if (totalBytes === 0) return yield* partsOf(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
+  yield* partsOf(totalBytes, (writer) => writeLeaseKeys(writer, written));
 }
 
-function* writeLeaseKeys(writer: PartWriter, keys: readonly Uint8Array[]): Generator<void, void> {
-  for (const chunk of chunksOf(keys, (key) => key.length)) {
+function* writeLeaseKeys(writer: PartWriter, chunks: KeyChunks): Generator<void, void> {
+  for (const chunk of chunks) {
     for (const key of chunk) writer.bytes(5, key);
     yield;
   }

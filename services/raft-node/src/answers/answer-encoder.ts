@@ -3,7 +3,6 @@ import type { Term } from "@quorate/raft";
 import type { CommandOutcome } from "@quorate/state-machine";
 import {
   isLargeResponse,
-  leaseKeyParts,
   type AnswerAs,
   type RangeResult,
   type ResponseEncoder,
@@ -37,18 +36,6 @@ export class AnswerEncoder {
   read(outcome: FinishedRead, { answerAs, raftTerm }: AnswerFor): Result | RangeResult {
     const encoder = this.encoder.as(answerAs);
     return this.#large(outcome, encoder, raftTerm) ?? encodeRead(encoder, outcome, raftTerm);
-  }
-
-  /** Encodes the `keys` fields of a LeaseTimeToLiveResponse, as a result without a header. */
-  leaseKeys(keys: readonly Uint8Array[]): Extract<Result, { readonly ok: true }> {
-    let bytes = 0;
-    for (const key of keys) bytes += key.length;
-    // The header is a new array, because its buffer moves to another thread. The buffer of `EMPTY_BYTES` could move
-    // only once.
-    if (bytes > LARGE_ANSWER_BYTES && this.parts !== undefined)
-      return { ok: true, bytes: new Uint8Array(0), large: this.parts.open(leaseKeyParts(keys)) };
-    const parts = [...leaseKeyParts(keys)].filter((part) => typeof part === "object");
-    return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
   }
 
   #large(

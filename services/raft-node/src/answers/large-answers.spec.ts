@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import type { KeyValue, Revision } from "@quorate/mvcc";
+import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import type { CommandOutcome } from "@quorate/state-machine";
 import {
@@ -10,13 +10,15 @@ import {
   ResponseEncoder,
   type Result,
 } from "@quorate/wire";
-import { deleteRequest, putRequest } from "../../../../libs/mvcc/testing/requests";
+import { deleteRequest, lease, putRequest } from "../../../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import { AnswerEncoder } from "./answer-encoder";
 import { LargeAnswers } from "./large-answers";
-import { ANSWER_HISTORY_MS, PartEncoder } from "./part-encoder";
+import { ANSWER_HISTORY_MS, PartEncoder, SCAN_MS_MAX } from "./part-encoder";
 
 const MIB = 1024 * 1024;
+
+const MANY = lease(1n);
 
 /** The outcome of a delete that returns a value of `valueBytes` bytes. */
 function deletion(valueBytes: number): CommandOutcome {
@@ -66,8 +68,12 @@ class Bench {
     return this.results(state.apply([entry], { answerBytesMax: MIB }).outcomes[0]!)[0]!;
   }
 
-  leaseKeys(keys: readonly Uint8Array[]): Result {
-    return this.#encoder.leaseKeys(keys);
+  /** Grants a lease, and attaches so many keys of 1000 bytes to it. */
+  grant(id: LeaseId, keys: number): void {
+    const put = (at: number) =>
+      ({ kind: "put", request: putRequest(`${id} ${at}`.padEnd(1000), "", { lease: id }) }) as const;
+    const grant = { kind: "lease-grant", request: { id, ttlSeconds: 9 } } as const;
+    this.state.apply([this.state.entry(grant, ...Array.from({ length: keys }, (_, at) => put(at)))]);
   }
 
   ask(answer: bigint, index: number, neededFrom = index): { totalBytes?: number; content?: Uint8Array } {
@@ -114,14 +120,57 @@ describe("an answer of a member", () => {
 
   it("is fetched in parts if it has many keys of a lease", () => {
     const bench = new Bench();
-    const keys = Array.from({ length: 2000 }, (_, at) => Buffer.from(`${at}`.padEnd(1000)));
-    const result = bench.leaseKeys(keys);
+    bench.grant(MANY, 2000);
+    bench.grant(lease(2n), 100);
+    const result = bench.parts.leaseKeys(MANY);
     bench.time.advance(100);
     expect(etcdserverpb.LeaseTimeToLiveResponse.decode(bench.fetch(result)).keys).toHaveLength(2000);
-    expect(isLarge(bench.leaseKeys(keys.slice(0, 100)))).toBe(false);
+    expect(isLarge(bench.parts.leaseKeys(lease(2n)))).toBe(false);
     // Each result moves to another thread with its memory, so results must not share it.
-    for (const result of [bench.leaseKeys(keys), bench.leaseKeys(keys)])
+    for (const result of [bench.parts.leaseKeys(MANY), bench.parts.leaseKeys(MANY)])
       if (result.ok) structuredClone(result, { transfer: [result.bytes.buffer as ArrayBuffer] });
+  });
+});
+
+describe("the many keys of a lease", () => {
+  function begun(): Bench {
+    const bench = new Bench();
+    bench.grant(MANY, 2000);
+    bench.parts.leaseKeys(MANY);
+    bench.ask(5n, 0);
+    return bench;
+  }
+
+  it("are read part by part, as they were at the first part", () => {
+    const bench = begun();
+    expect(bench.encodedParts).toBe(1);
+    bench.state.apply([bench.state.entry({ kind: "lease-revoke", request: { id: MANY } })]);
+    const answer = bench.fetch({ ok: true, bytes: new Uint8Array(0), large: 5n });
+    expect(etcdserverpb.LeaseTimeToLiveResponse.decode(answer).keys).toHaveLength(2000);
+  });
+
+  it("are none if they were deleted before the first part", () => {
+    const bench = new Bench();
+    bench.grant(MANY, 2000);
+    const result = bench.parts.leaseKeys(MANY);
+    bench.state.apply([bench.state.entry({ kind: "delete-range", request: deleteRequest("1", "2") })]);
+    expect(etcdserverpb.LeaseTimeToLiveResponse.decode(bench.fetch(result)).keys).toEqual([]);
+  });
+
+  it("are lost when a snapshot replaces the state", () => {
+    const bench = begun();
+    bench.parts.pause();
+    bench.parts.resume();
+    expect(bench.ask(5n, 1).totalBytes).toBe(0);
+  });
+
+  it("are lost if the client takes too long", () => {
+    const bench = begun();
+    for (let ms = 0; ms < SCAN_MS_MAX; ms += 20_000) {
+      expect(bench.ask(5n, 0).totalBytes).toBeGreaterThan(0);
+      bench.time.advance(20_000);
+    }
+    expect(bench.ask(5n, 1).totalBytes).toBe(0);
   });
 });
 

@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
-import { UnreadRanges, type ResponseOp, type Revision } from "@quorate/mvcc";
+import { UnreadRanges, type LeaseId, type ResponseOp, type Revision } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
-import { PART_BYTES, responseParts, type ResponseParts } from "@quorate/wire";
+import { leaseKeyParts, PART_BYTES, responseParts, type ResponseParts, type Result } from "@quorate/wire";
 import type { AnswerFailedReport, AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
 import { answerFailed } from "./answer-failure";
 
@@ -14,7 +14,9 @@ export interface PartEncoderOptions {
 
 export interface PartEncoderDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */
-  readonly state: { readonly stateMachine: Pick<StateMachine, "current" | "hasRowsAt"> };
+  readonly state: {
+    readonly stateMachine: Pick<StateMachine, "current" | "hasRowsAt" | "fewLeaseKeys" | "scanLeaseKeys">;
+  };
   readonly reports: ActorRef<AnswerPartsReport | AnswerFailedReport>;
   readonly clock: Clock;
 }
@@ -35,6 +37,10 @@ interface OpenAnswer {
 export const ANSWER_HISTORY_MS = 30_000;
 /** A gateway that has got the header of an answer says so within a second. After this long it has probably missed the header. */
 const UNASKED_MS = 3000;
+/** The keys of a lease are sent in parts if they have more bytes. */
+const FEW_KEYS_BYTES_MAX = 256 * 1024;
+/** An open scan keeps RocksDB from freeing memory and files. So a client gets this long to read the keys of a lease. */
+export const SCAN_MS_MAX = 300_000;
 const NO_REVISION = Infinity as Revision;
 /** How often one step resumes the generator of an answer. A step takes a few milliseconds. */
 const STEP_RESUMES = 4;
@@ -51,6 +57,8 @@ export class PartEncoder {
   readonly #begun = new Set<OpenAnswer>();
   /** The answers of which more parts are wanted, in the order of their turns. */
   readonly #due = new Set<OpenAnswer>();
+  /** Each ends an answer that holds scans of the state open. */
+  readonly #scanEnds = new Set<() => void>();
   readonly #ranges: UnreadRanges;
   #isScheduled = false;
   #isPaused = false;
@@ -76,11 +84,43 @@ export class PartEncoder {
 
   /** @returns The id of the answer. */
   openResponse(response: ResponseOp): bigint {
-    return this.open(responseParts(response, this.#ranges), oldestRevisionOf(response));
+    return this.#add(responseParts(response, this.#ranges), oldestRevisionOf(response));
+  }
+
+  /** Encodes the `keys` fields of a LeaseTimeToLiveResponse, as a result without a header. */
+  leaseKeys(lease: LeaseId): Extract<Result, { readonly ok: true }> {
+    const few = this.dependencies.state.stateMachine.fewLeaseKeys(lease, FEW_KEYS_BYTES_MAX);
+    if (few?.length === 0) return { ok: true, bytes: new Uint8Array(0) };
+    if (few !== undefined) {
+      const parts = [...leaseKeyParts([few], [few])].filter((part) => typeof part === "object");
+      return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
+    }
+    const parts: ResponseParts = this.#scanLeaseKeys(lease, () => void parts.return());
+    // The header is a new array, because its buffer moves to another thread. The buffer of `EMPTY_BYTES` could move only once.
+    return { ok: true, bytes: new Uint8Array(0), large: this.#add(parts, NO_REVISION) };
+  }
+
+  /**
+   * The store has no history of a lease's keys, so two scans keep them as they are when the gateway asks for the first part.
+   *
+   * @param end Ends this generator, which closes the scans.
+   */
+  *#scanLeaseKeys(lease: LeaseId, end: () => void): ResponseParts {
+    const { state, clock } = this.dependencies;
+    using measured = state.stateMachine.scanLeaseKeys(lease);
+    using written = state.stateMachine.scanLeaseKeys(lease);
+    const timer = clock.setTimer(SCAN_MS_MAX, end);
+    this.#scanEnds.add(end);
+    try {
+      yield* leaseKeyParts(measured, written);
+    } finally {
+      timer.cancel();
+      this.#scanEnds.delete(end);
+    }
   }
 
   /** @returns The id of the answer. */
-  open(parts: ResponseParts, revision = NO_REVISION): bigint {
+  #add(parts: ResponseParts, revision: Revision): bigint {
     const { reports, clock } = this.dependencies;
     const id = this.#nextId;
     this.#nextId += 1n;
@@ -113,6 +153,7 @@ export class PartEncoder {
   /** Called before the state is closed or replaced. */
   pause(): void {
     this.#isPaused = true;
+    for (const end of this.#scanEnds) end();
   }
 
   resume(): void {
@@ -121,6 +162,7 @@ export class PartEncoder {
   }
 
   #close(answer: OpenAnswer): void {
+    answer.parts.return();
     this.#open.delete(answer.id);
     this.#begun.delete(answer);
     this.#due.delete(answer);

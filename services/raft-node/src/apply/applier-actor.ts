@@ -320,8 +320,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       case "lease-list":
         return reports.tell({ kind: "lease-list", term: message.term, leases: state.stateMachine.leases() });
       case "lease-keys": {
-        const found = state.stateMachine.leaseKeys(message.lease);
-        const keys = this.#answerEncoder.leaseKeys(found);
+        const keys = this.#parts.leaseKeys(message.lease);
         return reports.tell({ kind: "lease-keys", id: message.id, keys });
       }
       default:
