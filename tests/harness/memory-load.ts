@@ -115,6 +115,26 @@ export class MemoryLoad implements Disposable {
     });
   }
 
+  /** Watches from a revision on. @returns The number of events of each answer, until so many have come. */
+  readEvents(createRequest: pb.WatchCreateRequest.$Properties, events: number): Promise<number[]> {
+    const stream = this.#open(this.#sessions[1]!, "/etcdserverpb.Watch/Watch");
+    stream.write(framed(pb.WatchRequest.encode({ createRequest }).finish()));
+    const reader = new MessageReader("", Infinity);
+    const counts: number[] = [];
+    let missing = events;
+    return new Promise((resolve, reject) => {
+      ended(stream, "Watch", (chunk) => {
+        reader.push(chunk);
+        for (let next = reader.next(); next instanceof Uint8Array; next = reader.next()) {
+          const { canceled, cancelReason, events: arrived } = pb.WatchResponse.decode(next);
+          if (canceled) reject(new Error(cancelReason));
+          if (arrived.length > 0) counts.push(arrived.length);
+          if ((missing -= arrived.length) <= 0) resolve(counts);
+        }
+      }).catch(reject);
+    });
+  }
+
   /** @returns The size of the snapshot. */
   async saveSnapshot(): Promise<number> {
     let bytes = 0;

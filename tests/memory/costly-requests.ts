@@ -42,7 +42,10 @@ export function drawRequest(method: string, target: Target, prng: Prng): object 
     const puts = Array.from({ length: Math.min(keys, OPERATIONS_MAX) }, (_, at) => ({
       requestPut: { ...put, key: keyOf(prefix, at) },
     }));
-    const writes = pick<object[]>([], [{ requestDeleteRange: draw("DeleteRangeRequest") }], puts);
+    const deletion = draw("DeleteRangeRequest");
+    // A deletion without an upper end may include keys that the transaction puts.
+    const both = [...puts, { requestDeleteRange: { ...deletion, rangeEnd: Buffer.of(0) } }];
+    const writes = pick<object[]>([], [{ requestDeleteRange: deletion }], puts, both);
     const operations = [read(), ...writes, ...(sometimes() ? [read()] : [])];
     return sometimes() ? [{ requestTxn: { success: operations } }] : operations;
   };

@@ -1,5 +1,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { randomPick, seededPrng } from "@quorate/base";
+import { QuorateClient } from "@quorate/client";
+import type { StreamId } from "@quorate/watch";
+import { encodeWatchOpen, parseClusterName, Subjects } from "@quorate/wire";
+import { connect as connectToBroker } from "nats";
 
 import { etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
@@ -89,6 +93,69 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
       );
     },
   );
+
+  it("serves as many watches of the client library as fit, and refuses the others", async () => {
+    await fill(KINDS[0]!);
+    await besideBystander("watches of the library", async () => {
+      await using client = await QuorateClient.connect({ servers: cluster.planOf("m1").natsUrl });
+      const watches = Array.from({ length: 40_000 }, (_, at) => client.watch(`key/${at}`));
+      const outcomes = await Promise.allSettled(watches.map(({ started }) => started));
+      const refusals = outcomes.flatMap((one) => (one.status === "rejected" ? [String(one.reason)] : []));
+      expect([...new Set(refusals)]).toEqual([expect.stringContaining("too many watchers and streams")]);
+      expect(watches.length - refusals.length).toBeGreaterThan(10_000);
+      await client.put("key/0", "value");
+      expect((await watches[0]!.next()).value).toMatchObject({ type: "put" });
+    });
+  });
+
+  it("survives an application that opens watches as fast as the broker takes them", async () => {
+    await fill(KINDS[0]!);
+    await besideBystander("requests for watches", async () => {
+      const { natsUrl } = cluster.planOf("m1");
+      await using client = await QuorateClient.connect({ servers: natsUrl });
+      const broker = await connectToBroker({ servers: natsUrl });
+      cleanUp.defer(() => broker.close());
+      const subject = new Subjects(parseClusterName(client.cluster)).api("watch", "create");
+      const open = { deliver: "_INBOX.flood", windowBytes: 1024, commands: [], parts: true };
+      for (let stream = 1n; stream <= 1_000_000n; stream += 1n) {
+        broker.publish(subject, encodeWatchOpen({ ...open, stream: stream as StreamId }), {
+          reply: "_INBOX.flood",
+        });
+        if (stream % 10_000n === 0n) await broker.flush();
+      }
+    });
+  });
+
+  it("sends a revision of 120 MB to watchers, as one answer and in fragments", async () => {
+    const { prefix, keys, lease } = await fill(KINDS[0]!);
+    await besideBystander("a large revision", async () => {
+      const { header } = await load.call(etcdMethods.leaseRevoke, { ID: lease });
+      const range = { key: keyOf(prefix, 0), rangeEnd: keyOf(prefix, keys) };
+      const watch = (fragment: boolean) =>
+        load.readEvents({ ...range, startRevision: header!.revision!, prevKv: true, fragment }, keys);
+      const [first, second, fragments] = await Promise.all([false, false, true].map(watch));
+      expect([first, second]).toEqual([[keys], [keys]]);
+      expect(fragments!.length).toBeGreaterThanOrEqual(keys / 2);
+    });
+  });
+
+  it("lists 300 MB of keys of one lease, and deletes them in a transaction that puts one of them", async () => {
+    const [prefix, keys] = ["long/".padEnd(1000, "k"), 300_000];
+    await load.call(etcdMethods.leaseGrant, { ID: 3, TTL: 3600 });
+    await load.write(prefix, keys, 0, 100, 3);
+    await besideBystander("the keys of a lease", async () => {
+      expect((await load.call(etcdMethods.leaseTimeToLive, { ID: 3, keys: true })).keys).toHaveLength(keys);
+    });
+    const key = keyOf(prefix, 0);
+    const success = [{ requestPut: { key } }, { requestDeleteRange: { key, rangeEnd: Buffer.of(0) } }];
+    // The deletion may take longer than the gateway waits for it.
+    await load.call(etcdMethods.txn, { success }).catch(() => undefined);
+    await eventually("the deletion", { withinMs: WITHIN_MS }, async () => {
+      const range = { key, rangeEnd: Buffer.of(0), countOnly: true };
+      return Number((await load.call(etcdMethods.range, range)).count) === 0;
+    });
+    expect(group.kills).toBe(0);
+  });
 
   it("refuses leases before they fill it, lists them, and starts again with them", async () => {
     await fill(KINDS[0]!);
