@@ -2,6 +2,7 @@ import { QuorateError } from "./errors";
 import { between, everyKey, exactly, prefix, startingAt } from "./values/key-range";
 import type { QuorateClient } from "./quorate-client";
 import { RecipeBench } from "../testing/recipe-bench";
+import { collectWarnings } from "../testing/warnings";
 import { compare, operation } from "./kv/transaction";
 
 // What TypeScript can't catch: data without types, and programs in JavaScript.
@@ -92,34 +93,26 @@ describe("a call of the client", () => {
     await bench.settled(client.deleteRange(everyKey()));
   });
 
-  it("refuses options that don't exist, and values that they can't have", async () => {
+  it("refuses values that options can't have", async () => {
     const never = { code: "INVALID_ARGUMENT" };
     const wrong = (options: unknown): never => options as never;
     const calls = [
-      client.put("k", "v", wrong({ leese: 5n })),
       client.put("k", "v", wrong({ lease: 5 })),
-      client.put("k", "v", wrong({ ttl: 5 })),
       client.put("k", "v", { ttlSeconds: 0 }),
       client.put("k", "v", { ttlSeconds: 5, lease: 5n }),
-      client.put("k", "v", wrong({ revision: 5 })),
       client.put("k", "v", wrong({ signal: new AbortController() })),
       client.put("k", "v", { timeoutMs: NaN }),
       client.put("k", "v", wrong("10")),
       client.update("k", "v", undefined as never),
-      client.delete("k", wrong({ modRevision: 5 })),
       client.delete("k", wrong({ revision: undefined })),
-      client.get("k", wrong({ revison: 5 })),
       client.range("k", wrong({ order: "desc" })),
       client.range(wrong({ start: "a", ende: "b" })),
       client.range(wrong({ prefix: "a" })),
       client.list("k", { pageKeys: 0 }).next(),
-      client.watch("k", wrong({ revision: 5 })).next(),
       client.watch([]).next(),
       client.informer("k", wrong({})).synced,
       client.status(wrong({ signal: "now" })),
       client.revokeLease(wrong({})),
-      client.mutex("k", wrong({ ttl: 5 })).lock(),
-      client.mutex("k").lock(wrong({ singal: 5 })),
       client
         .txn()
         .if(true as never)
@@ -180,8 +173,8 @@ describe("a string that looks like a prefix", () => {
   beforeAll(() => bench.settled(Promise.all(["x/1", "dir/", "dir/1"].map((key) => client.put(key, "")))));
   afterAll(() => warnings.mockRestore());
 
-  it("is refused by list if it finds nothing, but its prefix would", async () => {
-    await expect(first("x/")).rejects.toThrow('Write prefix("x/")');
+  it("is warned of by list if it finds nothing, but its prefix would", async () => {
+    expect([await first("x/"), warningsOf("x/").length]).toEqual([undefined, 1]);
     expect([await first("dir/"), await first("none/")]).toEqual(["dir/", undefined]);
     expect([await first("x"), await first("none")]).toEqual([undefined, undefined]);
     expect([warningsOf("x").length, warningsOf("none").length]).toEqual([1, 0]);
@@ -208,6 +201,7 @@ describe("a string that looks like a prefix", () => {
 describe("the options of a call", () => {
   const bench = new RecipeBench();
   const client = bench.client("options");
+  const warnings = collectWarnings();
 
   it.each<[string, (options: never) => Promise<unknown>]>([
     ["status", (options) => client.status(options)],
@@ -220,30 +214,40 @@ describe("the options of a call", () => {
     ["usage", (options) => client.inspection.usage("", options)],
     ["events", (options) => client.inspection.events(options)],
     ["leader", (options) => client.election("e").leader(options)],
-  ])("are checked by %s", async (_name, call) => {
-    await expect(bench.settled(call({ timeout: 5 } as never))).rejects.toThrow('Did you mean "timeoutMs"?');
+  ])("are checked by %s", async (name, call) => {
+    // Most of these calls fail, because the cluster in memory doesn't serve them.
+    const outcome: unknown = await bench.settled(
+      call({ [`${name}Setting`]: 5 } as never).catch((error: unknown) => error),
+    );
+    expect(outcome ?? {}).not.toMatchObject({ code: "INVALID_ARGUMENT" });
+    expect(warnings()).toEqual([expect.stringContaining(`There is no option "${name}Setting"`)]);
   });
 
-  it("name what a wrong one probably means", async () => {
+  it("that don't exist are ignored, with one warning that names what they probably mean", async () => {
     const meant = { ttl: "ttlSeconds", leese: "lease", singal: "signal", prevKv: "previous" };
-    for (const [wrong, right] of Object.entries(meant))
-      await expect(client.put("k", "v", { [wrong]: 5 })).rejects.toThrow(`Did you mean "${right}"?`);
-    await expect(client.put("k", "v", { color: 5 } as never)).rejects.toThrow("of put. There are: lease");
-    const learner = { peerUrls: ["http://a:1"], learner: true };
-    await expect(client.membership.add(learner)).rejects.toThrow('Did you mean "isLearner"?');
+    for (const wrong of [...Object.keys(meant), "ttl", "color"])
+      await bench.settled(client.put("wrong", "v", { [wrong]: 5 }));
+    expect(warnings()).toEqual([
+      ...Object.values(meant).map((right) => expect.stringContaining(`Did you mean "${right}"?`) as string),
+      expect.stringContaining("of put, so it is ignored. There are: lease"),
+    ]);
+    expect(await bench.settled(client.get("wrong"))).toMatchObject({ version: 6, lease: 0n });
   });
 
-  it("are refused by calls that have none", async () => {
+  it("are ignored by calls that have none, with a warning", async () => {
     type Untyped = Record<string, (key: string, options: object) => unknown>;
     const options = { revision: 5 };
-    for (const method of ["get", "delete"]) {
-      const call = client.transact((tx) => (tx as unknown as Untyped)[method]!("k", options));
-      await expect(bench.settled(call)).rejects.toThrow(`"revision" of tx.${method}`);
-    }
+    for (const method of ["get", "delete"])
+      await bench.settled(client.transact((tx) => (tx as unknown as Untyped)[method]!("none", options)));
     const session = await bench.settled(client.session());
-    for (const method of ["mutex", "election"])
-      expect(() => (session as unknown as Untyped)[method]!("k", options)).toThrow(`of session.${method}`);
+    for (const method of ["mutex", "election"]) (session as unknown as Untyped)[method]!("none", options);
     await bench.settled(session.close());
+    expect(warnings().map((text) => /of (\S+),/.exec(text)?.[1])).toEqual([
+      "tx.get",
+      "tx.delete",
+      "session.mutex",
+      "session.election",
+    ]);
   });
 
   it("count as missing if they are undefined", async () => {

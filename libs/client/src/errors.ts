@@ -89,3 +89,7 @@ export function errorCodeOf(status: number): QuorateErrorCode {
   const code = CODES[status];
   return code === undefined || code === "OK" ? "UNKNOWN" : code;
 }
+
+export function statusOfCode(code: QuorateErrorCode): number {
+  return CODES.indexOf(code);
+}

@@ -71,9 +71,12 @@ export {
   type ConnectOptions,
   type SharedConnectOptions,
 } from "./quorate-client";
+export { DeadJob } from "./queue/dead-job";
 export { Job, StoredJob } from "./queue/job";
 export {
   Queue,
+  UnknownAddError,
+  type JobOptions,
   type Payload,
   type QueueCounts,
   type QueueOptions,

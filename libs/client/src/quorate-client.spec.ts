@@ -79,7 +79,7 @@ const unavailable: BatchAnswer = {
 };
 
 describe("QuorateClient", () => {
-  it("sends the calls of one turn as one batch, and gives each its own response", async () => {
+  it("sends the writes of one turn as one batch and its reads as another, and gives each its own response", async () => {
     const bench = new Bench();
     bench.serve((call) => {
       if (call.kind === "put") return putAnswer;
@@ -88,7 +88,10 @@ describe("QuorateClient", () => {
     });
     const calls = Promise.all([bench.client.put("a", "1"), bench.client.get("b"), bench.client.get("c")]);
     const [put, b, c] = (await bench.outcomeOf(calls)) as Awaited<typeof calls>;
-    expect(bench.batches.map((batch) => batch.map(({ kind }) => kind))).toEqual([["put", "range", "range"]]);
+    expect(bench.batches.map((batch) => batch.map(({ kind }) => kind))).toEqual([
+      ["put"],
+      ["range", "range"],
+    ]);
     expect(put).toMatchObject({ revision: 7, previous: undefined });
     expect([b?.keyText, b?.text, b?.modRevision]).toEqual(["b", "value of b", 3]);
     expect(c?.text).toBe("value of c");
@@ -107,10 +110,43 @@ describe("QuorateClient", () => {
     ];
     await bench.outcomeOf(Promise.all<unknown>(calls));
     expect(bench.batches.map((batch) => batch.map(({ kind }) => kind))).toEqual([
+      ["put"],
       ["range"],
       ["range"],
-      ["put", "range", "range"],
+      ["range", "range"],
     ]);
+  });
+
+  it("answers serializable reads while the other calls of their turn wait for a majority", async () => {
+    const bench = new Bench();
+    const { client } = bench;
+    bench.serve(({ kind, bytes }) => {
+      if (kind === "txn")
+        return { ok: true, bytes: etcdserverpb.TxnResponse.encode({ header: { revision: 9 } }).finish() };
+      return kind === "range" && etcdserverpb.RangeRequest.decode(bytes).serializable
+        ? rangeAnswer("k", "v")
+        : undefined;
+    });
+    void Promise.allSettled([client.put("a", "1"), client.get("a")]);
+    const serializable = { serializable: true };
+    const reads = Promise.all([
+      client.get("k", serializable),
+      client.txn().then(operation.get("k", serializable)).commit(),
+    ]);
+    expect(await bench.outcomeOf(reads)).toMatchObject([{ text: "v" }, { revision: 9 }]);
+  });
+
+  it("lets a write wait for a lost connection, sends it once, and tells the gateway its deadline", async () => {
+    const bench = new Bench();
+    bench.serve(() => putAnswer);
+    const deadlines: unknown[] = [];
+    bench.gateway.subscribe(BATCH_SUBJECT, ({ headers }) => deadlines.push(headers?.["Grpc-Timeout"]));
+    bench.network.disconnect("client");
+    const lost = { code: "UNAVAILABLE", outcome: "definite", message: "not connected to the broker" };
+    expect(await bench.outcomeOf(bench.client.put("a", "1"))).toMatchObject(lost);
+    bench.time.setTimer(300, () => bench.network.reconnect("client"));
+    expect(await bench.outcomeOf(bench.client.put("a", "2"))).toMatchObject({ revision: 7 });
+    expect(deadlines).toEqual(["625m"]);
   });
 
   it("splits a turn's calls at 1000 calls and at 512 KiB", async () => {

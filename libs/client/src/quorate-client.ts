@@ -28,6 +28,7 @@ import {
   type SharedConnectionOptions,
 } from "./connection/connect";
 import { checkConnectOptions } from "./connection/connect-options";
+import { CheckedRequests } from "./connection/checked-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
 import { invalidArgument, QuorateError } from "./errors";
@@ -46,10 +47,11 @@ import { KeySpace } from "./kv/key-space";
 import { checkOptions } from "./calls/options";
 import type { CallOptions } from "./calls/pending-call";
 import { Queue, type QueueOptions } from "./queue/queue";
+import { wallClockOf } from "./queue/wall-clock";
 import { Election } from "./recipes/election";
 import { Mutex } from "./recipes/mutex";
 import type { RecipeOptions } from "./recipes/recipe-dependencies";
-import { mustNotMeanPrefix, rangePages, type ListOptions, type RangeCall } from "./kv/range-pages";
+import { warnIfPrefix, rangePages, type ListOptions, type RangeCall } from "./kv/range-pages";
 import { repeat } from "./calls/repeat";
 import {
   deleteRangeRequest,
@@ -70,6 +72,7 @@ import {
   memberList,
   memberStatus,
   putResult,
+  headerOf,
   rangeResult,
   transactionResult,
   type DeleteResult,
@@ -91,6 +94,7 @@ import { transact, type TransactOptions } from "./transact/transact";
 import type { Transaction } from "./transact/transaction-scope";
 import {
   checkPlan,
+  isSerializable,
   operation,
   TransactionBuilder,
   transactionRequest,
@@ -99,6 +103,7 @@ import {
 } from "./kv/transaction";
 import { newWatchPace } from "./watch/new-watch-connection";
 import type { WatchPace } from "./calls/watch-connection";
+import { StartingWatches } from "./watch/starting-watches";
 import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
 import { givenId, givenWholeNumber } from "./values/whole-number";
 
@@ -163,7 +168,7 @@ const PENDING_CALLS_MAX = 65_536;
  * take effect in any order: if the order matters, await each call before the next.
  *
  * Every failed call rejects with a {@link QuorateError}. Reads are repeated until their timeout while the cluster is
- * unavailable. Writes are never repeated, and the error's `outcome` says whether a write may have taken effect.
+ * unavailable. Writes wait for a lost connection, but are never repeated, and the error's `outcome` says whether a write may have taken effect.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
@@ -208,6 +213,7 @@ export class QuorateClient implements AsyncDisposable {
   readonly #turns: KeyTurns;
   readonly #expiring: ExpiringLeases;
   readonly #watchPace: WatchPace;
+  readonly #starting: StartingWatches;
   #closed = false;
 
   constructor(
@@ -230,10 +236,17 @@ export class QuorateClient implements AsyncDisposable {
     this.#randomId = dependencies.randomId ?? (() => randomBytes(8).readBigUInt64BE());
     this.#inboxPrefix = dependencies.inboxPrefix ?? ANONYMOUS_INBOX;
     this.#onClose = onClose;
-    this.#markers = namespace === undefined ? new Markers(this, this.#clock) : namespace.root.#markers;
+    this.#markers =
+      namespace === undefined
+        ? new Markers(this, this.#clock, () => this.#login?.user)
+        : namespace.root.#markers;
     this.#turns = namespace === undefined ? new KeyTurns(this.#scheduler) : namespace.root.#turns;
     this.#expiring = namespace === undefined ? this.#newExpiringLeases() : namespace.root.#expiring;
     this.#watchPace = namespace === undefined ? newWatchPace(this.#clock) : namespace.root.#watchPace;
+    this.#starting =
+      namespace === undefined
+        ? new StartingWatches(this.#clock, () => this.#readRevision())
+        : namespace.root.#starting;
     this.#login = namespace === undefined ? this.#newLogin() : namespace.root.#login;
     this.#sender = namespace === undefined ? this.#newSender() : namespace.root.#sender;
   }
@@ -249,7 +262,7 @@ export class QuorateClient implements AsyncDisposable {
   /**
    * Connects to the broker. It doesn't wait for the cluster, whose availability only shows with the first call.
    *
-   * @throws {UnknownClusterError} The broker has only other clusters than `cluster`. Or that is missing, and it has not exactly one.
+   * @throws {UnknownClusterError} `cluster` is missing, and the broker has not exactly one. Or `checkCluster` is true, and it has only others.
    * @throws {ClusterNameError} `cluster` isn't a valid name.
    * @throws {BrokerAccessError} `credentialsFile` or a file of `tls` is invalid.
    * @throws {BrokerUnreachableError} No broker answered in time.
@@ -274,7 +287,11 @@ export class QuorateClient implements AsyncDisposable {
     }
     const { cluster, denials, ...connected } = found;
     const { transport } = connected;
-    const requests = denials.guard(transport);
+    const requests = new CheckedRequests(
+      denials.guard(transport),
+      transport,
+      dependencies.clock ?? systemClock,
+    );
     const named = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
       withName(named),
@@ -317,7 +334,7 @@ export class QuorateClient implements AsyncDisposable {
       );
     }
     const bytes = etcdserverpb.PutRequest.encode(this.#keys.request(request)).finish();
-    return this.#call("put", bytes, options, true, (payload) =>
+    return this.#write("put", bytes, options, (payload) =>
       putResult(this.#keys.answer(decodeMessage("PutResponse", etcdserverpb.PutResponse, payload))),
     );
   }
@@ -376,7 +393,12 @@ export class QuorateClient implements AsyncDisposable {
     const decode = (payload: Uint8Array): RangeResult =>
       rangeResult(this.#keys.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
     this.#mustBeOpen();
-    return this.#sender.batched({ kind: "range", bytes }, { writes: false, decode }, options, alone);
+    return this.#sender.batched(
+      { kind: "range", bytes },
+      { writes: false, decode },
+      options,
+      alone ? "itself" : options.serializable === true ? "one member" : "read index",
+    );
   }
 
   /**
@@ -414,7 +436,7 @@ export class QuorateClient implements AsyncDisposable {
     const request = etcdserverpb.DeleteRangeRequest.encode(
       this.#keys.request(deleteRangeRequest(range, options)),
     ).finish();
-    return this.#call("delete-range", request, options, true, (payload) =>
+    return this.#write("delete-range", request, options, (payload) =>
       deleteResult(
         this.#keys.answer(decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload)),
       ),
@@ -426,8 +448,7 @@ export class QuorateClient implements AsyncDisposable {
    * and only a page of them is in memory.
    *
    * @param range A string means exactly this key.
-   * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again. INVALID_ARGUMENT: a string
-   * that ends with a slash is no key, but the prefix of some.
+   * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again.
    */
   async *list(
     range: Bytes | KeyRange,
@@ -444,7 +465,7 @@ export class QuorateClient implements AsyncDisposable {
     checkOptions("list", options);
     const call: RangeCall = (part, rangeOptions) => this.range(part, rangeOptions);
     for await (const page of rangePages(range, options, call)) {
-      if (page.count === 0 && typeof range === "string") await mustNotMeanPrefix(range, options, call);
+      if (page.count === 0 && typeof range === "string") await warnIfPrefix(range, options, call);
       yield page;
     }
   }
@@ -468,7 +489,13 @@ export class QuorateClient implements AsyncDisposable {
       revision: givenWholeNumber("revision", revision),
       physical: options.physical ?? false,
     }).finish();
-    return this.#call("compact", request, options, true, () => undefined);
+    this.#mustBeOpen();
+    return this.#sender.batched(
+      { kind: "compact", bytes: request },
+      { writes: true, decode: () => undefined },
+      options,
+      "itself",
+    );
   }
 
   /**
@@ -482,7 +509,9 @@ export class QuorateClient implements AsyncDisposable {
    */
   watch(ranges: WatchedRanges, options: WatchOptions = {}): Watch {
     const watch = new Watch(ranges, options, this.#watchDependencies());
-    if (!watch.isEnded) this.#opened(watch);
+    if (watch.isEnded) return watch;
+    this.#opened(watch);
+    if (watch.starting !== undefined) this.#starting.add(watch.starting);
     return watch;
   }
 
@@ -574,6 +603,8 @@ export class QuorateClient implements AsyncDisposable {
   queue(name: string, options: QueueOptions = {}): Queue {
     return new Queue(name, options, {
       ...this.#transactDependencies(),
+      wallClock: wallClockOf(this.#dependencies.clock),
+      expiring: this.#expiring,
       sampledTrace: () => this.#sender.sampledTrace(),
       opened: (opened) => this.#opened(opened),
       ended: this.#watchDependencies().ended,
@@ -756,6 +787,7 @@ export class QuorateClient implements AsyncDisposable {
       client: this,
       keys: this.#keys,
       markers: this.#markers,
+      watchKey: (key, options) => this.#root.watch(exactly(key), options),
       turns: this.#turns,
       clock: this.#clock,
       randomId: this.#randomId,
@@ -779,6 +811,7 @@ export class QuorateClient implements AsyncDisposable {
   #watchDependencies(): WatchDependencies {
     return {
       transport: this.#transport,
+      requests: this.#dependencies.requests,
       pace: this.#watchPace,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
@@ -823,21 +856,30 @@ export class QuorateClient implements AsyncDisposable {
     checkPlan(plan);
     const request = transactionRequest(this.#keys.plan(plan));
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
-    return this.#call("txn", bytes, options, writes(plan), (payload) =>
-      transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload))),
-    );
+    const decode = (payload: Uint8Array): TransactionResult =>
+      transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
+    if (writes(plan)) return this.#write("txn", bytes, options, decode);
+    this.#mustBeOpen();
+    const waitsFor = isSerializable(plan) ? "one member" : "read index";
+    return this.#sender.batched({ kind: "txn", bytes }, { writes: false, decode }, options, waitsFor);
   }
 
-  /** Sends a call in the batch of this turn. */
-  #call<T>(
+  /** An empty transaction tells the revision, and needs no permission. It is linearizable only with another one inside. */
+  #readRevision(): Promise<number> {
+    const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
+    const decode = (payload: Uint8Array): number => headerOf(payload).revision;
+    return this.#sender.batched({ kind: "txn", bytes }, { writes: false, decode }, {}, "log");
+  }
+
+  /** Sends a write in the batch of this turn. */
+  #write<T>(
     kind: BatchCall["kind"],
     bytes: Uint8Array,
     options: CallOptions,
-    isWrite: boolean,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     this.#mustBeOpen();
-    return this.#sender.batched({ kind, bytes }, { writes: isWrite, decode }, options);
+    return this.#sender.batched({ kind, bytes }, { writes: true, decode }, options, "log");
   }
 
   /** Sends a call in a message of its own. */
@@ -886,6 +928,8 @@ export class QuorateClient implements AsyncDisposable {
         clock: this.#clock,
         scheduler: this.#scheduler,
         login: this.#login,
+        isClosed: () => this.#closed,
+        beforeWrite: () => this.#starting.beforeWrite(),
       },
     );
   }

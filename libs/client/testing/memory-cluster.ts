@@ -56,7 +56,7 @@ export class MemoryCluster {
   readonly view = new MeteredView(this.#store);
   readonly #machine = new StateMachine({}, { view: this.view });
   readonly #encoder = new ResponseEncoder({ clusterId: 1n, memberId: 2n });
-  readonly #fanout: ScriptedFanout;
+  readonly fanout: ScriptedFanout;
   readonly #expiries = new Map<bigint, { readonly ttlSeconds: number; timer: Timer }>();
   readonly #late: BatchCall[][] = [];
   #leaseIds = 0xa0n;
@@ -64,7 +64,7 @@ export class MemoryCluster {
   constructor(private readonly dependencies: MemoryClusterDependencies) {
     const { transport, subjects } = dependencies;
     const { revision } = this.#machine.position;
-    this.#fanout = new ScriptedFanout({ source: 1, revision }, { transport, subjects });
+    this.fanout = new ScriptedFanout({ source: 1, revision }, { transport, subjects });
     transport.subscribe(subjects.api("kv", "batch"), (message) => this.#batch(message));
     this.#serve("grant", (payload) => this.#grant(payload));
     this.#serve("revoke", (payload) => {
@@ -151,7 +151,7 @@ export class MemoryCluster {
     for (let more = 0; more < 2; more += 1) this.#apply(decodeCommand({ kind: "put", bytes }));
     const revision = this.#machine.position.revision;
     this.#apply({ kind: "compact", request: { revision, physical: false } });
-    this.#fanout.hub.compacted(revision);
+    this.fanout.hub.compacted(revision);
   }
 
   #apply(command: Command): CommandOutcome {
@@ -166,10 +166,10 @@ export class MemoryCluster {
     for (const { kind, kv } of events) if (kind === "delete") this.view.deleted.add(binaryString(kv.key));
     const head = { prevRevision, revision, compactRevision, term: TERM, bare: false };
     const fed = events.map((event) => ({ event, prevKv: this.#before(event) }));
-    this.#fanout.hub.feed(
+    this.fanout.hub.feed(
       decodeFeedBatch(encodeFeedBatch(head as Parameters<typeof encodeFeedBatch>[0], fed)),
     );
-    this.#fanout.flush();
+    this.fanout.flush();
     return outcomes[0]![0]!;
   }
 

@@ -334,19 +334,25 @@ export class Fanout {
     if (application !== undefined && this.#json.open(message, reply, application)) return;
     const open = decoded(payload, decodeWatchOpen);
     if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen");
-    // Only inboxes of clients are allowed. A stream must not deliver to the subject of another service.
-    const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
-    if (
-      isPublic &&
-      (isServiceInbox(open.deliver) || !inboxes.some((prefix) => open.deliver.startsWith(prefix)))
-    )
-      return this.#refuse(reply, `deliver must begin with ${inboxes.join(" or ")}`);
+    if (isPublic && !this.#isInboxOf(reply, open.deliver))
+      return this.#refuse(
+        reply,
+        "deliver must be an inbox of the sender, with the prefix of its reply subject",
+      );
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
       return this.#refuse(reply, "deliver must be a subject");
     const whole = !takesParts(message);
     const request = { kind: "open", open, application, whole, reply, trace: this.#traceOf(message) } as const;
     if (isPublic) this.#tellInTurn(request, message);
     else this.#mailbox.tell(request);
+  }
+
+  /** A stream must not deliver to the subject of a service. A connection may have a prefix of its own, outside those of Quorate. */
+  #isInboxOf(reply: string, deliver: string): boolean {
+    const [own] = reply.split(".", 1);
+    const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
+    if (own !== "q" && own !== "quorate") inboxes.push(`${own}.`);
+    return !isServiceInbox(deliver) && inboxes.some((prefix) => deliver.startsWith(prefix));
   }
 
   #control(message: InboundMessage, isPublic: boolean): void {

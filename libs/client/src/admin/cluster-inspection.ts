@@ -41,16 +41,17 @@ export class ClusterInspection {
   /** Returns the sizes of a prefix and of its parts. The user must be allowed to read all its keys. */
   async usage(prefix: Bytes = "", options: UsageOptions & CallOptions = {}): Promise<Usage> {
     checkOptions("usage", options);
-    const { from = "", ...callOptions } = options;
+    const { from = "", timeoutMs, signal, onHeader } = options;
     const request = { prefix: bytesOf(prefix, "prefix"), from: bytesOf(from, "key") };
-    return this.#report("usage", UsageRequest.encode(request).finish(), callOptions);
+    return this.#report("usage", UsageRequest.encode(request).finish(), { timeoutMs, signal, onHeader });
   }
 
   /** Returns what has happened to the cluster. It works without a majority, too. */
   async events(options: EventsOptions & CallOptions = {}): Promise<Timeline> {
     checkOptions("events", options);
-    const { since = 0, ...callOptions } = options;
-    return this.#report("events", EventsRequest.encode({ since: Math.floor(since) }).finish(), callOptions);
+    const { since = 0, timeoutMs, signal, onHeader } = options;
+    const request = EventsRequest.encode({ since: Math.floor(since) }).finish();
+    return this.#report("events", request, { timeoutMs, signal, onHeader });
   }
 
   /** Returns about when revisions were written, by revision. Those without a known time are missing. */

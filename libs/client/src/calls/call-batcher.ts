@@ -16,11 +16,14 @@ import { attempt, failed } from "./transport-failure";
 const BATCH_BYTES_MAX = 512 * 1024;
 const BATCH_CALLS_MAX = 1000;
 
+/** "itself": the call is slow by itself, such as a large range, and gets a batch of its own. */
+export type WaitsFor = "one member" | "read index" | "log" | "itself";
+
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** Sends the call in a batch of its own, because other calls would wait for its large answer. */
-  readonly alone: boolean;
+  /** A batch is answered with its slowest call. So it has only calls that wait for the same thing. */
+  readonly waitsFor: WaitsFor;
   /** The header of a traced call. Such a call shares a message only with calls of the same span. */
   readonly trace?: { readonly traceparent: string } | undefined;
 }
@@ -53,14 +56,15 @@ export class CallBatcher {
   readonly #flush = (): void => {
     const queue = this.#queue;
     this.#queue = [];
-    if (queue.every(({ trace }) => trace === undefined)) return this.#sendAll(queue);
-    const bySpan = new Map<string | undefined, QueuedCall[]>();
+    const groups = new Map<string, QueuedCall[]>();
     for (const queued of queue) {
-      const same = bySpan.get(queued.trace?.traceparent);
-      if (same === undefined) bySpan.set(queued.trace?.traceparent, [queued]);
+      const { waitsFor, trace } = queued;
+      const name = trace === undefined ? waitsFor : `${waitsFor} ${trace.traceparent}`;
+      const same = groups.get(name);
+      if (same === undefined) groups.set(name, [queued]);
       else same.push(queued);
     }
-    for (const same of bySpan.values()) this.#sendAll(same);
+    for (const same of groups.values()) this.#sendAll(same);
   };
 
   #sendAll(queue: readonly QueuedCall[]): void {
@@ -68,7 +72,7 @@ export class CallBatcher {
     let bytes = 0;
     for (const queued of queue) {
       if (queued.call.isDone) continue; // aborted before it was sent
-      if (queued.alone) {
+      if (queued.waitsFor === "itself") {
         this.#send([queued]);
         continue;
       }

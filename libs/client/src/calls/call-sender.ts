@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "@quorate/base";
 import type { Headers } from "@quorate/transport";
 import type { BatchCall, Subjects } from "@quorate/wire";
-import { CallBatcher, type QueuedCall } from "./call-batcher";
+import { CallBatcher, type QueuedCall, type WaitsFor } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
 import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
@@ -9,7 +9,7 @@ import { checkCallOptions } from "./options";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { headerOf } from "../values/results";
 import { activeTraceparent, SAMPLED } from "./traces";
-import { attempt } from "./transport-failure";
+import { attempt, failed } from "./transport-failure";
 
 export interface CallSenderOptions {
   readonly subjects: Subjects;
@@ -28,6 +28,9 @@ export interface CallSenderDependencies {
   readonly scheduler: Scheduler;
   /** `undefined`: the client has no credentials. */
   readonly login?: RequestLogin | undefined;
+  readonly isClosed: () => boolean;
+  /** Returns what a write that begins now must wait for, if anything. */
+  readonly beforeWrite: () => Promise<void> | undefined;
 }
 
 type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode">;
@@ -54,11 +57,11 @@ export class CallSender {
     );
   }
 
-  /** Sends a call in the batch of this turn. @param alone Sends it apart, because its answer may be large. */
-  batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, alone = false): Promise<T> {
+  /** Sends a call in a batch of this turn. */
+  batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, waitsFor: WaitsFor): Promise<T> {
     const trace = this.#trace();
     return this.#start(call, options, (pending) =>
-      this.#batcher.add({ call: pending, request, alone, trace }),
+      this.#batcher.add({ call: pending, request, waitsFor, trace }),
     );
   }
 
@@ -108,10 +111,21 @@ export class CallSender {
       onHeader?.(headerOf(payload));
       return result;
     };
-    const { clock, login } = this.#dependencies;
+    const { clock, login, isClosed, beforeWrite } = this.#dependencies;
+    const send = (call: PendingCall<unknown>): void => {
+      if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
+      else if (!call.isDone) transmit(call);
+    };
+    const ready = writes ? beforeWrite() : undefined;
+    ready?.catch(() => undefined); // an aborted call never looks at it
+    const sendWhenReady = (call: PendingCall<unknown>): void =>
+      void ready!.then(
+        () => send(call),
+        ({ code, message }: QuorateError) => call.settle(failed(code, message, false)),
+      );
     return new PendingCall(
       { writes, decode: withHeader, timeoutMs, signal },
-      { clock, login, transmit, finished },
+      { clock, login, transmit: ready === undefined ? send : sendWhenReady, finished },
     ).promise;
   }
 }

@@ -1,5 +1,6 @@
 import { described } from "../values/bytes";
 import { invalidArgument } from "../errors";
+import { warnOnce } from "../warnings";
 import type { CallOptions } from "./pending-call";
 
 type Check = readonly [mustBe: string, test: (value: unknown) => boolean];
@@ -15,6 +16,14 @@ const AMOUNT: Check = [
   (value) => Number.isSafeInteger(value) && (value as number) > 0,
 ];
 const ID: Check = ["a bigint, such as lease.id", (value) => typeof value === "bigint"];
+const JOB_ID: Check = [
+  "a text of 1 to 256 characters",
+  (value) =>
+    typeof value === "string" &&
+    value.length > 0 &&
+    value.length <= 256 &&
+    !value.toWellFormed().includes("\uFFFD"),
+];
 const FUNCTION: Check = ["a function", (value) => typeof value === "function"];
 
 function oneOf(...allowed: readonly string[]): Check {
@@ -59,6 +68,7 @@ const CHECKS = {
   attemptsMax: AMOUNT,
   concurrency: AMOUNT,
   retryDelayMs: ["a number of milliseconds", (value) => isNumber(value) && (value as number) >= 0],
+  delayMs: ["a number of milliseconds", (value) => Number.isFinite(value) && (value as number) >= 0],
   onDead: FUNCTION,
   onError: FUNCTION,
   since: NUMBER,
@@ -113,9 +123,10 @@ const OPTIONS = {
   history: ["limit", "times", "timeoutMs", "signal"],
   deletedKeys: ["limit", "times", "timeoutMs", "signal"],
   queue: ["ttlSeconds", "attemptsMax", "onDead"],
-  "queue.add": ["signal", "timeoutMs"],
+  "queue.add": ["id", "delayMs", "signal", "timeoutMs"],
+  "queue.in.add": ["delayMs"],
   "queue.take": ["signal", "timeoutMs"],
-  "queue.work": ["concurrency", "retryDelayMs", "onError", "signal"],
+  "queue.work": ["concurrency", "timeoutMs", "retryDelayMs", "onError", "signal"],
   "queue.counts": CALL,
   lock: ["signal", "timeoutMs"],
   usage: ["from", ...CALL],
@@ -125,6 +136,16 @@ const OPTIONS = {
 } as const satisfies Record<string, readonly OptionName[]>;
 
 export type CallName = keyof typeof OPTIONS;
+
+/** Programs give these calls to `map`, which adds an index in the place of the options. */
+const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
+  "this call",
+  "tx.range",
+  "queue.in.add",
+  "usage",
+  "events",
+  "observe",
+]);
 
 const PREFIX_ADVICE = "Give prefix(p) in place of a key, to range, list, watch or deleteRange.";
 
@@ -146,19 +167,20 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Refuses options that a call doesn't have, because a typo would silently remove a lease, a limit or a condition. An option that
- * is `undefined` counts as missing.
+ * Warns of options that a call doesn't have, because a typo would silently remove a lease, a limit or a condition. The call goes on,
+ * because programs pass one object of settings to several calls. An option that is `undefined` counts as missing.
  *
- * @throws {QuorateError} INVALID_ARGUMENT
+ * @throws {QuorateError} INVALID_ARGUMENT: an option has a value of the wrong kind.
  */
 export function checkOptions(call: CallName, options: object): void {
+  if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return;
   mustBeObject(call, options);
   const names: readonly string[] = OPTIONS[call];
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue;
-    if (!names.includes(name))
-      throw unknownOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
-    checkValue(name as OptionName, value);
+    if (names.includes(name))
+      checkValue(name as OptionName, value, call === "queue.add" && name === "id" ? JOB_ID : undefined);
+    else warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
   }
 }
 
@@ -183,15 +205,19 @@ export function checkNames(
   mustBeObject(call, options);
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
-    throw unknownOption(call, name, names, Object.hasOwn(advice, name) ? advice[name] : undefined);
+    warnOfOption(call, name, names, Object.hasOwn(advice, name) ? advice[name] : undefined);
   }
 }
 
-/** Refuses options for a call that has none. Its other arguments may be anything, such as the index that `map` adds. */
+/** Warns of options for a call that has none. Its other arguments may be anything, such as the index that `map` adds. */
 export function checkNoOptions(call: string, extra: unknown): void {
   if (typeof extra !== "object" || extra === null) return;
   const name = Object.entries(extra).find(([, value]) => value !== undefined)?.[0];
-  if (name !== undefined) throw invalidArgument(`There is no option "${name}" of ${call}, which has none`);
+  if (name !== undefined)
+    warnOnce(
+      "QUORATE_UNKNOWN_OPTION",
+      `There is no option "${name}" of ${call}, which has none. It is ignored`,
+    );
 }
 
 function mustBeObject(call: string, options: unknown): void {
@@ -199,12 +225,13 @@ function mustBeObject(call: string, options: unknown): void {
     throw invalidArgument(`The options of ${call} must be an object, not ${described(options)}`);
 }
 
-function unknownOption(call: string, name: string, names: readonly string[], advice?: string): Error {
+function warnOfOption(call: string, name: string, names: readonly string[], advice?: string): void {
   const meant =
     names.find((known) => known === OTHER_NAMES[name]) ?? names.find((known) => isAlike(name, known));
   const hint = advice ?? (meant === undefined ? "" : `Did you mean "${meant}"?`);
-  return invalidArgument(
-    `There is no option "${name}" of ${call}. ${hint && `${hint} `}There are: ${names.join(", ")}`,
+  warnOnce(
+    "QUORATE_UNKNOWN_OPTION",
+    `There is no option "${name}" of ${call}, so it is ignored. ${hint && `${hint} `}There are: ${names.join(", ")}`,
   );
 }
 
@@ -219,8 +246,7 @@ function isAlike(given: string, known: string): boolean {
   return same >= 3 && Math.max(one.length, other.length) - same <= 2;
 }
 
-function checkValue(name: OptionName, value: unknown): void {
-  const [mustBe, test] = CHECKS[name];
+function checkValue(name: OptionName, value: unknown, [mustBe, test]: Check = CHECKS[name]): void {
   if (value !== undefined && !test(value))
     throw invalidArgument(`The option ${name} must be ${mustBe}, not ${described(value)}`);
 }

@@ -22,6 +22,8 @@ export type AttemptResult =
       readonly message: string;
       readonly unknownOutcome: boolean;
       readonly cause?: unknown;
+      /** The request has not left this process, so even a write may be sent again. */
+      readonly isUnsent?: boolean;
     };
 
 export interface PendingCallOptions<T> {
@@ -54,7 +56,7 @@ export function retryDelayMs(attempts: number): number {
  * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
  *
  * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless. But a write whose token
- * was refused had no effect, so it is sent again after one new login.
+ * was refused had no effect, so it is sent again after one new login. A write that finds no connection waits for one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
@@ -64,7 +66,7 @@ export class PendingCall<T> {
   readonly #timeout: Timer;
   #retryTimer: Timer | undefined;
   #attempts = 0;
-  /** The failure after which a read waits for its next attempt. It tells more than the timeout. */
+  /** The failure after which the call waits for its next attempt. It tells more than the timeout. */
   #whyRepeated = "";
   #sent = false;
   /** The session of the last attempt. */
@@ -83,9 +85,7 @@ export class PendingCall<T> {
     });
     const { clock } = dependencies;
     this.#deadline = clock.now() + options.timeoutMs;
-    this.#timeout = clock.setTimer(options.timeoutMs, () =>
-      this.#fail("DEADLINE_EXCEEDED", `context deadline exceeded${this.whyRepeated}`),
-    );
+    this.#timeout = clock.setTimer(options.timeoutMs, () => this.#timedOut());
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
     else this.#attempt();
@@ -97,8 +97,8 @@ export class PendingCall<T> {
 
   /** Why the call, or the login that it waits for, must be repeated. It is empty, or the end of a message. */
   get whyRepeated(): string {
-    if (this.#whyRepeated !== "" || this.#sent) return this.#whyRepeated;
-    return this.#dependencies.login?.whyRepeated ?? "";
+    if (this.#whyRepeated !== "") return `: ${this.#whyRepeated}`;
+    return this.#sent ? "" : (this.#dependencies.login?.whyRepeated ?? "");
   }
 
   get remainingMs(): number {
@@ -115,7 +115,8 @@ export class PendingCall<T> {
   settle(result: AttemptResult): void {
     if (this.#done) return;
     if (result.kind === "failed") {
-      if (this.#mayRetry(result.code)) this.#retryLater(result.message);
+      if (result.isUnsent === true) this.#sent = false;
+      if (this.#mayRetry(result)) this.#retryLater(result.message);
       else if (this.#mayRenew(result)) this.#renew();
       else this.#fail(result.code, result.message, result.unknownOutcome, result.cause);
       return;
@@ -167,12 +168,19 @@ export class PendingCall<T> {
     );
   }
 
-  #mayRetry(code: QuorateErrorCode): boolean {
-    return code === "UNAVAILABLE" && !this.#options.writes && this.remainingMs > RETRY_DELAY_MIN_MS;
+  #mayRetry({ code, isUnsent = false }: Extract<AttemptResult, { kind: "failed" }>): boolean {
+    const isHarmless = isUnsent || !this.#options.writes;
+    return code === "UNAVAILABLE" && isHarmless && this.remainingMs > RETRY_DELAY_MIN_MS;
+  }
+
+  #timedOut(): void {
+    const foundNoConnection = this.#options.writes && this.#whyRepeated !== "";
+    if (foundNoConnection) this.#fail("UNAVAILABLE", this.#whyRepeated);
+    else this.#fail("DEADLINE_EXCEEDED", `context deadline exceeded${this.whyRepeated}`);
   }
 
   #retryLater(why: string): void {
-    this.#whyRepeated = `: ${why}`;
+    this.#whyRepeated = why;
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => this.#attempt());
   }

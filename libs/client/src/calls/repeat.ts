@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/base";
 import { QuorateError } from "../errors";
+import { OutageWarning } from "./outage-warning";
 import { retryDelayMs } from "./pending-call";
 
 export interface RepeatOptions {
@@ -21,12 +22,14 @@ export async function repeat<T>(
   { clock, signal, forMs = Infinity }: RepeatOptions,
 ): Promise<T> {
   const end = clock.now() + forMs;
+  const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
   for (let attempts = 1; ; attempts += 1) {
     try {
       return await call();
     } catch (error) {
       const delayMs = retryDelayMs(attempts);
       if (!isTemporary(error) || clock.now() + delayMs >= end) throw error;
+      outage?.failed(error);
       await delay(clock, delayMs, signal);
     }
   }

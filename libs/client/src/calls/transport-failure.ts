@@ -1,6 +1,12 @@
-import { messageOf } from "@quorate/base";
-import { type Headers, type RequestResult, type Transport, serviceErrorOf } from "@quorate/transport";
-import { errorCodeOf, type QuorateErrorCode } from "../errors";
+import { EMPTY_BYTES, messageOf } from "@quorate/base";
+import {
+  type Headers,
+  type RequestResult,
+  type Transport,
+  serviceErrorHeaders,
+  serviceErrorOf,
+} from "@quorate/transport";
+import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
 import type { AttemptResult } from "./pending-call";
 
 /** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
@@ -10,12 +16,26 @@ export function attempt(
   settle: (result: AttemptResult) => void,
 ): void {
   try {
-    transport.request(subject, payload, { timeoutMs, headers }, (result) =>
+    transport.request(subject, payload, { timeoutMs, headers: withDeadline(headers, timeoutMs) }, (result) =>
       settle(attemptResultOf(result, subject)),
     );
   } catch (error) {
     settle(failed("INVALID_ARGUMENT", messageOf(error), false));
   }
+}
+
+/** The header has eight digits at most. */
+const HEADER_MS_MAX = 99_999_999;
+
+/** Tells the gateway when nobody waits for the answer any more. */
+function withDeadline(headers: Headers, timeoutMs: number): Headers {
+  return timeoutMs > HEADER_MS_MAX ? headers : { ...headers, "Grpc-Timeout": `${Math.ceil(timeoutMs)}m` };
+}
+
+/** Returns the result that a gateway would give for a request which it refuses. */
+export function refusal(code: QuorateErrorCode, message: string): RequestResult {
+  const headers = serviceErrorHeaders({ code: statusOfCode(code), message, unknownOutcome: false });
+  return { kind: "answer", payload: EMPTY_BYTES, headers };
 }
 
 export interface AttemptRequest {
@@ -40,7 +60,13 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
       return failed("UNAVAILABLE", `no gateway of this cluster answers on the broker${question}`, false);
     }
     case "not-sent":
-      return failed("UNAVAILABLE", "not connected to the broker", false);
+      return {
+        kind: "failed",
+        code: "UNAVAILABLE",
+        message: "not connected to the broker",
+        unknownOutcome: false,
+        isUnsent: true,
+      };
     case "no-answer":
       switch (result.why) {
         case "timeout":

@@ -29,6 +29,7 @@ import {
 import type { QuorateError } from "../errors";
 import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
 import type { RequestLine } from "./request-line";
@@ -60,6 +61,10 @@ export type WatchPace = Readonly<Record<"open" | "heartbeat", RequestLine>>;
 
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
+  /** Sends the requests to open a stream, and ends those that the broker denies. Default: `transport`. */
+  readonly requests?: Pick<Transport, "request"> | undefined;
+  /** Hears why a stream could not be opened. */
+  readonly outage?: OutageWarning | undefined;
   /** Shared by all streams of a client. Default: requests are sent at once. */
   readonly pace?: WatchPace | undefined;
   readonly clock: Clock;
@@ -252,7 +257,7 @@ export class WatchConnection {
     this.#reopensWithRoom = !this.#hasRoom;
     if (this.#reopensWithRoom) return;
     this.#isReopening = false;
-    const { transport, newStreamId, pace } = this.dependencies;
+    const { transport, requests = transport, newStreamId, pace, outage } = this.dependencies;
     const { deliverSubject: deliver, windowBytes, share, named } = this.options;
     const stream = newStreamId();
     const commands = this.#subscriber.begin(stream);
@@ -262,14 +267,17 @@ export class WatchConnection {
     const session = this.#session;
     if (named !== undefined) this.#nextHeaders = { ...this.#nextHeaders, ...named };
     const answered = pace?.open.take();
-    transport.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
+    requests.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
       answered?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#isRefused(result, session)) return;
       this.#mayBeCounted ||= result.kind === "no-answer";
       const source = sourceOf(result);
       if (source === undefined || !this.#subscriber.bind(source, stream)) {
-        if (this.#subscriber.source === undefined) return this.#reopen();
+        if (this.#subscriber.source === undefined) {
+          outage?.failed(whyNotOpened(result));
+          return this.#reopen();
+        }
         // The answer was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
         // close the stream after a while.
         return this.#sendHeartbeat();
@@ -299,10 +307,11 @@ export class WatchConnection {
     if (refused === undefined || failure.kind === "ok") return false;
     const error = callError(failure.code, failure.message, "definite");
     // The watchers exceed the user's quota, or the fan-out's memory. Another fan-out may have memory for them.
+    // Any other refusal is tried as often, and then reaches the application.
     const isFinal =
       (error instanceof QuotaError && !this.#mayBeCounted) || this.#attempts >= OVER_QUOTA_ATTEMPTS;
-    const isOverQuota = result.kind === "answer" && error.code === "RESOURCE_EXHAUSTED" && isFinal;
-    if (!(error instanceof AccessError) && !isOverQuota) return false;
+    const isLasting = result.kind === "answer" && !isTemporary(error) && isFinal;
+    if (!(error instanceof AccessError) && !isLasting) return false;
     if (login !== undefined && !this.#hasRenewed && needsLogin(error)) {
       this.#hasRenewed = true;
       this.#closeStream();
@@ -320,8 +329,10 @@ export class WatchConnection {
       this.#isLoggingIn = false;
       this.#isReopening = false;
       if (error === undefined) this.#open();
-      else if (isTemporary(error)) this.#reopen();
-      else if (!this.#closed) this.#fail(error);
+      else if (isTemporary(error)) {
+        this.dependencies.outage?.failed(error);
+        this.#reopen();
+      } else if (!this.#closed) this.#fail(error);
     };
     login.renew(outdated).then(() => next(), next);
   }
@@ -423,6 +434,7 @@ export class WatchConnection {
     if (received.kind === "broken") return this.#reopen();
     this.#missed = 0;
     this.#attempts = 0;
+    this.dependencies.outage?.succeeded();
     this.#mayBeCounted ||= !this.#subscriber.hasUnsentCommands;
     this.#asksOthers = false;
     this.#hasRenewed = false;
@@ -433,6 +445,12 @@ export class WatchConnection {
     }
     this.dependencies.consumer(items, delivery, message.origin, message.traces);
   }
+}
+
+function whyNotOpened(result: RequestResult): string {
+  if (result.kind === "no-responders") return "no watch-fanout of this cluster answers on the broker";
+  const opened = attemptResultOf(result);
+  return opened.kind === "failed" ? opened.message : "the answer of the watch-fanout can't be read";
 }
 
 function sourceOf(result: RequestResult): SourceId | undefined {

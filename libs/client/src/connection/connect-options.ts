@@ -39,7 +39,7 @@ const ADVICE = {
 };
 
 /**
- * Refuses options that `connect` doesn't have, and those without what every client needs.
+ * Warns of options that `connect` doesn't have, and refuses those without what every client needs.
  *
  * @throws {QuorateError} INVALID_ARGUMENT
  * @throws {ClusterNameError}

@@ -43,7 +43,10 @@ export interface SharedConnectionOptions {
 export interface ClusterOptions {
   /** The cluster's name. Default: the only cluster on the broker, which must be running. */
   readonly cluster?: string | undefined;
-  /** Refuses a name that no cluster has while others answer on the broker. Default: true. */
+  /**
+   * What to do if only other clusters answer on the broker. True: `connect` fails. False: it doesn't look. Default: it succeeds, and
+   * calls that fail name the other clusters.
+   */
   readonly checkCluster?: boolean | undefined;
 }
 

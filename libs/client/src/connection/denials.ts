@@ -1,7 +1,5 @@
-import { serviceErrorHeaders, type RequestResult, type Transport } from "@quorate/transport";
-import { EMPTY_BYTES } from "@quorate/base";
-
-const PERMISSION_DENIED = 7;
+import type { RequestResult, Transport } from "@quorate/transport";
+import { refusal } from "../calls/transport-failure";
 
 /** The requests to a subject that has never answered. */
 interface Unanswered {
@@ -13,6 +11,8 @@ interface Unanswered {
 export class Denials {
   /** While `connect` looks for the cluster, it collects the refused subjects here. The application didn't ask for those. */
   collected: Set<string> | undefined;
+  /** Set by `connect` if the broker had only other clusters. It holds until the cluster has answered. */
+  whyNobodyAnswers: string | undefined;
   readonly #answered = new Set<string>();
   readonly #unanswered = new Map<string, Unanswered>();
 
@@ -27,8 +27,7 @@ export class Denials {
     // A denial names no request. With fewer denials than requests, one may have passed before the permissions changed.
     if (waiting.denials < waiting.ends.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
-    const headers = serviceErrorHeaders({ code: PERMISSION_DENIED, message, unknownOutcome: false });
-    for (const end of [...waiting.ends]) end({ kind: "answer", payload: EMPTY_BYTES, headers });
+    for (const end of [...waiting.ends]) end(refusal("PERMISSION_DENIED", message));
   };
 
   /** Returns the requests of `transport`, which now end when the broker refuses them. Subjects that have answered cost nothing. */
@@ -46,7 +45,8 @@ export class Denials {
           if (result.kind === "answer") this.#answered.add(subject);
           // The denials so far may be this request's.
           else waiting.denials = 0;
-          end(result);
+          const why = this.#answered.size === 0 ? this.whyNobodyAnswers : undefined;
+          end(result.kind === "no-responders" && why !== undefined ? refusal("UNAVAILABLE", why) : result);
         });
         waiting.ends.add(end);
         this.#unanswered.set(subject, waiting);

@@ -3,6 +3,7 @@ import { startNatsServer, type NatsServer } from "@quorate/testing";
 import { NatsTransport } from "@quorate/transport-nats";
 import { parseClusterName, SERVICE_NAME, Subjects } from "@quorate/wire";
 import { connect } from "@nats-io/transport-node";
+import { collectWarnings } from "../../testing/warnings";
 import { QuorateClient, type ConnectOptions } from "../quorate-client";
 
 const USERS = `
@@ -15,6 +16,7 @@ authorization { users: [
 describe("connect", () => {
   let broker: NatsServer;
   let requests: string[];
+  const warnings = collectWarnings();
 
   beforeAll(async () => (broker = await startNatsServer({ config: USERS })));
   beforeEach(() => (requests = []));
@@ -49,7 +51,7 @@ describe("connect", () => {
     await using _two = await service("two");
     const [clusters, message] = [["one", "two"], expect.stringContaining("one, two") as string];
     await expect(clusterFound({})).rejects.toMatchObject({ code: "INVALID_ARGUMENT", clusters, message });
-    await expect(clusterFound({ cluster: "tow" })).rejects.toMatchObject({
+    await expect(clusterFound({ cluster: "tow", checkCluster: true })).rejects.toMatchObject({
       code: "NOT_FOUND",
       clusters,
       message,
@@ -59,6 +61,16 @@ describe("connect", () => {
     await using _fanout = await service("starting", SERVICE_NAME.fanout);
     expect(await clusterFound({ cluster: "starting" })).toBe("starting");
     expect(requests).toEqual([]);
+  });
+
+  it("succeeds before its cluster has started, and calls name the other clusters until then", async () => {
+    await using _one = await service("one");
+    await using client = await QuorateClient.connect({ servers: broker.url, cluster: "later" });
+    await expect(client.put("k", "v")).rejects.toMatchObject({
+      code: "UNAVAILABLE",
+      outcome: "definite",
+      message: expect.stringContaining("There were: one") as string,
+    });
   });
 
   it("waits for no timer if the cluster is there, if none is, or if it may not ask", async () => {
@@ -115,14 +127,18 @@ describe("connect", () => {
   });
 
   it.each([
-    [{ user: "ann", password: "secret" }, "credentials: { user, password }"],
+    [{ user: "ann" }, "credentials: { user, password }"],
     [{ token: "secret" }, "credentials: { token }"],
     [{ clustr: "one" }, 'Did you mean "cluster"?'],
-    [{ servers: undefined, url: "localhost" }, 'Did you mean "servers"?'],
+    [{ url: "localhost" }, 'Did you mean "servers"?'],
     [{ tls: { caFile: "ca.pem" } }, 'Did you mean "trustedCaFile"?'],
-    [{ timeoutMs: "5000" }, "must be a number"],
-  ])("refuses %j", async (options, text) => {
-    await expect(clusterFound(options as never)).rejects.toThrow(text);
+  ])("warns of %j", async (options, text) => {
+    expect(await clusterFound({ cluster: "one", ...(options as object) })).toBe("one");
+    expect(warnings()).toEqual([expect.stringContaining(text)]);
+  });
+
+  it("refuses an option of the wrong type", async () => {
+    await expect(clusterFound({ timeoutMs: "5000" as never })).rejects.toThrow("must be a number");
   });
 
   it("takes options that are undefined", async () => {

@@ -28,8 +28,8 @@ const ROUNDS = { named: 2, nameless: 12 };
 const SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
 
 /**
- * Connects to the broker, and finds the cluster's name or checks it. Where the broker has no cluster, any name passes: its cluster
- * may start later.
+ * Connects to the broker, and finds the cluster's name or checks it. Any name passes unless `checkCluster` is true, because
+ * its cluster may start later. Calls that fail until then tell which clusters there are.
  *
  * @throws {UnknownClusterError}
  */
@@ -37,9 +37,9 @@ export async function connectToCluster(
   options: AnyConnectOptions,
   clock: Clock,
 ): Promise<Connected & { readonly cluster: string }> {
-  const { cluster, checkCluster = true } = options;
+  const { cluster, checkCluster } = options;
   const connected = await openConnection(options, clock);
-  if (cluster !== undefined && !checkCluster) return { ...connected, cluster };
+  if (cluster !== undefined && checkCluster === false) return { ...connected, cluster };
   let found: string;
   try {
     const search = new ClusterSearch(connected, clock);
@@ -98,30 +98,27 @@ class ClusterSearch {
   }
 
   /** Returns `cluster`, unless the name is wrong or no answer of it could arrive. */
-  async confirmed(cluster: string, { credentials }: AnyConnectOptions): Promise<string> {
+  async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
     const calls = new Subjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayBeHeardAt(calls)) && !this.isDeaf) return cluster;
     const clusters = await this.#clusters(ROUNDS.named, cluster);
-    if (clusters.length > 0 && !clusters.includes(cluster)) {
-      const message =
-        `There is no cluster "${cluster}" on the broker. There are: ${clusters.join(", ")}. ` +
-        "To connect before it has started, give checkCluster: false";
-      throw new UnknownClusterError("NOT_FOUND", message, clusters);
-    }
+    const reportMissing = (others: string): void => {
+      const message = `There was no cluster "${cluster}" on the broker when this client connected. ${others}`;
+      if (checkCluster === true) throw new UnknownClusterError("NOT_FOUND", message, clusters);
+      this.connected.denials.whyNobodyAnswers = message;
+    };
+    if (clusters.length > 0 && !clusters.includes(cluster))
+      reportMissing(`There were: ${clusters.join(", ")}`);
     // Another account sends its answers only to inboxes with the right name, so the other clusters can't be listed.
     const isUnheard = clusters.length === 0 && this.#hasGateway && this.#denied.size === 0;
-    if (isUnheard && (await this.#hasOnlyOtherGateways(calls))) {
-      const message =
-        `There is no cluster "${cluster}" on the broker. There is another, whose name this account can't ask for. ` +
-        `To connect before "${cluster}" has started, give checkCluster: false`;
-      throw new UnknownClusterError("NOT_FOUND", message, []);
-    }
-    const { inboxPrefix, secrecy } = this.connected;
+    if (isUnheard && (await this.#hasOnlyOtherGateways(calls)))
+      reportMissing("There was another, whose name this account can't ask for");
+    const { inboxPrefix, secrecy, denials } = this.connected;
     // A client that may not send its password learns that, and what to do, from its first call.
     if (!this.isDeaf || (credentials !== undefined && secrecy() !== undefined)) return cluster;
     throw invalidArgument(
       `The broker doesn't let this connection receive answers at ${inboxPrefix}.>. Is "${cluster}" the cluster's name? ` +
-        `A connection of your own that logs in needs the inboxPrefix of its user: quorate.${cluster}.inbox.USER`,
+        `A connection of your own that logs in needs the inboxPrefix of its user: quorate.${cluster}.inbox.USER. ${denials.whyNobodyAnswers ?? ""}`.trim(),
     );
   }
 

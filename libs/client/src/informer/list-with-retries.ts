@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/base";
 import { QuorateError, type QuorateErrorCode } from "../errors";
+import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../calls/pending-call";
 import { delay } from "../calls/repeat";
 
@@ -32,11 +33,13 @@ export async function listWithRetries(
   { clock, signal, ...options }: RetryOptions,
 ): Promise<void> {
   let { pageKeys } = options;
+  const outage = new OutageWarning("An informer", clock);
   for (let attempts = 1; ; attempts += 1) {
     try {
       return await list(pageKeys);
     } catch (error) {
       if (!(error instanceof QuorateError) || FINAL.has(error.code)) throw error;
+      outage.failed(error);
       const isLate = error.code === "DEADLINE_EXCEEDED";
       if (isLate && pageKeys > PAGE_KEYS_MIN) pageKeys = Math.max(PAGE_KEYS_MIN, pageKeys >> 1);
       await delay(clock, retryDelayMs(attempts), signal);

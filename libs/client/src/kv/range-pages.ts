@@ -1,8 +1,8 @@
 import { successorOf } from "@quorate/base";
 import type { Bytes } from "../values/bytes";
 import { QuotaError } from "../calls/quota-error";
-import { invalidArgument, QuorateError } from "../errors";
-import { prefix, prefixAdvice, rangeOf, warnOfOneKey, type KeyRange } from "../values/key-range";
+import { QuorateError } from "../errors";
+import { prefix, rangeOf, warnOfOneKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import type { RangeOptions } from "./requests";
@@ -56,12 +56,8 @@ export async function* rangePages(
   }
 }
 
-/**
- * Speaks up if a string has found no key, but is the prefix of some. Without a slash at its end, the one key may well be meant.
- *
- * @throws {QuorateError} INVALID_ARGUMENT
- */
-export async function mustNotMeanPrefix(
+/** Warns if a string has found no key, but is the prefix of some. */
+export async function warnIfPrefix(
   key: string,
   { revision, timeoutMs, signal }: ListOptions & CallOptions,
   call: RangeCall,
@@ -69,10 +65,7 @@ export async function mustNotMeanPrefix(
   const options = { revision, timeoutMs, signal, limit: 1, keysOnly: true };
   // The user may be allowed to read only the one key.
   const found = await call(prefix(key), options).catch(() => undefined);
-  if (found === undefined || found.count === 0) return;
-  if (key.endsWith("/"))
-    throw invalidArgument(`There is no such key, but others begin with it. ${prefixAdvice(key)}`);
-  warnOfOneKey(key);
+  if (found !== undefined && found.count > 0) warnOfOneKey(key);
 }
 
 /** Returns how many such keys fill a page. */

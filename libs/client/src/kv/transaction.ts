@@ -198,3 +198,10 @@ function condition(
 export function writes(plan: TransactionPlan): boolean {
   return [...plan.then, ...plan.otherwise].some((step) => step.writes);
 }
+
+/** True if one member can answer the transaction by itself, as in etcd. */
+export function isSerializable(plan: TransactionPlan): boolean {
+  return [...plan.then, ...plan.otherwise].every(
+    ({ message }) => message.requestRange?.serializable === true,
+  );
+}

@@ -37,6 +37,18 @@ function hasToken(credentials: Credentials): credentials is { readonly token: st
   return typeof token === "string" && TOKEN.test(token);
 }
 
+/** A simple token has four parts, and begins with its user. A JWT has three, and its user is a claim in the second. */
+function userOfToken(token: string): string | undefined {
+  const parts = token.split(".").map((part) => Buffer.from(part, "base64url").toString());
+  if (parts.length === 4) return parts[0];
+  try {
+    const { username } = JSON.parse(parts[1]!) as { readonly username?: unknown };
+    return typeof username === "string" ? username : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** @throws {QuorateError} INVALID_ARGUMENT. The text never contains the secret. */
 function checkCredentials(given: unknown): asserts given is Credentials {
   const { user, password, token } = (given ?? {}) as Readonly<Record<string, unknown>>;
@@ -80,6 +92,11 @@ export class Login implements RequestLogin {
   get session(): LoginSession {
     // The connection may have moved to a broker where others listen.
     return this.secrecy?.() === undefined ? this.#session : ANONYMOUS;
+  }
+
+  /** The user of the newest token. `undefined`: there is none, or it has an unknown form. */
+  get user(): string | undefined {
+    return userOfToken(this.#session.token ?? "");
   }
 
   get isReady(): boolean {

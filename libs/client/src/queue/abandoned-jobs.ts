@@ -1,10 +1,10 @@
-import { compare, operation } from "../kv/transaction";
+import { compare, operation, type Operation } from "../kv/transaction";
 import { commit } from "../recipes/repeating-store";
 import { between } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
-import type { OperationResult } from "../values/results";
+import type { OperationResult, TransactionResult } from "../values/results";
 import type { QueueContext } from "./queue-context";
-import { attemptsOf, countOf, keysRead } from "./queue-keys";
+import { ALONE, attemptsOf, countOf, isExhausted, keysRead } from "./queue-keys";
 
 const PAGE_JOBS = 256;
 
@@ -50,7 +50,7 @@ async function returnOne(
   context: QueueContext,
   signal: AbortSignal,
 ): Promise<void> {
-  const { client, keys, attemptsMax, died } = context;
+  const { client, keys, attemptsMax, died, wallClock } = context;
   const isDead = attemptsOf(job) >= attemptsMax;
   const whole = isDead ? (await client.range({ start: job.key }, { signal })).keyValues[0] : undefined;
   const conditions = [
@@ -58,7 +58,18 @@ async function returnOne(
     compare.missing(keys.of("ready", id)),
     compare.missing(keys.of("taken", id)),
   ];
-  const then = whole === undefined ? keys.toReady(id) : keys.toDead(id, whole.value);
-  const { succeeded } = await commit(client, { conditions, then, otherwise: [] }, { signal });
+  const write = (then: readonly Operation[]): Promise<TransactionResult> =>
+    commit(client, { conditions, then, otherwise: [] }, { signal });
+  const cause = {
+    reason: "its worker ended or froze",
+    time: new Date(wallClock()).toISOString(),
+    attempts: attemptsOf(job),
+  };
+  const { succeeded } = await write(
+    whole === undefined ? keys.toReady(id, ALONE) : keys.toDead(id, whole.value, cause),
+  ).catch((error: unknown) => {
+    if (!isExhausted(error)) throw error;
+    return write(whole === undefined ? keys.toReady(id) : keys.toDead(id, whole.value));
+  });
   if (succeeded && isDead) died(id, attemptsOf(job));
 }

@@ -7,6 +7,8 @@ const SPREAD_MS_MIN = 16;
 const SPREAD_MS_MAX = 1000;
 /** After a claim has ended, an idle worker looks for abandoned jobs within this time, and not before half of it. */
 const ABANDONED_MS = 1000;
+/** The wall clock may jump, and timers don't. So a worker looks at a long delay again after this time. */
+const DELAYED_MS_MAX = 60_000;
 
 /**
  * Lets a worker wait until a job may be ready.
@@ -29,10 +31,11 @@ export class IdleWait {
 
   /**
    * @param revision A revision at which no job was ready.
+   * @param dueInMs The time until the next delayed job, if there is one.
    * @returns Whether it has seen a ready job. It also returns when the signal is aborted or the client is closed.
    */
-  async after(revision: number, signal: AbortSignal): Promise<boolean> {
-    const { client, clock, keys } = this.context;
+  async after(revision: number, dueInMs: number | undefined, signal: AbortSignal): Promise<boolean> {
+    const { client, clock, keys, wallClock } = this.context;
     const due = new AbortController();
     using either = new FirstAbort([signal, due.signal]);
     const ready = new Set<string>();
@@ -40,9 +43,22 @@ export class IdleWait {
     let delayMs = 0;
     let forReady: Timer | undefined;
     let forAbandoned: Timer | undefined;
+    let forDelayed: Timer | undefined;
+    let dueAt = Infinity;
+    const wakeIn = (ms: number): void => {
+      if (clock.now() + ms >= dueAt) return;
+      dueAt = clock.now() + ms;
+      forDelayed?.cancel();
+      forDelayed = clock.setTimer(Math.min(DELAYED_MS_MAX, Math.max(1, ms)), () => due.abort());
+    };
+    if (dueInMs !== undefined) wakeIn(dueInMs);
     try {
       const options = { fromRevision: revision + 1, signal: either.signal };
-      for await (const { type, keyValue } of client.watch(keys.states, options)) {
+      for await (const { type, keyValue } of client.watch([keys.all("delayed"), keys.states], options)) {
+        if (keys.idOf("delayed", keyValue) !== undefined) {
+          if (type === "put") wakeIn(keys.delayOf(keyValue).untilMs - wallClock());
+          continue;
+        }
         const id = keys.idOf("ready", keyValue);
         if (id === undefined) {
           // The end of a lease looks like the end of a job.
@@ -65,6 +81,7 @@ export class IdleWait {
     } finally {
       forReady?.cancel();
       forAbandoned?.cancel();
+      forDelayed?.cancel();
     }
     return ready.size > 0;
   }

@@ -9,6 +9,18 @@ const COUNT_DIGITS = 9;
 const READ_MS = 10_000;
 const ANSWER_MS = 2000;
 
+const MADE_ID = /^\d{16}-[0-9a-z]+-[0-9a-z]{9}~/;
+
+/** An id that the caller has chosen stands behind one of `JobIds`, so that the job keeps its place in the queue. */
+export function withChosenId(madeId: string, chosenId: string | undefined): string {
+  return chosenId === undefined ? madeId : `${madeId}~${chosenId}`;
+}
+
+/** Returns the id that the application knows, given the id in the job's keys. */
+export function shownIdOf(storedId: string): string {
+  return storedId.replace(MADE_ID, "");
+}
+
 /**
  * Makes the ids of new jobs, whose order is that of the queue: `REVISION-PRODUCER-COUNT`, where the revision was read just before. A job
  * that is added after another has a higher revision. So producers need no clock, and no counter on which they would conflict.

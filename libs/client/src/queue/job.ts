@@ -1,15 +1,17 @@
 import { utf8 } from "@quorate/base";
+import { deferred } from "../calls/deferred";
 import { checkOptions } from "../calls/options";
 import { SAMPLED } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
-import type { Condition } from "../kv/transaction";
+import type { Condition, Operation } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import type { TransactOptions } from "../transact/transact";
 import type { Transaction } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
 import type { QueueContext } from "./queue-context";
-import { attemptsOf } from "./queue-keys";
+import { shownIdOf } from "./job-ids";
+import { attemptsOf, isExhausted } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 
@@ -57,10 +59,13 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly fencingToken: number;
   /** The W3C trace context of a sampled `add`, in the first attempt. `work` continues it; after `take`, use `inTraceOf`. */
   declare readonly traceparent?: string | undefined;
+  /** The id in the job's keys. */
+  readonly #storedId: string;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
   readonly #context: QueueContext;
   readonly #lost = new AbortController();
+  readonly #timedOut = deferred<never>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
   /** A handler may catch the failure of its `finish`. The job must not be finished without its result then. */
   #hasTriedToFinish = false;
@@ -69,7 +74,9 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /** @internal */
   constructor(stored: KeyValue, lease: WorkerLease, context: QueueContext, trace = "") {
-    super(context.keys.idOf("jobs", stored)!, stored);
+    const storedId = context.keys.idOf("jobs", stored)!;
+    super(shownIdOf(storedId), stored);
+    this.#storedId = storedId;
     this.attempt = attemptsOf(stored);
     this.fencingToken = stored.modRevision;
     if (SAMPLED.test(trace)) this.traceparent = trace;
@@ -80,19 +87,19 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (lease.over.aborted) this.#leaseEnded();
   }
 
-  /** Aborted with a {@link ClaimLostError} when the job is lost, so that another worker gets it. Stop the work then. */
+  /** Aborted with a {@link ClaimLostError} when the job is lost or its time is over, so that another worker gets it. Stop the work then. */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
   /** True until the job is finished, given back or lost. */
   get isHeld(): boolean {
-    return this.#state === "held" && this.#lease.isAlive;
+    return this.#state === "held" && this.#lease.isAlive && !this.lost.aborted;
   }
 
   /** A condition that is true as long as the job is held, for writes before it is finished: `client.txn().if(job.guard)`. */
   get guard(): Condition {
-    return this.#context.keys.isTaken(this.id, this.fencingToken);
+    return this.#context.keys.isTaken(this.#storedId, this.fencingToken);
   }
 
   /**
@@ -114,14 +121,15 @@ export class Job extends StoredJob implements AsyncDisposable {
       );
     if (options !== undefined) checkOptions("transact", options);
     const { client, keys } = this.#context;
-    const claim = keys.of("taken", this.id);
+    const claim = keys.of("taken", this.#storedId);
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
       // The transaction depends on this read, so it fails if the job is lost before it commits.
       if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
-      const result = await run(tx);
+      // A function that hangs must not keep the job from its next attempt.
+      const result = await Promise.race([run(tx), this.#timedOut.promise]);
       tx.delete(claim);
-      tx.delete(keys.of("jobs", this.id));
+      tx.delete(keys.of("jobs", this.#storedId));
       return result;
     };
     return this.#inTurn(async () => {
@@ -137,7 +145,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    * isn't held any more. While the cluster is unavailable, it tries until the lease ends, which gives the job back as well.
    */
   giveBack(): Promise<void> {
-    return this.release(this.attempt >= this.#context.attemptsMax);
+    return this.fail("the job was given back", 0).then(() => undefined);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -152,24 +160,68 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (this.#state === "held" || this.#state === "lost") await this.finish();
   }
 
-  /** @internal */
-  release(isDead: boolean): Promise<void> {
-    const { keys, died } = this.#context;
+  /**
+   * @internal Ends this attempt. The job is dead if that was its last, and else waits for the delay.
+   * @returns False if the cluster has no room for the delay. The job is still held then.
+   */
+  fail(reason: string, delayMs: number): Promise<boolean> {
+    const { keys, died, attemptsMax, wallClock } = this.#context;
+    const id = this.#storedId;
+    if (this.attempt < attemptsMax)
+      return delayMs > 0 ? this.#release([keys.toDelayed(id, wallClock() + delayMs)], true) : this.release();
+    const cause = { reason, time: new Date(wallClock()).toISOString(), attempts: this.attempt };
+    const ways = [keys.toDead(id, this.value, cause), keys.toDead(id, this.value)];
+    return this.#release(ways, false, () => died(id, this.attempt));
+  }
+
+  /** @internal Lets the job wait again, also after its last attempt. */
+  release(): Promise<boolean> {
+    return this.#release([this.#context.keys.toReady(this.#storedId)], false);
+  }
+
+  /** @internal Rejects after `timeOut`. */
+  get timedOut(): Promise<never> {
+    return this.#timedOut.promise;
+  }
+
+  /** @internal Tells the handler that its time is over. It can't finish the job any more. */
+  timeOut(timeoutMs: number): void {
+    const error = new ClaimLostError(this.#claimKey, `its handler took more than ${timeoutMs} ms`);
+    if (this.#state === "held") this.#lost.abort(error);
+    this.#timedOut.reject(error);
+  }
+
+  /**
+   * @param ways Each is tried if the cluster has no room for the one before.
+   * @param mayKeep If it has room for none, the job stays held.
+   */
+  #release(ways: readonly Operation[][], mayKeep: boolean, released?: () => void): Promise<boolean> {
     return this.#inTurn(async () => {
-      if (this.#state !== "held") return;
+      if (this.#state !== "held") return true;
       this.#state = "given back";
-      const then = isDead ? keys.toDead(this.id, this.value) : keys.toReady(this.id);
       const store = new RepeatingStore(this.#lease.over, this.#context);
-      let isReleased = false;
-      try {
-        isReleased = (await store.write({ conditions: [this.guard], then, otherwise: [] })).succeeded;
-      } catch (error) {
-        // Otherwise the lease would hold the job for ever.
-        this.#lease.end(error);
+      for (const then of ways) {
+        try {
+          if ((await store.write({ conditions: [this.guard], then, otherwise: [] })).succeeded) released?.();
+          break;
+        } catch (error) {
+          if (isExhausted(error) && then !== ways.at(-1)) continue;
+          if (isExhausted(error) && mayKeep && this.#lease.isAlive) {
+            this.#state = "held";
+            return false;
+          }
+          // Otherwise the lease would hold the job for ever.
+          this.#lease.end(error);
+          break;
+        }
       }
       this.#end("given back");
-      if (isDead && isReleased) died(this.id, this.attempt);
+      return true;
     });
+  }
+
+  get #claimKey(): Uint8Array {
+    return utf8(this.#context.keys.of("taken", this.#storedId));
   }
 
   #inTurn<T>(step: () => Promise<T>): Promise<T> {
@@ -180,7 +232,7 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   #mustBeHeld(): void {
     if (this.#state === "held" && !this.#lease.isAlive) this.#leaseEnded();
-    if (this.#state === "lost") throw this.lost.reason;
+    this.lost.throwIfAborted();
     if (this.#state !== "held")
       throw new QuorateError(
         "FAILED_PRECONDITION",
@@ -192,8 +244,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #leaseEnded = (): void => void this.#lose("its lease has ended", this.#lease.over.reason);
 
   #lose(why: string, cause?: unknown): ClaimLostError {
-    const key = utf8(this.#context.keys.of("taken", this.id));
-    const error = new ClaimLostError(key, why, cause === undefined ? {} : { cause });
+    const error = new ClaimLostError(this.#claimKey, why, cause === undefined ? {} : { cause });
     if (this.#state === "held") {
       this.#end("lost");
       this.#lost.abort(error);

@@ -1,4 +1,5 @@
 import type { Clock } from "@quorate/base";
+import type { ExpiringLeases } from "../kv/expiring-leases";
 import type { RecipeClient } from "../recipes/recipe-dependencies";
 import type { CommitDependencies } from "../transact/decided-commit";
 import type { TransactOptions } from "../transact/transact";
@@ -10,6 +11,9 @@ export interface QueueDependencies extends CommitDependencies {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
   };
   readonly clock: Clock;
+  /** Returns the milliseconds since 1970. Delays are stored by this clock. */
+  readonly wallClock: () => number;
+  readonly expiring: Pick<ExpiringLeases, "write">;
   /** Returns the trace context of the code that calls, if it is sampled. */
   readonly sampledTrace: () => string | undefined;
   /** Remembers what has to end with the client. */

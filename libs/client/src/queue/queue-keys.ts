@@ -8,14 +8,31 @@ import type { OperationResult } from "../values/results";
  * The keys of a job are `NAME/PART/ID`:
  *
  * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the attempts.
- * - `ready` exists while it waits. Until the first take it holds the trace context of a sampled `add`.
+ * - `ready` exists while it waits. Until the first take it holds the trace context of a sampled `add`, and after a crash {@link ALONE}.
  * - `taken` exists while a worker has it, and is attached to that worker's lease.
- * - `dead` holds its payload, in place of `jobs`, after the last attempt.
+ * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
+ * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that workers of earlier releases
+ *   leave the job alone.
+ * - `ids` exists for a while if the caller of `add` has chosen the id. Its ID is that one.
  *
- * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. No step replaces a key by a
- * larger one, so workers go on when a quota refuses new jobs.
+ * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays and causes need room, so
+ * workers do without them when a quota is full. No other step replaces a key by a larger one.
  */
-export type Part = "jobs" | "ready" | "taken" | "dead";
+export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "ids";
+
+/** Marks a job whose worker has ended while it had the job. The job may be the reason. */
+export const ALONE = "alone";
+
+/** Why a job was given up. `time` is in ISO 8601. */
+export interface Cause {
+  readonly reason: string;
+  readonly time: string;
+  readonly attempts: number;
+}
+
+/** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
+const TIME_DIGITS = 16;
+const REASON_CHARACTERS_MAX = 1000;
 
 /** The keys and transactions of one queue. Programs in other languages use the same. */
 export class QueueKeys {
@@ -79,13 +96,34 @@ export class QueueKeys {
   }
 
   /** Makes a job wait again, at its old place. */
-  toReady(id: string): Operation[] {
-    return [operation.delete(this.of("taken", id)), operation.put(this.of("ready", id), "")];
+  toReady(id: string, value = ""): Operation[] {
+    return [operation.delete(this.of("taken", id)), operation.put(this.of("ready", id), value)];
   }
 
-  toDead(id: string, payload: Uint8Array): Operation[] {
-    const deletions = [operation.delete(this.of("taken", id)), operation.delete(this.of("jobs", id))];
-    return [...deletions, operation.put(this.of("dead", id), payload)];
+  /** Returns the key that keeps a job from being taken before this time. */
+  delayedUntil(untilMs: number, id: string): string {
+    const time = `${Math.min(Math.ceil(untilMs), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
+    return this.of("delayed", `${time}/${id}`);
+  }
+
+  delayOf(key: KeyValue): { readonly untilMs: number; readonly id: string } {
+    const name = this.idOf("delayed", key)!;
+    return { untilMs: Number(name.slice(0, TIME_DIGITS)) || 0, id: name.slice(TIME_DIGITS + 1) };
+  }
+
+  toDelayed(id: string, untilMs: number): Operation[] {
+    return [operation.put(this.of("taken", id), ""), operation.put(this.delayedUntil(untilMs, id), "")];
+  }
+
+  toDead(id: string, payload: Uint8Array, cause?: Cause): Operation[] {
+    const steps = [
+      operation.delete(this.of("taken", id)),
+      operation.delete(this.of("jobs", id)),
+      operation.put(this.of("dead", id), payload),
+    ];
+    if (cause === undefined) return steps;
+    const reason = cause.reason.slice(0, REASON_CHARACTERS_MAX).toWellFormed();
+    return [...steps, operation.put(this.of("causes", id), JSON.stringify({ ...cause, reason }))];
   }
 }
 
@@ -98,6 +136,11 @@ export function attemptsOf(job: KeyValue): number {
 export function keysRead(result: OperationResult | undefined): readonly KeyValue[] {
   if (result?.kind === "txn") return result.results.flatMap(keysRead);
   return result?.kind === "range" ? result.keyValues : [];
+}
+
+/** Whether a quota or a limit has refused a call. It may let the call pass later. */
+export function isExhausted(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED";
 }
 
 export function countOf(result: OperationResult | undefined): number {

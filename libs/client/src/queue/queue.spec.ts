@@ -2,7 +2,7 @@ import { RecipeBench } from "../../testing/recipe-bench";
 import type { QuorateClient } from "../quorate-client";
 import { ClaimLostError } from "../recipes/claim";
 import type { Job } from "./job";
-import type { Queue, QueueOptions } from "./queue";
+import type { Queue, QueueOptions, UnknownAddError } from "./queue";
 
 describe("a queue", () => {
   let bench: RecipeBench;
@@ -229,6 +229,42 @@ describe("a queue", () => {
     expect(bench.cluster.leases).not.toContain(lease);
   });
 
+  it("hands a delayed job to a waiting worker when its time has come, and the earlier one first", async () => {
+    const waiting = worker("idle").take();
+    await bench.pass(100);
+    const startedAt = bench.time.now();
+    await done(queue.add("late", { delayMs: 9000 }));
+    await done(client.transact((tx) => queue.in(tx).add("soon", { delayMs: 3000 })));
+    expect((await done(waiting)).text).toBe("soon");
+    expect(Math.floor((bench.time.now() - startedAt) / 100)).toBe(30);
+    expect(await done(queue.take())).toMatchObject({ text: "late", attempt: 1 });
+  });
+
+  it("adds a job with a chosen id once, at its place in the order, also after it was finished", async () => {
+    const again = (): Promise<string> => done(queue.add("z", { id: "order/7" }));
+    expect([await again(), await again()]).toEqual(["order/7", "order/7"]);
+    await add("later");
+    const strict = worker("strict", { attemptsMax: 1, onDead: () => undefined });
+    const job = await done(strict.take());
+    expect(job.id).toBe("order/7");
+    await done(job.giveBack());
+    expect(await done(queue.retry("order/7"))).toBe(true);
+    expect(await drain()).toEqual(["z", "later"]);
+    await again();
+    expect(await drain()).toEqual([]);
+  });
+
+  it("names the id of a job whose add has an unknown outcome, with which the add can be repeated", async () => {
+    bench.cluster.beforeBatch = ([call]) => (bench.cluster.unanswered = call?.kind === "txn" ? 1 : 0);
+    const error: unknown = await done(
+      queue.add("once", { timeoutMs: 500 }).catch((failure: unknown) => failure),
+    );
+    bench.cluster.beforeBatch = undefined;
+    const { jobId } = JSON.parse(JSON.stringify(error)) as UnknownAddError;
+    await done(queue.add("once", { id: jobId }));
+    expect(await drain()).toEqual(["once"]);
+  });
+
   it("stays in its namespace", async () => {
     const inner = client.namespace("shop/").queue("q");
     const id = await done(inner.add("a"));
@@ -289,7 +325,86 @@ describe("a queue", () => {
       const handler = (job: Job): Promise<unknown> =>
         job.finish(() => Promise.reject(new Error("no"))).catch(String);
       await done(queue.work(handler, { signal: stop.signal, onError: () => stop.abort() }));
+      await bench.pass(1000);
       expect(await drain()).toEqual(["a"]);
+    });
+
+    it("works on a healthy job behind hundreds that have failed, whose delays outlast the worker", async () => {
+      await add(...Array<string>(150).fill("failing"), "healthy");
+      const stop = new AbortController();
+      const handler = (job: Job): void => {
+        if (job.text === "failing") throw new Error("no");
+        stop.abort();
+      };
+      const options = { concurrency: 4, retryDelayMs: 30_000, signal: stop.signal, onError: () => undefined };
+      await done(queue.work(handler, options));
+      expect(await drain(worker("next"))).toEqual([]);
+      expect(await done(queue.counts())).toEqual({ waiting: 150, delayed: 150, taken: 0, dead: 0 });
+      await bench.pass(30_000);
+      expect(await drain(worker("later"))).toHaveLength(150);
+      expect(keys()).toEqual([]);
+    });
+
+    it("lets a job outlast an outage of a minute by default", async () => {
+      await add("a");
+      const stop = new AbortController();
+      const endsAt = bench.time.now() + 60_000;
+      const handler = (): void => {
+        if (bench.time.now() < endsAt) throw new Error("no");
+        stop.abort();
+      };
+      const working = queue.work(handler, { signal: stop.signal, onError: () => undefined });
+      await bench.pass(60_000);
+      await done(working);
+      expect(keys()).toEqual([]);
+    });
+
+    it.each(["handler", "finish"])(
+      "ends an attempt whose %s takes too long, and keeps the reason",
+      async (where) => {
+        const [slowId] = await add("slow", "quick");
+        const stop = new AbortController();
+        let slow!: Job;
+        const hang = (): Promise<void> => new Promise(() => undefined);
+        const handler = (job: Job): unknown => {
+          if (job.text === "quick") return stop.abort();
+          slow = job;
+          return where === "handler" ? hang() : job.finish(hang);
+        };
+        const options = { timeoutMs: 500, signal: stop.signal, onError: () => undefined };
+        await done(worker("w", { attemptsMax: 1, onDead: () => undefined }).work(handler, options));
+        expect(slow.lost.aborted).toBe(true);
+        await expect(done(slow.finish())).rejects.toBeInstanceOf(ClaimLostError);
+        expect((await done(queue.dead().next())).value).toMatchObject({
+          id: slowId,
+          reason: expect.stringContaining("more than 500 ms") as string,
+          attempts: 1,
+          time: expect.any(Date) as Date,
+        });
+        expect(await done(queue.retry(slowId!))).toBe(true);
+        expect([await drain(), keys()]).toEqual([["slow"], []]);
+      },
+    );
+
+    it("retries the jobs of a crashed worker alone, so that only the bad one dies", async () => {
+      await add("a", "bad", "b", "c");
+      const finished: string[] = [];
+      for (let life = 0; life < 4; life += 1) {
+        const process = bench.client(`life${life}`);
+        const handler = async (job: Job): Promise<void> => {
+          await new Promise<void>((resolve) => bench.time.setTimer(job.text === "bad" ? 20 : 100, resolve));
+          if (job.text === "bad") return process.close();
+          await job.finish();
+          finished.push(job.text);
+        };
+        const options = { concurrency: 4, onError: () => undefined };
+        void process
+          .queue("q", { ttlSeconds: 2, attemptsMax: 3, onDead: () => undefined })
+          .work(handler, options);
+        await bench.pass(5000);
+      }
+      expect(finished.sort()).toEqual(["a", "b", "c"]);
+      expect((await done(queue.dead().next())).value).toMatchObject({ text: "bad", attempts: 3 });
     });
   });
 });

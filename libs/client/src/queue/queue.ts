@@ -1,13 +1,15 @@
 import { withDeadline } from "../calls/abort";
 import { checkOptions } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
-import { invalidArgument } from "../errors";
+import { invalidArgument, QuorateError } from "../errors";
 import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { during, type Transaction } from "../transact/transaction-scope";
+import { between } from "../values/key-range";
 import { bytesOf, kept, type Bytes } from "../values/bytes";
-import { StoredJob, type Job } from "./job";
-import { JobIds } from "./job-ids";
+import { DeadJob } from "./dead-job";
+import type { Job } from "./job";
+import { JobIds, shownIdOf, withChosenId } from "./job-ids";
 import type { QueueContext, QueueDependencies } from "./queue-context";
 import { countOf, QueueKeys } from "./queue-keys";
 import { Takers } from "./takers";
@@ -25,10 +27,30 @@ export interface QueueOptions {
 /** Text and bytes are stored as they are. A plain object or an array is stored as JSON. */
 export type Payload = Bytes | object;
 
+export interface JobOptions {
+  /** The job's id. For an hour after its delay, a second `add` with the same id adds nothing, so the call is safe to repeat. Default: a new id. */
+  readonly id?: string | undefined;
+  /** Milliseconds before which no worker takes the job. */
+  readonly delayMs?: number | undefined;
+}
+
+/** `add` has failed, but may have added the job. Another `add` with `jobId` as its `id` adds nothing while the job is in the queue. */
+export class UnknownAddError extends QuorateError {
+  /** @internal */
+  constructor(
+    cause: QuorateError,
+    readonly jobId: string,
+  ) {
+    super(cause.code, cause.message, "unknown", { cause });
+  }
+}
+
 /** The numbers of jobs in a queue, at one revision. */
 export interface QueueCounts {
-  /** Also has the jobs of workers that died. */
+  /** Also has the delayed jobs, and those of workers that died. */
   readonly waiting: number;
+  /** The waiting jobs that have a delay. Missing if there are none. */
+  readonly delayed?: number;
   readonly taken: number;
   readonly dead: number;
 }
@@ -36,12 +58,13 @@ export interface QueueCounts {
 /** A queue's part of a transaction. */
 export interface QueueTransaction {
   /** Adds a job if the transaction commits. @returns Its id. */
-  add(payload: Payload): Promise<string>;
+  add(payload: Payload, options?: Pick<JobOptions, "delayMs">): Promise<string>;
 }
 
 const TTL_SECONDS = 10;
 const ATTEMPTS_MAX = 5;
 const ADD_MS = 30_000;
+const ID_SECONDS = 3600;
 
 /**
  * A work queue that all clients of the cluster share by its name. Made by `QuorateClient.queue`.
@@ -61,9 +84,10 @@ export class Queue {
       process.emitWarning(
         `A job was given up after ${attempts} attempts. It is kept as ${keys.of("dead", id)}`,
       );
-    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead = warn } = options;
+    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead } = options;
     // What the callback throws is the application's, and must not stop a step of the queue halfway.
-    const died = (id: string, attempts: number): void => queueMicrotask(() => onDead(id, attempts));
+    const died = (id: string, attempts: number): void =>
+      queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts)));
     this.#context = { ...dependencies, keys, ttlSeconds, attemptsMax, died };
     this.#ids = new JobIds(this.#context);
     this.#takers = new Takers(this.#context);
@@ -74,27 +98,53 @@ export class Queue {
    *
    * @param options.timeoutMs Default: 30,000.
    * @returns Its id.
+   * @throws {UnknownAddError} The cluster has not told in time whether the job was added.
    */
-  async add(payload: Payload, options: WaitOptions = {}): Promise<string> {
+  async add(payload: Payload, options: JobOptions & WaitOptions = {}): Promise<string> {
     checkOptions("queue.add", options);
     const value = payloadBytes(payload);
-    const { timeoutMs = ADD_MS } = options;
-    return withDeadline({ ...options, timeoutMs }, this.#context, async (signal) => {
-      const id = await this.#ids.next(signal);
-      await this.#context.client.transact((tx) => this.#write(tx, id, value), { timeoutMs, signal });
-      return id;
-    });
+    const { client, keys, expiring } = this.#context;
+    const { timeoutMs = ADD_MS, id, delayMs = 0 } = options;
+    let storedId = "";
+    const add = async (signal: AbortSignal | undefined): Promise<unknown> => {
+      storedId = withChosenId(await this.#ids.next(signal), id);
+      const write = (tx: Transaction): void => this.#write(tx, storedId, value, delayMs);
+      if (id === undefined) return client.transact(write, { timeoutMs, signal });
+      const ttlSeconds = ID_SECONDS + Math.ceil(delayMs / 1000 / ID_SECONDS) * ID_SECONDS;
+      return expiring.write({ ttlSeconds, timeoutMs, signal }, ({ lease }) =>
+        client.transact(
+          async (tx) => {
+            // The id may also be one that an earlier `add` has made.
+            const found = await Promise.all(
+              (["ids", "jobs", "dead"] as const).map((part) => tx.get(keys.of(part, id))),
+            );
+            if (found.some((key) => key !== undefined)) return;
+            tx.put(keys.of("ids", id), "", { lease });
+            write(tx);
+          },
+          { timeoutMs, signal },
+        ),
+      );
+    };
+    try {
+      await withDeadline({ ...options, timeoutMs }, this.#context, add);
+    } catch (error) {
+      const isUnknown = error instanceof QuorateError && error.outcome === "unknown";
+      throw isUnknown ? new UnknownAddError(error, id ?? storedId) : error;
+    }
+    return id ?? storedId;
   }
 
   /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(tx: Transaction): QueueTransaction {
-    const add = async (payload: Payload): Promise<string> => {
+    const add: QueueTransaction["add"] = async (payload, options = {}) => {
+      checkOptions("queue.in.add", options);
       const value = payloadBytes(payload);
       const id = await this.#ids.next();
-      this.#write(tx, id, value);
+      this.#write(tx, id, value, options.delayMs);
       return id;
     };
-    return { add: (payload) => during(tx, () => add(payload)) };
+    return { add: (payload, options) => during(tx, () => add(payload, options)) };
   }
 
   /**
@@ -105,13 +155,13 @@ export class Queue {
    */
   async take(options: WaitOptions = {}): Promise<Job> {
     checkOptions("queue.take", options);
-    return (await withDeadline(options, this.#context, (signal) => this.#takers.take(true, signal)))!;
+    return (await withDeadline(options, this.#context, (signal) => this.#takers.take("take", signal)))!;
   }
 
   /** Like `take`, but returns `undefined` if no job waits, and fails if the cluster is unavailable. */
   async tryTake(options: WaitOptions = {}): Promise<Job | undefined> {
     checkOptions("queue.take", options);
-    return withDeadline(options, this.#context, (signal) => this.#takers.take(false, signal));
+    return withDeadline(options, this.#context, (signal) => this.#takers.take("tryTake", signal));
   }
 
   /**
@@ -130,36 +180,70 @@ export class Queue {
   async counts(options: CallOptions = {}): Promise<QueueCounts> {
     checkOptions("queue.counts", options);
     const { client, keys } = this.#context;
-    const read = client.txn().then(keys.count("jobs"), keys.count("taken"), keys.count("dead"));
-    const [jobs, taken, dead] = (await read.commit(options)).results;
-    return { waiting: countOf(jobs) - countOf(taken), taken: countOf(taken), dead: countOf(dead) };
+    const parts = ["jobs", "taken", "delayed", "dead"] as const;
+    const { results } = await client
+      .txn()
+      .then(...parts.map((part) => keys.count(part)))
+      .commit(options);
+    const [jobs = 0, claims = 0, delayed = 0, dead = 0] = results.map(countOf);
+    const taken = Math.max(0, claims - delayed);
+    return { waiting: jobs - taken, ...(delayed > 0 && { delayed }), taken, dead };
   }
 
-  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until `NAME/dead/ID` is deleted. */
-  async *dead(options: CallOptions = {}): AsyncGenerator<StoredJob, undefined> {
+  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until their keys in `NAME/dead/` are deleted. */
+  async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     checkOptions("queue.counts", options);
     const { client, keys } = this.#context;
-    for await (const page of rangePages(keys.all("dead"), options, (part, more) => client.range(part, more)))
-      for (const stored of page.keyValues) yield new StoredJob(keys.idOf("dead", stored)!, stored);
+    for await (const { keyValues, revision } of rangePages(keys.all("dead"), options, (part, more) =>
+      client.range(part, more),
+    )) {
+      const ids = keyValues.map((stored) => keys.idOf("dead", stored)!);
+      if (ids.length === 0) return;
+      const range = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
+      const found = await client.range(range, { ...options, revision });
+      const causes = new Map(found.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
+      for (const [at, id] of ids.entries()) yield new DeadJob(shownIdOf(id), keyValues[at]!, causes.get(id));
+    }
   }
 
   /** Lets a dead job wait again at its old place, with all its attempts. @returns False if there is no such dead job. */
   async retry(id: string, options: WaitOptions = {}): Promise<boolean> {
-    checkOptions("queue.add", options);
+    checkOptions("queue.take", options);
     if (typeof id !== "string") throw invalidArgument("retry needs the id of a dead job, as a string");
-    const key = this.#context.keys.of("dead", id);
-    return this.#context.client.transact(async (tx) => {
-      const stored = await tx.get(key);
+    const { client, keys } = this.#context;
+    if (await this.#revive(id, options)) return true;
+    // A chosen id is only the end of its key.
+    for await (const { keyValues } of rangePages(
+      keys.all("dead"),
+      { ...options, keysOnly: true },
+      (part, more) => client.range(part, more),
+    )) {
+      const storedId = keyValues.map((key) => keys.idOf("dead", key)!).find((each) => shownIdOf(each) === id);
+      if (storedId !== undefined) return this.#revive(storedId, options);
+    }
+    return false;
+  }
+
+  #revive(storedId: string, options: WaitOptions): Promise<boolean> {
+    const { client, keys } = this.#context;
+    return client.transact(async (tx) => {
+      const stored = await tx.get(keys.of("dead", storedId));
       if (stored === undefined) return false;
-      tx.delete(key);
-      this.#write(tx, id, stored.value);
+      tx.delete(stored.key);
+      tx.delete(keys.of("causes", storedId));
+      this.#write(tx, storedId, stored.value);
       return true;
     }, options);
   }
 
-  #write(tx: Transaction, id: string, value: Uint8Array): void {
-    tx.put(this.#context.keys.of("jobs", id), value);
-    tx.put(this.#context.keys.of("ready", id), this.#context.sampledTrace() ?? "");
+  #write(tx: Transaction, id: string, value: Uint8Array, delayMs = 0): void {
+    const { keys, sampledTrace, wallClock } = this.#context;
+    tx.put(keys.of("jobs", id), value);
+    if (delayMs > 0) tx.put(keys.of("taken", id), "");
+    tx.put(
+      delayMs > 0 ? keys.delayedUntil(wallClock() + delayMs, id) : keys.of("ready", id),
+      sampledTrace() ?? "",
+    );
   }
 }
 

@@ -1,13 +1,15 @@
 import { deferred, type Deferred } from "../calls/deferred";
+import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../calls/pending-call";
 import { cancelled, delay, isTemporary } from "../calls/repeat";
-import { QuorateError } from "../errors";
 import { operation } from "../kv/transaction";
+import type { KeyValue } from "../values/key-value";
 import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
+import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import { IdleWait } from "./idle-wait";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
-import { keysRead } from "./queue-keys";
+import { ALONE, isExhausted, keysRead } from "./queue-keys";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
@@ -16,9 +18,22 @@ const CANDIDATES = 8;
 /** The jobs that are taken after one read. */
 const TAKES_MAX = 32;
 const ANSWER_MS = 2000;
+/** A worker that waits to be alone with a job looks this often whether another worker has taken it. */
+const ALONE_MS = 1000;
+
+/** The call that wants a job. "work" waits like "take", and tells when its handler is done. */
+export type TakerKind = "take" | "tryTake" | "work";
 
 interface Taker extends Deferred<Job | undefined> {
+  readonly kind: TakerKind;
   readonly mayWait: boolean;
+}
+
+interface ReadyJobs {
+  /** The oldest ones. */
+  readonly ready: readonly KeyValue[];
+  readonly revision: number;
+  readonly dueInMs: number | undefined;
 }
 
 /** The calls of one queue object that want a job. They share reads, a watch and a lease, and are served in order. */
@@ -31,15 +46,19 @@ export class Takers {
   #isIdle = false;
   /** Whether the last wait ended because a job was ready. */
   #expectsJob = false;
+  /** The jobs that handlers of `work` have, each with whether it must be the only one. */
+  readonly #working = new Map<Job, boolean>();
+  #waitsForHandlers = false;
 
   constructor(private readonly context: QueueContext) {
     this.#idle = new IdleWait(context);
   }
 
   /** @returns `undefined` if no job is ready and the caller may not wait. */
-  async take(mayWait: boolean, signal: AbortSignal | undefined): Promise<Job | undefined> {
+  async take(kind: TakerKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
     if (signal?.aborted === true) throw cancelled(signal);
-    const taker = { ...deferred<Job | undefined>(), mayWait };
+    const mayWait = kind !== "tryTake";
+    const taker = { ...deferred<Job | undefined>(), kind, mayWait };
     const abort = (): void => {
       this.#takers.delete(taker);
       taker.reject(cancelled(signal!));
@@ -48,7 +67,7 @@ export class Takers {
     signal?.addEventListener("abort", abort, { once: true });
     this.#takers.add(taker);
     if (this.#round === undefined) void this.#serve();
-    else if (this.#isIdle && !mayWait) this.#round.abort();
+    else if ((this.#isIdle && !mayWait) || (this.#waitsForHandlers && kind !== "work")) this.#round.abort();
     try {
       return await taker.promise;
     } finally {
@@ -56,7 +75,14 @@ export class Takers {
     }
   }
 
+  /** Called when `work` is done with a job. */
+  workedOn(job: Job): void {
+    this.#working.delete(job);
+    if (this.#waitsForHandlers && this.#working.size === 0) this.#round?.abort();
+  }
+
   async #serve(): Promise<void> {
+    const outage = new OutageWarning(`The queue ${this.context.keys.name}`, this.context.clock);
     for (let failures = 0; this.#takers.size > 0;) {
       this.#round = new AbortController();
       const { signal } = this.#round;
@@ -65,9 +91,11 @@ export class Takers {
         await (failures === 0 ? undefined : delay(this.context.clock, retryDelayMs(failures), signal));
         await this.#takeOrWait(signal);
         failures = 0;
+        outage.succeeded();
       } catch (error) {
         if (signal.aborted) continue;
         failures += 1;
+        outage.failed(error);
         for (const taker of this.#takers) {
           if (taker.mayWait && (isTemporary(error) || isExhausted(error))) continue;
           this.#takers.delete(taker);
@@ -82,38 +110,58 @@ export class Takers {
     // A later call must not be told that the queue is empty by this read.
     const askers = [...this.#takers];
     const takes = Math.min(TAKES_MAX, askers.length);
-    const { ids, revision } = await this.#readReady(takes * CANDIDATES, signal);
-    if (ids.length > 0) return this.#takeAmong(ids, signal);
+    const { ready, revision, dueInMs } = await this.#readReady(takes * CANDIDATES, signal);
+    if (ready.length > 0) return this.#takeReady(ready, signal);
     if (this.#expectsJob) this.#idle.lost();
     this.#expectsJob = false;
     for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
     if (this.#takers.size === 0 || [...this.#takers].some(({ mayWait }) => !mayWait)) return;
     this.#isIdle = true;
-    this.#expectsJob = await this.#idle.after(revision, signal).finally(() => (this.#isIdle = false));
+    this.#expectsJob = await this.#idle
+      .after(revision, dueInMs, signal)
+      .finally(() => (this.#isIdle = false));
   }
 
-  /** Reads the ids of the oldest ready jobs, after it has returned the abandoned ones. */
-  async #readReady(limit: number, signal: AbortSignal): Promise<{ ids: string[]; revision: number }> {
-    const { client, keys } = this.context;
+  /** Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time has come. */
+  async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs> {
+    const { client, keys, wallClock } = this.context;
     const first = operation.range(keys.all("ready"), { limit });
-    const read = client.txn().then(keys.count("jobs"), first, keys.count("taken"));
+    const delayed = operation.range(keys.all("delayed"), { limit: DELAYED_PAGE_JOBS });
+    const read = client.txn().then(keys.count("jobs"), first, keys.count("taken"), delayed);
     let answer = await read.commit({ signal });
-    // Another worker may die meanwhile, and the watch begins only after the last read.
-    while (abandonedCount(answer.results) > 0) {
-      try {
+    try {
+      if (await wakeDueJobs(keysRead(answer.results[3]), this.context, signal))
+        answer = await read.commit({ signal });
+      // Another worker may die meanwhile, and the watch begins only after the last read.
+      while (abandonedCount(answer.results) > 0) {
         await returnAbandoned(this.context, signal);
-      } catch (error) {
-        // A quota may leave no room for the key. The other jobs make room.
-        if (isExhausted(error) && keysRead(answer.results[1]).length > 0) break;
-        throw error;
+        answer = await read.commit({ signal });
       }
-      answer = await read.commit({ signal });
+    } catch (error) {
+      // A quota may leave no room for the key. The other jobs make room.
+      if (!isExhausted(error) || keysRead(answer.results[1]).length === 0) throw error;
     }
-    const ids = keysRead(answer.results[1]).map((key) => keys.idOf("ready", key)!);
-    return { ids, revision: answer.revision };
+    const [next] = keysRead(answer.results[3]);
+    const dueInMs = next && keys.delayOf(next).untilMs - wallClock();
+    return { ready: keysRead(answer.results[1]), revision: answer.revision, dueInMs };
   }
 
-  async #takeAmong(ids: readonly string[], signal: AbortSignal): Promise<void> {
+  /**
+   * A job that may have crashed its worker is worked on alone, so that it can't use up the attempts of others. Callers of `take` may hold
+   * jobs while they wait for more, so this holds only for `work`.
+   */
+  async #takeReady(ready: readonly KeyValue[], signal: AbortSignal): Promise<void> {
+    const ids = ready.map((key) => this.context.keys.idOf("ready", key)!);
+    if ([...this.#takers].some(({ kind }) => kind !== "work")) return this.#takeAmong(ids, false, signal);
+    const aloneAt = ready.findIndex(({ text }) => text === ALONE);
+    const mustWait = aloneAt === 0 ? this.#working.size > 0 : [...this.#working.values()].includes(true);
+    if (!mustWait)
+      return this.#takeAmong(aloneAt < 0 ? ids : ids.slice(0, Math.max(1, aloneAt)), aloneAt === 0, signal);
+    this.#waitsForHandlers = true;
+    await delay(this.context.clock, ALONE_MS, signal).finally(() => (this.#waitsForHandlers = false));
+  }
+
+  async #takeAmong(ids: readonly string[], isAlone: boolean, signal: AbortSignal): Promise<void> {
     const { client, ttlSeconds } = this.context;
     if (this.#lease?.isAlive !== true) {
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
@@ -130,23 +178,19 @@ export class Takers {
       }),
     );
     const jobs = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? (outcome.value ?? []) : []));
-    for (const job of jobs) this.#handOut(job);
+    for (const job of jobs) this.#handOut(job, isAlone);
     this.#expectsJob = false;
     if (jobs.length > 0) return this.#idle.won();
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     this.#idle.lost();
   }
 
-  #handOut(job: Job): void {
+  #handOut(job: Job, isAlone: boolean): void {
     const [taker] = this.#takers;
     // Nobody has worked on it, so it is never moved to the dead jobs.
-    if (taker === undefined || !job.isHeld) return void job.release(false);
+    if (taker === undefined || !job.isHeld) return void job.release();
     this.#takers.delete(taker);
+    if (taker.kind === "work") this.#working.set(job, isAlone);
     taker.resolve(job);
   }
-}
-
-/** Whether a quota or a limit has refused a call. It may let the call pass later. */
-function isExhausted(error: unknown): boolean {
-  return error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED";
 }

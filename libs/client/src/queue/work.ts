@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { messageOf } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import { inTraceOf } from "../calls/traces";
@@ -12,15 +13,21 @@ export interface WorkOptions {
   readonly concurrency?: number | undefined;
   /** Stops taking jobs. `work` resolves when the handlers have returned. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds until a job whose handler threw is given back. They double with each attempt, up to a minute. Default: 1000. */
+  /** The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Milliseconds until a job whose handler threw is taken again. They double with each attempt, up to a minute. Default: 1 s, and four
+   * times as long with each attempt, up to 15 minutes.
+   */
   readonly retryDelayMs?: number | undefined;
   /** Gets what a handler has thrown, or why its job could not be finished. Default: a warning of the process. */
   readonly onError?: ((error: unknown, job: Job) => void) | undefined;
 }
 
-const RETRY_DELAY_MS = 1000;
-const RETRY_DELAY_MS_MAX = 60_000;
-/** Failed jobs that may wait for their retry while other jobs are worked on. */
+/** With the default of five attempts, a job outlasts an outage of 85 s. */
+const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, msMax: 900_000 };
+const GIVEN_BACK_OFF = { factor: 2, msMax: 60_000 };
+/** Failed jobs that a worker may hold until their retry while it works on others. It does so only if a quota has no room for the delay. */
 const DELAYED_MAX = 100;
 
 /** Calls `handler` with one job after another, in `concurrency` loops. */
@@ -28,9 +35,11 @@ export async function work(
   handler: (job: Job) => unknown,
   options: WorkOptions,
   takers: Takers,
-  { clock, keys, attemptsMax }: QueueContext,
+  { clock, keys }: QueueContext,
 ): Promise<void> {
-  const { concurrency = 1, retryDelayMs = RETRY_DELAY_MS, signal, onError = warn } = options;
+  const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
+  const { firstMs, factor, msMax } =
+    retryDelayMs === undefined ? DEFAULT_BACK_OFF : { ...GIVEN_BACK_OFF, firstMs: retryDelayMs };
   const failed = new AbortController();
   using stop = new FirstAbort(signal === undefined ? [failed.signal] : [failed.signal, signal]);
   setMaxListeners(0, stop.signal);
@@ -40,34 +49,42 @@ export async function work(
     process.emitWarning(`Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${String(error)}`);
   }
 
-  async function giveBackLater(job: Job): Promise<void> {
+  async function retryLater(job: Job, error: unknown): Promise<void> {
+    const delayMs = Math.min(firstMs * factor ** (job.attempt - 1), Math.max(firstMs, msMax));
+    if (await job.fail(messageOf(error), delayMs)) return;
     using over = new FirstAbort([stop.signal, job.lost]);
-    const delayMs = Math.min(
-      retryDelayMs * 2 ** (job.attempt - 1),
-      Math.max(retryDelayMs, RETRY_DELAY_MS_MAX),
-    );
-    if (job.isHeld && job.attempt < attemptsMax)
-      await delay(clock, delayMs, over.signal).catch(() => undefined);
+    await delay(clock, delayMs, over.signal).catch(() => undefined);
     await job.giveBack();
+  }
+
+  /** Nothing can stop a handler whose time is over. But it can't finish its job, and the next job doesn't wait for it. */
+  async function handleInTime(job: Job): Promise<void> {
+    const timer =
+      timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => job.timeOut(timeoutMs));
+    try {
+      await Promise.race([job.timedOut, handler(job)]);
+    } finally {
+      timer?.cancel();
+    }
   }
 
   async function workOn(job: Job): Promise<void> {
     try {
-      await handler(job);
+      await handleInTime(job);
       await job.finishIfOpen();
     } catch (error) {
-      const givingBack: Promise<void> = giveBackLater(job).finally(() => delayed.delete(givingBack));
-      delayed.add(givingBack);
+      const retrying: Promise<void> = retryLater(job, error).finally(() => delayed.delete(retrying));
+      delayed.add(retrying);
       onError(error, job);
-      if (delayed.size > DELAYED_MAX) await givingBack;
+      if (delayed.size > DELAYED_MAX) await retrying;
     }
   }
 
   async function loop(): Promise<void> {
     try {
       for (;;) {
-        const job = (await takers.take(true, stop.signal))!;
-        await inTraceOf(job, () => workOn(job));
+        const job = (await takers.take("work", stop.signal))!;
+        await inTraceOf(job, () => workOn(job)).finally(() => takers.workedOn(job));
       }
     } catch (error) {
       // The signal was aborted, or the client was closed.

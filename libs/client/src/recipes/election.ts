@@ -67,8 +67,13 @@ export class Election {
     }
   }
 
-  #first(options: WaitOptions): ReturnType<RecipeDependencies["client"]["range"]> {
-    return this.dependencies.client.range(contenderKeys(this.#name), { ...FIRST_CONTENDER, ...options });
+  #first({ signal, timeoutMs, onHeader }: CallOptions): ReturnType<RecipeDependencies["client"]["range"]> {
+    return this.dependencies.client.range(contenderKeys(this.#name), {
+      ...FIRST_CONTENDER,
+      signal,
+      timeoutMs,
+      onHeader,
+    });
   }
 }
 

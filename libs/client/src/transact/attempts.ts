@@ -16,6 +16,7 @@ import {
   type Decision,
 } from "./decided-commit";
 import type { KeyTurns, Turn } from "./key-turns";
+import type { Marker } from "./markers";
 import { Reservation, type ReservationKeys } from "./reservation";
 import { TransactionScope, type Transaction } from "./transaction-scope";
 
@@ -174,7 +175,8 @@ export class Attempts<T> {
     const reserves = this.#losses >= PAUSE_COMMITS.length && !reservation.isHeld;
     const reserveMs = reserves ? 2 * (this.#functionMs + this.#commitMs) : undefined;
     try {
-      const plan = (lease: bigint): TransactionPlan => reservation.around(scope.plan, keys, lease, reserveMs);
+      const plan = (marker: Marker): TransactionPlan =>
+        reservation.around(scope.plan, keys, marker, reserveMs);
       return await decidedCommit(plan, options, this.dependencies);
     } catch (error) {
       if (!hasTooManyOperations(error)) throw error;

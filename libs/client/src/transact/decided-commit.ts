@@ -3,6 +3,7 @@ import { AccessError } from "../calls/access-error";
 import { QuorateError } from "../errors";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
+import { withDeadline } from "../calls/abort";
 import { repeat } from "../calls/repeat";
 import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
 import {
@@ -13,7 +14,8 @@ import {
   type TransactionBuilder,
   type TransactionPlan,
 } from "../kv/transaction";
-import { MARKERS, type Marker, type Markers } from "./markers";
+import type { WatchEvent, WatchOptions } from "../watch/watch";
+import { isDenial, SHARED_PREFIX, type Marker, type Markers } from "./markers";
 
 /** The calls that a decided commit makes. */
 export interface CommitClient {
@@ -23,6 +25,8 @@ export interface CommitClient {
 export interface CommitDependencies {
   readonly client: CommitClient;
   readonly markers: Markers;
+  /** Watches one key, outside of all namespaces. */
+  readonly watchKey: (key: string, options: WatchOptions) => AsyncIterable<WatchEvent>;
   readonly clock: Clock;
   /** Returns 64 random bits at each call. */
   readonly randomId: () => bigint;
@@ -58,14 +62,14 @@ const ANSWER_MS_MAX = 8000;
  * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
  */
 export async function decidedCommit(
-  planOf: TransactionPlan | ((markerLease: bigint) => TransactionPlan),
+  planOf: TransactionPlan | ((marker: Marker) => TransactionPlan),
   options: CommitOptions,
   dependencies: CommitDependencies,
   isRepeated = false,
 ): Promise<Decision> {
   const { client, markers, randomId } = dependencies;
   const marker = await markers.take(options.signal);
-  const plan = typeof planOf === "function" ? planOf(marker.lease) : planOf;
+  const plan = typeof planOf === "function" ? planOf(marker) : planOf;
   const attempt = randomId().toString(36);
   const { isUnchanged, put, get } = markerSteps(marker);
   try {
@@ -86,38 +90,36 @@ export async function decidedCommit(
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     if (error.outcome === "unknown") return decide(marker, attempt, options, error, dependencies);
-    if (error.code !== "NOT_FOUND") {
-      markers.giveBack(marker);
-      throw isDenial(error) ? await explained(error, marker, options, client) : error;
-    }
     // The lease of the marker or one of the caller's is gone.
-    markers.deleted(marker);
+    if (error.code === "NOT_FOUND") markers.deleted(marker);
+    else {
+      markers.giveBack(marker);
+      if (!isDenial(error)) throw error;
+      await moveMarkers(error, marker, options, dependencies);
+    }
     if (isRepeated) throw error;
     return decidedCommit(planOf, options, dependencies, true);
   }
 }
 
-function isDenial(error: unknown): error is AccessError {
-  return error instanceof AccessError && error.reason === "permission-denied";
-}
-
-/** The cluster doesn't tell which key it has refused, and the caller doesn't know of the marker. So the marker is tried alone. */
-async function explained(
+/**
+ * Chooses a prefix where the user may write markers. The cluster doesn't tell which key it has refused, so markers are tried alone.
+ *
+ * @throws {AccessError} The marker was not at fault, or the user has no right to any prefix.
+ */
+async function moveMarkers(
   denial: AccessError,
   marker: Marker,
   { timeoutMs, signal }: CommitOptions,
-  client: CommitClient,
-): Promise<AccessError> {
-  const { isUnchanged, put } = markerSteps({ ...marker, revision: Number.MAX_SAFE_INTEGER });
-  try {
-    // No key has this revision, so nothing is written.
-    await client.txn().if(isUnchanged).then(put("")).commit({ timeoutMs, signal });
-    return denial;
-  } catch (error) {
-    if (!isDenial(error)) return denial;
-    const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${MARKERS} --prefix`;
-    return new AccessError(denial.reason, denial.code, message);
+  { markers }: CommitDependencies,
+): Promise<void> {
+  for (const prefix of new Set([marker.prefix, ...markers.prefixes])) {
+    if (!(await markers.mayUse(prefix, { timeoutMs, signal }))) continue;
+    if (prefix === marker.prefix) throw denial;
+    return markers.moveTo(prefix);
   }
+  const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${markers.prefixes[0]} --prefix`;
+  throw new AccessError(denial.reason, denial.code, message);
 }
 
 async function decide(
@@ -125,8 +127,9 @@ async function decide(
   attempt: string,
   { signal, decideMs = DECIDE_MS }: CommitOptions,
   cause: QuorateError,
-  { client, markers, clock }: CommitDependencies,
+  dependencies: CommitDependencies,
 ): Promise<Decision> {
+  const { client, markers, clock } = dependencies;
   const { isUnchanged, put, get } = markerSteps(marker);
   const never = `not ${attempt}`;
   const exclude = client.txn().if(isUnchanged).then(put(never)).else(get);
@@ -140,14 +143,45 @@ async function decide(
     throw cause;
   }
   const found = keyOf(answer);
-  if (!answer.succeeded && found === undefined) {
+  // Somebody else has deleted or changed the marker, before the transaction or after it.
+  if (!answer.succeeded && found?.text !== attempt && found?.text !== never) {
     markers.deleted(marker);
     throw cause;
   }
-  marker.revision = found?.modRevision ?? answer.revision;
+  const excludedAt = found?.modRevision ?? answer.revision;
+  let appliedAt = found?.text === attempt ? found.modRevision : undefined;
+  if (appliedAt === undefined && marker.revision === 0 && marker.prefix === SHARED_PREFIX) {
+    const deadline = { signal, timeoutMs: decideMs === Infinity ? undefined : decideMs };
+    appliedAt = await withDeadline(deadline, dependencies, (ended) =>
+      findInHistory(marker, { attempt, before: excludedAt, signal: ended }, dependencies),
+    ).catch(() => Promise.reject(cause));
+  }
+  marker.revision = excludedAt;
   markers.giveBack(marker);
-  if (found?.text !== attempt) return { kind: "never" };
-  return { kind: "applied", header: { ...answer.header, revision: found.modRevision } };
+  if (appliedAt === undefined) return { kind: "never" };
+  return { kind: "applied", header: { ...answer.header, revision: appliedAt } };
+}
+
+/**
+ * A new marker that is missing proves nothing: the transaction may have written it, and another client may have deleted it since.
+ *
+ * @returns The revision at which the attempt wrote the marker, if it did.
+ * @throws The history is compacted, or can't be read in time.
+ */
+async function findInHistory(
+  { key, since }: Marker,
+  {
+    attempt,
+    before,
+    signal,
+  }: { readonly attempt: string; readonly before: number; readonly signal: AbortSignal | undefined },
+  { watchKey }: CommitDependencies,
+): Promise<number | undefined> {
+  for await (const { revision, keyValue } of watchKey(key, { fromRevision: since + 1, signal })) {
+    if (keyValue.text === attempt) return revision;
+    if (revision >= before) return undefined;
+  }
+  throw new QuorateError("CANCELLED", "context canceled", "unknown");
 }
 
 /** Markers have the same keys in all namespaces, where they would be in the way. */

@@ -1,7 +1,9 @@
 import type { Clock } from "@quorate/base";
+import { AccessError } from "../calls/access-error";
 import type { CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
-import type { LeaseGrant } from "../values/results";
+import { compare, operation, type TransactionBuilder } from "../kv/transaction";
+import type { LeaseGrant, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
 /**
@@ -10,13 +12,17 @@ import { untilAborted } from "../calls/abort";
  */
 export interface Marker {
   readonly key: string;
+  /** The beginning of the key. Reservations are kept there too. */
+  readonly prefix: string;
   readonly lease: bigint;
+  /** A revision at which the marker didn't exist yet. */
+  readonly since: number;
   /** The revision of its last change. 0: it doesn't exist yet. */
   revision: number;
 }
 
-/** The beginning of all markers' keys. */
-export const MARKERS = "quorate/transactions/";
+/** The markers of clients without a user, and of users who have no right to a prefix of their own. */
+export const SHARED_PREFIX = "quorate/transactions/";
 /** Markers are deleted after this time. No timer renews their lease, so an idle client costs nothing. */
 const TTL_SECONDS = 60;
 /** For so long a marker must exist when a transaction gets it. The transaction is decided in less. */
@@ -32,17 +38,54 @@ interface MarkerLease {
   /** Markers that no transaction uses. */
   readonly free: Marker[];
   made: number;
+  /** The newest revision that is known to have passed. */
+  revision: number;
+}
+
+interface MarkerClient {
+  grantLease(ttlSeconds: number, options?: CallOptions): Promise<LeaseGrant>;
+  txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
 
 /** The markers of a client. There are as many as it has had transactions at once. */
 export class Markers {
   #lease: MarkerLease | undefined;
   #granting: Promise<void> | undefined;
+  /** `undefined`: the user's own prefix has not been tried yet. */
+  #isSharing: boolean | undefined;
 
   constructor(
-    private readonly client: { grantLease(ttlSeconds: number, options?: CallOptions): Promise<LeaseGrant> },
+    private readonly client: MarkerClient,
     private readonly clock: Clock,
+    private readonly user: () => string | undefined,
   ) {}
+
+  /** The prefixes that the user may have a right to. The user's own comes first. */
+  get prefixes(): readonly [string, ...string[]] {
+    const user = this.user();
+    return user === undefined
+      ? [SHARED_PREFIX]
+      : [`quorate/users/${encodeURIComponent(user)}/`, SHARED_PREFIX];
+  }
+
+  /** Makes the next markers begin with one of `prefixes`. */
+  moveTo(prefix: string): void {
+    this.#isSharing = prefix === SHARED_PREFIX;
+  }
+
+  /** Whether the user may read and write keys below `prefix`. Nothing is written, because no key has the revision that is compared. */
+  async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
+    const key = `${prefix}0/0`;
+    const tried = this.client
+      .txn()
+      .if(compare.modRevision(key, "=", Number.MAX_SAFE_INTEGER))
+      .then(operation.put(key, ""))
+      .commit(options);
+    return tried.then(
+      () => true,
+      (error: unknown) => (isDenial(error) ? false : Promise.reject(error as Error)),
+    );
+  }
 
   /** @throws {QuorateError} The cluster grants no lease, or the signal was aborted. */
   async take(signal?: AbortSignal): Promise<Marker> {
@@ -51,16 +94,25 @@ export class Markers {
       await untilAborted(this.#granting, signal);
     }
     const lease = this.#lease;
+    const prefix = this.#isSharing === true ? SHARED_PREFIX : this.prefixes[0];
     const marker = lease.free.pop();
-    if (marker !== undefined) return marker;
+    if (marker?.prefix === prefix) return marker;
     lease.made += 1;
     const name = BigInt.asUintN(64, lease.id).toString(16);
-    return { key: `${MARKERS}${name}/${lease.made}`, lease: lease.id, revision: 0 };
+    return {
+      key: `${prefix}${name}/${lease.made}`,
+      prefix,
+      lease: lease.id,
+      since: lease.revision,
+      revision: 0,
+    };
   }
 
   /** Takes back a marker whose revision is known. One that isn't given back is never used again. */
   giveBack(marker: Marker): void {
-    if (this.#lease?.id === marker.lease) this.#lease.free.push(marker);
+    if (this.#lease?.id !== marker.lease) return;
+    this.#lease.free.push(marker);
+    this.#lease.revision = Math.max(this.#lease.revision, marker.revision);
   }
 
   /** Called when somebody deleted a marker or revoked its lease. */
@@ -72,9 +124,21 @@ export class Markers {
     const grant = async (): Promise<void> => {
       const sentAt = this.clock.now();
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
-      const { id, ttlSeconds } = await this.client.grantLease(TTL_SECONDS, { timeoutMs: GRANT_ATTEMPT_MS });
-      this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0 };
+      let revision = 0;
+      const { id, ttlSeconds } = await this.client.grantLease(TTL_SECONDS, {
+        timeoutMs: GRANT_ATTEMPT_MS,
+        onHeader: (header) => (revision = header.revision),
+      });
+      // A transaction must not be the first to try: if its refusal were lost, nothing could tell its outcome.
+      const [own] = this.prefixes;
+      if (own !== SHARED_PREFIX)
+        this.#isSharing ??= !(await this.mayUse(own, { timeoutMs: GRANT_ATTEMPT_MS }));
+      this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0, revision };
     };
     await repeat(grant, { clock: this.clock, forMs: GRANT_MS });
   }
+}
+
+export function isDenial(error: unknown): error is AccessError {
+  return error instanceof AccessError && error.reason === "permission-denied";
 }

@@ -2,9 +2,8 @@ import { createHash } from "node:crypto";
 import { maxOf } from "@quorate/base";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
-import { MARKERS } from "./markers";
+import type { Marker } from "./markers";
 
-const RESERVATIONS = `${MARKERS}reserved/`;
 /** The most keys of a call that it reserves, or whose reservations it respects. */
 const KEYS_MAX = 4;
 /** The longest time for which a call makes others wait. */
@@ -18,7 +17,7 @@ export interface ReservationKeys {
 }
 
 /**
- * Lets a call that keeps losing ask the calls of all clients to wait for one attempt. Without it, a slow function would never
+ * Lets a call that keeps losing ask the calls of all clients of its user to wait for one attempt. Without it, a slow function would never
  * win against fast ones.
  *
  * The reservation is a key that holds a number of milliseconds. A commit that finds a new one fails, and its call waits that
@@ -42,11 +41,11 @@ export class Reservation {
   around(
     plan: TransactionPlan,
     { changed, read }: ReservationKeys,
-    lease: bigint,
+    { prefix, lease }: Marker,
     reserveMs: number | undefined,
   ): TransactionPlan {
-    const respected = reservationsOf(changed);
-    const asked = reserveMs === undefined ? respected : reservationsOf([...changed, ...read]);
+    const respected = reservationsOf(changed, prefix);
+    const asked = reserveMs === undefined ? respected : reservationsOf([...changed, ...read], prefix);
     this.#asked = asked;
     const otherwise = asked.map((key) => operation.get(key));
     if (reserveMs !== undefined) {
@@ -78,9 +77,9 @@ export class Reservation {
 }
 
 /** Names a reservation by a hash, since users who may not read a key may read its reservation. */
-function reservationsOf(keys: readonly string[]): string[] {
+function reservationsOf(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, KEYS_MAX).map((key) => {
-    return RESERVATIONS + createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16);
+    return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;
   });
 }
 

@@ -1,3 +1,4 @@
+import type { QuorateError } from "../errors";
 import { randomInteger, seededPrng } from "@quorate/base";
 import { everyKey, prefix } from "../values/key-range";
 import type { QuorateClient } from "../quorate-client";
@@ -44,6 +45,32 @@ describe("transact", () => {
     }
     expect(await textOf(bench, client, "counter")).toBe("12");
   });
+
+  it.each([
+    { marker: "new", harm: "deletes", outcome: 1 },
+    { marker: "used", harm: "deletes", outcome: "unknown" },
+    { marker: "new", harm: "overwrites", outcome: "unknown" },
+    { marker: "new", harm: "deletes and compacts", outcome: "unknown" },
+  ])(
+    "never runs twice if its answer is lost, and a neighbour $harm its $marker marker",
+    async ({ marker, harm, outcome }) => {
+      const bench = new RecipeBench();
+      const [client, neighbour] = [bench.client("a"), bench.client("b")];
+      if (marker === "used") await bench.settled(client.transact((tx) => tx.put("other", "")));
+      const counted = client
+        .transact(async (tx) => {
+          const next = await increment(tx);
+          if (next === 1) bench.cluster.unanswered = 1;
+          return next;
+        })
+        .catch((error: QuorateError) => error.outcome);
+      await bench.pass(100);
+      const key = bench.cluster.keys.find((one) => one.startsWith("quorate/"))!;
+      await bench.settled<unknown>(harm === "overwrites" ? neighbour.put(key, "x") : neighbour.delete(key));
+      bench.cluster.compactsAfterBatch = harm === "deletes and compacts";
+      expect([await bench.settled(counted), await textOf(bench, client, "counter")]).toEqual([outcome, "1"]);
+    },
+  );
 
   it("repeats a write that hasn't arrived, and ignores it when it arrives late", async () => {
     const bench = new RecipeBench();
@@ -192,10 +219,13 @@ describe("transact", () => {
       expect(await bench.settled(counted)).toBe(6);
     });
 
-    it("refuses other options", async () => {
+    it("can be given to map", async () => {
       const [bench, client] = await fiveKeys();
-      const sorted = client.transact((tx) => tx.range(prefix("a/"), { order: "descending" } as never));
-      await expect(bench.settled(sorted)).rejects.toThrow('no option "order" of tx.range');
+      const ranges = [prefix("a/"), prefix("none/")];
+      const read = client.transact((tx) =>
+        Promise.all(ranges.map(tx.range.bind(tx) as never) as Promise<unknown[]>[]),
+      );
+      expect((await bench.settled(read)).map(({ length }) => length)).toEqual([5, 0]);
     });
   });
 

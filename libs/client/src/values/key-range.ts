@@ -43,7 +43,7 @@ export function warnOfOneKey(key: string): void {
   process.emitWarning(prefixAdvice(key), { code: "QUORATE_ONE_KEY" });
 }
 
-export function prefixAdvice(key: string): string {
+function prefixAdvice(key: string): string {
   const [text, start] = [JSON.stringify(key), JSON.stringify(key.replace(/\*$/, ""))];
   return `The string ${text} means one key. Write prefix(${start}) for all keys that begin with it, or exactly(${text}) for this one`;
 }

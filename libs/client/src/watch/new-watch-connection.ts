@@ -4,6 +4,7 @@ import type { StreamId, WatcherNumber } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 import type { ClientTransport, WatchListener, WatchStream } from "../calls/client-transport";
 import type { RequestLogin } from "../calls/login-session";
+import { OutageWarning } from "../calls/outage-warning";
 import { RequestLine } from "../calls/request-line";
 import type { KeySpace } from "../kv/key-space";
 import { WatchConnection, type WatchPace } from "../calls/watch-connection";
@@ -11,6 +12,8 @@ import { WatchConnection, type WatchPace } from "../calls/watch-connection";
 /** The client's parts that a watch uses. */
 export interface WatchPorts {
   readonly transport: ClientTransport;
+  /** Sends the requests to open a stream. Default: `transport`. */
+  readonly requests?: Pick<ClientTransport, "request"> | undefined;
   readonly pace?: WatchPace | undefined;
   readonly subjects: Subjects;
   /** The keys that the watcher sees. */
@@ -68,6 +71,7 @@ export function newWatchConnection(ports: WatchPorts, listener: WatchListener): 
       consumer: (items, delivery, _origin, traces) => listener.receive(items, delivery, traces),
       refused: listener.failed,
       interrupted: listener.interrupted,
+      outage: new OutageWarning("A watch", ports.clock),
     },
   );
 }

@@ -4,6 +4,8 @@ import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";
+import { RecipeBench } from "../../testing/recipe-bench";
+import { collectWarnings } from "../../testing/warnings";
 import { ScriptedFanout } from "../../testing/scripted-fanout";
 import { WatchCompactedError, type Watch } from "./watch";
 
@@ -161,5 +163,43 @@ describe("QuorateClient.watch", () => {
     await expect(bench.client.watch(prefix("a")).next()).rejects.toThrow("closed");
     const aborted = new Bench().client.watch(prefix("a"), { signal: AbortSignal.abort() });
     expect(aborted.isEnded).toBe(true);
+  });
+});
+
+describe("a new watch", () => {
+  const warnings = collectWarnings();
+
+  it.each([0, 1, 3])(
+    "sees a put that its client makes next, if %d requests to open it are refused",
+    async (losses) => {
+      const bench = new RecipeBench();
+      const client = bench.client("client");
+      await bench.settled(client.put("k", "before"));
+      let left = losses;
+      bench.cluster.fanout.refusalOf = () => (left-- > 0 ? "not yet" : undefined);
+      const watch = client.watch("k");
+      await bench.settled(client.put("k", "after"));
+      expect((await bench.settled(watch.next())).value?.keyValue.text).toBe("after");
+    },
+  );
+
+  it("doesn't keep a put waiting while no fan-out serves it, warns of that, and sees the put later", async () => {
+    const bench = new RecipeBench();
+    const client = bench.client("client");
+    const open = jest.spyOn(bench.cluster.fanout.hub, "open").mockReturnValue();
+    bench.cluster.fanout.answersOpen = false;
+    const watch = client.watch("k");
+    await bench.settled(client.put("k", "after"));
+    await bench.pass(15_000);
+    expect(warnings()).toEqual([expect.stringContaining("A watch has not been served for 10 s")]);
+    open.mockRestore();
+    bench.cluster.fanout.answersOpen = true;
+    expect((await bench.settled(watch.next())).value?.keyValue.text).toBe("after");
+  });
+
+  it("fails with a refusal that lasts", async () => {
+    const bench = new RecipeBench();
+    bench.cluster.fanout.refusalOf = () => "never";
+    await expect(bench.settled(bench.client("client").watch("k").next())).rejects.toThrow("never");
   });
 });

@@ -14,13 +14,14 @@ import { checkOptions } from "../calls/options";
 import { keyValueOf } from "../values/results";
 import { wholeNumber } from "../values/whole-number";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "./new-watch-connection";
+import type { StartingWatch } from "./starting-watches";
 import { JsonError } from "../json";
 
 /** One range, or several that don't overlap. A string or bytes mean exactly this key. */
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export interface WatchOptions {
-  /** The first revision to watch, such as that of a `range` plus one. Default: only new events. */
+  /** The first revision to watch, such as that of a `range` plus one. Default: new events, which include all later writes of this client. */
   readonly fromRevision?: number | undefined;
   /** Adds the previous key-value to each event. */
   readonly previous?: boolean | undefined;
@@ -78,7 +79,10 @@ export class Watch
    * if it couldn't begin.
    */
   readonly started: Promise<number>;
-  readonly #connection: WatchStream;
+  #connection: WatchStream;
+  /** Set for a watch of new events until its first revision is known. */
+  #starting: WatchRequest | undefined;
+  readonly #settled = deferred<void>();
   readonly #deliveries = new Deque<Delivery>();
   readonly #started = deferred<number>();
   #waiting: Deferred<IteratorResult<WatchEvent, undefined>> | undefined;
@@ -95,11 +99,7 @@ export class Watch
     try {
       dependencies.mustBeOpen();
       request = watchRequest(ranges, options);
-      this.#connection = newWatchConnection(dependencies, {
-        receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
-        failed: (error) => this.#finish(error),
-        interrupted: options.onInterrupted,
-      });
+      this.#connection = this.#connect(request);
     } catch (error) {
       // Like every failure it is thrown where the caller waits.
       this.#connection = NO_STREAM;
@@ -107,19 +107,19 @@ export class Watch
       this.#started.reject(error);
       return;
     }
-    for (const { start, end } of request.ranges.map((range) => dependencies.keys.range(range))) {
-      this.#connection.create(
-        {
-          range: { key: start, rangeEnd: end },
-          prevKv: options.previous ?? false,
-          noPut: options.without === "puts",
-          noDelete: options.without === "deletes",
-        },
-        request.next,
-      );
-    }
+    if (request.next === 0) this.#starting = request;
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
+  }
+
+  /** @internal Set while the first revision isn't known. */
+  get starting(): StartingWatch | undefined {
+    return (
+      this.#starting && {
+        settled: this.#settled.promise,
+        beginAfter: (revision) => this.#beginAfter(revision),
+      }
+    );
   }
 
   /** True after the watch has ended. Events may still wait. */
@@ -158,12 +158,46 @@ export class Watch
 
   readonly #abort = (): void => void this.return();
 
+  #connect({ ranges, next }: WatchRequest): WatchStream {
+    const { options, dependencies } = this;
+    const connection = newWatchConnection(dependencies, {
+      receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
+      failed: (error) => this.#finish(error),
+      interrupted: options.onInterrupted,
+    });
+    const wanted = {
+      prevKv: options.previous ?? false,
+      noPut: options.without === "puts",
+      noDelete: options.without === "deletes",
+    };
+    for (const { start, end } of ranges.map((range) => dependencies.keys.range(range)))
+      connection.create({ range: { key: start, rangeEnd: end }, ...wanted }, next);
+    return connection;
+  }
+
+  /** No event has arrived yet, so the stream can be replaced. */
+  #beginAfter(revision: number): void {
+    const request = this.#starting;
+    if (request === undefined) return;
+    this.#settle();
+    this.#connection.close();
+    this.#deliveries.drain();
+    this.#connection = this.#connect({ ...request, next: (revision + 1) as Revision });
+  }
+
+  #settle(): void {
+    this.#starting = undefined;
+    this.#settled.resolve();
+  }
+
   #receive(items: readonly WatchItem[], delivery: number, traces: RevisionTraces | undefined): void {
     const events: Uint8Array[] = [];
     let compacted: number | undefined;
     for (const item of items) {
-      if (item.kind === "created") this.#started.resolve(item.next - 1);
-      else if (item.kind === "events") pushAll(events, item.events);
+      if (item.kind === "created") {
+        this.#started.resolve(item.next - 1);
+        this.#settle();
+      } else if (item.kind === "events") pushAll(events, item.events);
       else if (item.kind === "compacted") compacted = item.compactRevision;
     }
     this.#deliveries.push({ number: delivery, events, traces, next: 0 });
@@ -195,6 +229,7 @@ export class Watch
   #finish(error: Error | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
+    this.#settle();
     if (error !== undefined) this.#started.reject(error);
     this.#connection.close();
     this.dependencies.ended(this);

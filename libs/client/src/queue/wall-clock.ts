@@ -1,0 +1,11 @@
+import type { Clock } from "@quorate/base";
+
+const offsets = new WeakMap<Clock, number>();
+
+/** Returns a function that tells the milliseconds since 1970. With the clock of a test, they pass on that clock, alike for all its clients. */
+export function wallClockOf(clock: Clock | undefined): () => number {
+  if (clock === undefined) return Date.now;
+  const offset = offsets.get(clock) ?? Date.now() - clock.now();
+  offsets.set(clock, offset);
+  return () => offset + clock.now();
+}
