@@ -1,10 +1,13 @@
 import { Transform, type TransformCallback } from "node:stream";
+import { loginOf } from "@quorate/transport-nats";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER } from "@quorate/wire";
 import { REFUSED_PREFIX } from "../config/broker-users";
 
 export interface InboxGuardOptions {
   /** Lets the client subscribe to all of `_INBOX`, and so hear the answers to other plain NATS clients. */
   readonly sharesInboxes: boolean;
+  /** The public key of the broker's only user with a secret. If it is set, a client with any other login counts as one without. */
+  readonly onlyKey?: string | undefined;
 }
 
 /** The broker's own limit for a line, `max_control_line`. */
@@ -78,7 +81,7 @@ export class InboxGuard extends Transform {
       if (!/^\d{1,9}$/.test(bytes)) return undefined;
       // The broker closes the connection unless exactly this many bytes and CR LF follow.
       this.#payloadBytesLeft = Number(bytes) + LINE_END_BYTES;
-      isRefused = words.length === max && isForeignReply(words[1]!);
+      isRefused = words.length === max && isForeignReply(words[1]!, this.options);
     }
     if (isRefused) words[0] = `${REFUSED_PREFIX}.${words[0]}`;
     return `${[verb, ...words].join(" ")}\r\n`;
@@ -100,7 +103,9 @@ function hearsOthers(subject: string, { sharesInboxes }: InboxGuardOptions): boo
 }
 
 /** True if an answer to `reply` would reach a service, or an application with a secret. */
-function isForeignReply(reply: string): boolean {
+function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
   const [root, , group, user] = reply.split(".", 4);
-  return root === "q" || (root === "quorate" && (group !== "inbox" || user !== ANONYMOUS_USER));
+  // A client names its inbox after its login, also if the entrance has ignored that.
+  const hasSecret = onlyKey === undefined ? user !== ANONYMOUS_USER : user === loginOf(onlyKey);
+  return root === "q" || (root === "quorate" && (group !== "inbox" || hasSecret));
 }

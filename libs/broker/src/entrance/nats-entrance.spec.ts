@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemClock } from "@quorate/base";
+import { EMPTY_BYTES, systemClock } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/service";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
-import { brokerAccess, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
+import { brokerAccess, loginOf, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName } from "@quorate/wire";
-import { brokerUsersText } from "../config/broker-users";
+import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { NatsEntrance, withLogin } from "./nats-entrance";
@@ -72,6 +72,47 @@ describe("NatsEntrance", () => {
     writeNewCredentials(wrong);
     const settings = { natsUrl: [url], brokerTrustedCaFile: testCertificate("authority") };
     await expect(talk({ ...settings, brokerCredentials: wrong })).rejects.toThrow(/Authorization Violation/i);
+  });
+
+  it("ignores the login of an application at a development broker, and keeps it from the services' inbox", async () => {
+    const file = join(folder, "services.nkey");
+    const onlyKey = writeNewCredentials(file);
+    const port = await freePort("127.0.0.1", 0);
+    const address = `127.0.0.1:${await freePort("127.0.0.1", 0)}`;
+    const brokerUrl = `nats://127.0.0.1:${port}`;
+    const options = { url: `nats://${address}`, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey };
+    const own = new NatsEntrance(options, { logger: SILENT_LOGGER });
+    const server = await startNatsServer({ port, config: developmentUsersText("c", onlyKey, own.password) });
+    const open = (settings: BrokerSettings) => {
+      const { login, ...access } = brokerAccess(settings);
+      const inboxPrefix = `quorate.c.inbox.${login}`;
+      return NatsTransport.connect({ ...access, inboxPrefix, name: "test" }, { clock: systemClock });
+    };
+    try {
+      await own.listen();
+      await using service = await open({ natsUrl: [options.url], brokerCredentials: file });
+      const replies: string[] = [];
+      service.subscribe("quorate.c.kv.put", ({ reply }) => {
+        replies.push(reply!);
+        service.publish(reply!, EMPTY_BYTES);
+      });
+      await service.flush();
+      for (const settings of [
+        { natsUrl: [`nats://app:secret@${address}`] },
+        { natsUrl: [options.url], brokerCredentials },
+      ]) {
+        await using app = await open(settings);
+        app.publish("quorate.c.kv.put", EMPTY_BYTES, { reply: `quorate.c.inbox.${loginOf(onlyKey)}.a.r.1` });
+        const result = await new Promise((done) =>
+          app.request("quorate.c.kv.put", EMPTY_BYTES, { timeoutMs: 4000 }, done),
+        );
+        expect(result).toMatchObject({ kind: "answer" });
+      }
+      expect(replies).toHaveLength(2);
+    } finally {
+      own.close();
+      await server.stop();
+    }
   });
 
   it("disconnects clients while the broker is not there", async () => {

@@ -98,7 +98,7 @@ export class NatsEntrance {
     broker.pipe(client);
     const given = await readLine(client, LINE_BYTES_MAX);
     if (given === undefined) return void client.destroy();
-    const login = withLogin(given, this.password);
+    const login = withLogin(given, this.password, this.options.onlyKey);
     broker.write(login);
     // A client with a secret has an inbox of its own, which the broker guards.
     if (!login.includes(this.password)) return void client.pipe(broker);
@@ -116,13 +116,13 @@ export class NatsEntrance {
   }
 }
 
-/** Adds a user to the login of a client that has no credentials. */
-export function withLogin(line: string, password: string): string {
-  return changed(line, "CONNECT", (login) =>
-    ["user", "auth_token", "nkey", "jwt"].some((name) => Boolean(login[name]))
-      ? login
-      : { ...login, user: ANONYMOUS_USER, pass: password },
-  );
+/** Adds a user to the login of a client that has no credentials. With `onlyKey`, that user replaces all other credentials. */
+export function withLogin(line: string, password: string, onlyKey?: string): string {
+  return changed(line, "CONNECT", (login) => {
+    const { user, auth_token: token, nkey, jwt, sig: _, ...rest } = login;
+    const hasSecret = onlyKey === undefined ? [user, token, nkey, jwt].some(Boolean) : nkey === onlyKey;
+    return hasSecret ? login : { ...rest, user: ANONYMOUS_USER, pass: password };
+  });
 }
 
 type Fields = Readonly<Record<string, unknown>>;

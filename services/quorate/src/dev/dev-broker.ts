@@ -36,12 +36,13 @@ export async function prepareDevBroker(options: DevBrokerOptions): Promise<DevBr
     return { url, [Symbol.dispose]: () => undefined };
   }
   const brokerUrl = localNatsUrl(await freePort());
-  const entrance = new NatsEntrance(
-    { url, brokerUrl, tls: undefined, sharesInboxes: false },
-    { logger: SILENT_LOGGER },
-  );
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);
+  // An application may bring the login that it has in production.
+  const entrance = new NatsEntrance(
+    { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: serviceKey },
+    { logger: SILENT_LOGGER },
+  );
   writeConfig(dataDir, brokerUrl, developmentUsersText(cluster, serviceKey, entrance.password));
   await entrance.listen().catch((cause: unknown) => {
     throw new CommandError(messageOf(cause), 1, { cause });
