@@ -17,7 +17,7 @@ import {
 } from "../../output/output-format";
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
 import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
-import { bringBack, endedLeases } from "./undelete-writes";
+import { bringBack, endedLeases, needsLease } from "./undelete-writes";
 
 interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
   readonly rev?: string;
@@ -55,14 +55,19 @@ export function undeleteCommand(): Command {
           : inBackup(range, { ...flags, from }, client));
         const lastValues = found.map(({ previous }) => previous);
         const ended = await endedLeases(lastValues, client);
-        const keys = found.filter(({ previous }) => !ended.has(previous.lease));
+        const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
         const values = keys.map(({ previous }) => previous);
-        const done = flags.yes === true ? await bringBack(values, client) : undefined;
+        const done = flags.yes === true ? await bringBack(values, client, ended) : undefined;
         process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
-        const leftOut = found.length - keys.length + (done?.leaseEnded ?? 0);
+        const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
         if (leftOut > 0)
           process.stderr.write(
             `Left out ${countOf(leftOut)} whose lease has ended, such as that of a lock.\n`,
+          );
+        const withoutLease = done?.withoutLease ?? values.filter(({ lease }) => ended.has(lease)).length;
+        if (withoutLease > 0)
+          process.stderr.write(
+            `${countOf(withoutLease)} whose lease has ended ${done ? "came" : "would come"} back without a lease. Such keys stay until they are deleted.\n`,
           );
         if (format !== "simple" && format !== "table") return;
         for (const line of [resultText(keys.length, done?.written), ...advice])

@@ -5,7 +5,7 @@ import { forEachConcurrently } from "../../connection/retries";
 const WRITES = 100;
 const WRITE_BYTES = 2 * 1024 * 1024;
 
-/** Returns the leases of these keys that have ended. Without its lease, the key of a lock would stay forever. */
+/** Returns the leases of these keys that have ended. */
 export async function endedLeases(
   keyValues: readonly KeyValue[],
   client: Pick<QuorateClient, "timeToLive">,
@@ -18,18 +18,40 @@ export async function endedLeases(
   return ended;
 }
 
-/** Writes the keys that still don't exist, with their leases. */
+/**
+ * Whether the key is a place in a lock or election, a worker's claim on a job, or a marker of `transact`. Without a lease, such a key
+ * would block others for ever.
+ */
+export function needsLease({ keyText, lease }: KeyValue): boolean {
+  const contender = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
+  return contender.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/transactions\//.test(keyText);
+}
+
+export interface WriteCounts {
+  readonly written: number;
+  /** Those of the written keys whose lease has ended. */
+  readonly withoutLease: number;
+  /** Keys that need their lease, which has ended. */
+  readonly leftOut: number;
+}
+
+/** Writes the keys that still don't exist, with their leases if those still exist. @param ended The leases that are known to have ended. */
 export async function bringBack(
   keyValues: readonly KeyValue[],
   client: Pick<QuorateClient, "create">,
-): Promise<{ readonly written: number; readonly leaseEnded: number }> {
-  const counts = { written: 0, leaseEnded: 0 };
-  const write = async ({ key, value, lease }: KeyValue): Promise<void> => {
+  ended: ReadonlySet<bigint> = new Set(),
+): Promise<WriteCounts> {
+  const counts = { written: 0, withoutLease: 0, leftOut: 0 };
+  const write = async (keyValue: KeyValue, hasEnded = ended.has(keyValue.lease)): Promise<void> => {
+    if (hasEnded && needsLease(keyValue)) return void (counts.leftOut += 1);
+    const lease = hasEnded ? 0n : keyValue.lease;
     try {
-      await client.create(key, value, { lease });
+      await client.create(keyValue.key, keyValue.value, { lease });
       counts.written += 1;
+      if (hasEnded) counts.withoutLease += 1;
     } catch (error) {
-      if (error instanceof QuorateError && error.code === "NOT_FOUND") counts.leaseEnded += 1;
+      if (lease !== 0n && error instanceof QuorateError && error.code === "NOT_FOUND")
+        await write(keyValue, true);
       else if (!(error instanceof KeyConflictError)) throw error; // else somebody has just written the key
     }
   };
