@@ -75,13 +75,14 @@ export class AgentServer {
     if (reply === undefined) return;
     // Plain NATS clients don't put parts together.
     const to: Receiver = { reply, whole: !takesParts(message) };
-    const refuse = (code: number, text: string): void => {
+    // Service discovery shows the text to everybody, so only the caller gets the part that is from its request.
+    const refuse = (code: number, text: string, ofRequest = ""): void => {
       failed(text);
-      this.#refuse(to, code, text);
+      this.#refuse(to, code, text + ofRequest);
     };
     const method = subject.slice(subject.lastIndexOf(".") + 1);
     if (method === "status") return this.#answer(to, this.dependencies.status());
-    if (method !== "now") return refuse(UNIMPLEMENTED, `unknown method backup.${method}`);
+    if (method !== "now") return refuse(UNIMPLEMENTED, "unknown method", ` backup.${method}`);
     const request = requestIn(payload);
     if (request === undefined) return refuse(INVALID_ARGUMENT, 'backup.now takes {"full": true} or {}');
     this.dependencies.request({

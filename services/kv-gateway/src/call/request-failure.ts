@@ -207,6 +207,12 @@ export function statusOf(failure: RequestFailure): GrpcStatus {
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
 }
 
+/** Returns a text for readers who have not logged in. It is never the detail, which may repeat a part of the request. */
+export function publicTextOf({ code }: RequestFailure): string {
+  const [, text] = STATUS[code];
+  return text === DETAIL ? code : text;
+}
+
 /** The codes that a caller is refused with. */
 const CALLER_REFUSALS: ReadonlySet<number> = new Set([
   GrpcCode.INVALID_ARGUMENT,
@@ -231,7 +237,7 @@ export type FailureListener = (method: string, status: GrpcStatus, unknownOutcom
 
 /**
  * Leaves out what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may
- * read it, not whoever reads logs or statistics.
+ * read it, not whoever reads logs.
  */
 export function unquotedText(text: string): string {
   return text.replace(/".*"/s, '"…"');

@@ -61,6 +61,22 @@ describe("NatsApi", () => {
   const json = { "Content-Type": "application/json" };
   const put = PutRequest.encode({ key: utf8("k"), value: utf8("v") }).finish();
 
+  it.each([
+    ["planted", put, {}, "kv.*: unimplemented"],
+    ["put", put, { "Content-Type": "planted" }, "kv.put: unsupported-content-type"],
+    ["put", put, { "Grpc-Timeout": "planted" }, "kv.put: malformed"],
+    ["put", utf8('{"planted":1}'), json, "kv.put: malformed"],
+  ])("tells service discovery no part of a request: %#", async (method, payload, headers, text) => {
+    const { gateway, transport, subjects } = parts;
+    const serve = jest.spyOn(transport, "serve");
+    void new NatsApi(transport, {}, subjects, natsMethods(gateway, undefined, 1000), () => undefined).start();
+    await flushed();
+    const countError = jest.fn();
+    const message = { subject: subjects.api("kv", method), payload, headers, reply: "_INBOX.a" };
+    serve.mock.calls[0]![0].endpoints[0]!.handler(message, countError);
+    expect(countError.mock.calls).toEqual([[text]]);
+  });
+
   it("starts although the connection to the broker breaks at that moment", async () => {
     const transport = parts.network.connect("second gateway");
     jest.spyOn(transport, "flush").mockRejectedValue(new NotConnectedError("flush"));

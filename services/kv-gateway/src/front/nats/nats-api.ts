@@ -25,7 +25,7 @@ import type { ApiMethod, CallContext } from "../../call/api-method";
 import {
   definite,
   type RequestFailure,
-  unquotedText,
+  publicTextOf,
   statusOf,
   type FailureListener,
 } from "../../call/request-failure";
@@ -40,7 +40,7 @@ export interface NatsCaller {
   readonly reply: string;
   /** False: a plain NATS client, which takes an answer in one message only. */
   readonly takesParts: boolean;
-  /** Counts the request as failed, for service discovery. */
+  /** Counts the request as failed, for service discovery. Everybody can read `why`. */
   readonly countError: (why: string) => void;
 }
 
@@ -119,8 +119,7 @@ export class NatsApi {
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
       const handler = handlers.get(method);
       if (handler !== undefined) return handler(message, caller);
-      const name = `${service}.${method}`;
-      this.#fail(name, caller, definite("unimplemented", `unknown method ${name}`));
+      this.#fail(`${service}.*`, caller, definite("unimplemented", `unknown method ${service}.${method}`));
     };
   }
 
@@ -189,7 +188,7 @@ export class NatsApi {
   #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
     const status = statusOf(failure);
     this.failed(name, status, failure.unknownOutcome);
-    caller.countError(`${name}: ${unquotedText(status.message)}`);
+    caller.countError(`${name}: ${publicTextOf(failure)}`);
     const headers = {
       ...serviceErrorHeaders({
         code: status.code,
