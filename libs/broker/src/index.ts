@@ -11,6 +11,7 @@ export {
 export { accountStreams, streamsText, type ImportingAccount } from "./config/account-imports";
 export {
   applicationLogins,
+  notedPrefixes,
   noteHeardPrefixes,
   secretPathOf,
   keepOrWriteCredentials,

@@ -51,7 +51,8 @@ export function noteHeardPrefixes(
   else writeFileSync(path, `${prefixes.join()}\n`);
 }
 
-function heardPrefixes(folder: string, name: string): Uint8Array[] | undefined {
+/** Returns what {@link noteHeardPrefixes} has noted. @throws {BrokerAccessError} The note is invalid. */
+export function notedPrefixes(folder: string, name: string): string[] | undefined {
   const path = join(folder, `${name}.events`);
   if (!existsSync(path)) return undefined;
   const prefixes = readFileSync(path, "utf8")
@@ -62,7 +63,7 @@ function heardPrefixes(folder: string, name: string): Uint8Array[] | undefined {
     throw new BrokerAccessError(
       `--nats-clients: ${path} is no list of prefixes. Write it with quorate broker-config --events`,
     );
-  return prefixes.map(eventPrefixBytes);
+  return prefixes;
 }
 
 /** The names that `quorate broker-config --clients` gives to secrets. */
@@ -78,7 +79,7 @@ export function applicationLogins(folder: string): readonly BrokerLogin[] {
   const logins = [...names].map((name): BrokerLogin => ({
     name,
     roles: ["client"],
-    hears: heardPrefixes(folder, name),
+    hears: notedPrefixes(folder, name)?.map(eventPrefixBytes),
     ...identityIn(secretPathOf(folder, name)),
   }));
   if (logins.length === 0)

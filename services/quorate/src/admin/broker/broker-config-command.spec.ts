@@ -60,17 +60,71 @@ describe("quorate broker-config", () => {
   let out: string;
   beforeEach(() => (out = mkdtempSync(join(tmpdir(), "broker-config-"))));
   afterEach(() => rmSync(out, { recursive: true }));
-  const write = (flags: object): string =>
-    writeBrokerConfig({ cluster: "prod", out, members: "all=*", clients: "a,b", ...flags });
+  /** Returns the warnings. */
+  const write = (flags: object): string[] => {
+    const lines: string[] = [];
+    writeBrokerConfig({ cluster: "prod", out, members: "all=*", clients: "a,b", ...flags }, (line) =>
+      lines.push(line),
+    );
+    return lines;
+  };
   const read = (name: string): string => readFileSync(join(out, name), "utf8");
 
-  it("tells the broker of a member who hears which prefixes, until --events is left out", () => {
+  it("tells the broker of a member who hears which prefixes, until --events all", () => {
     const heard = (): unknown =>
       applicationLogins(join(out, "credentials")).map(({ hears }) => hears?.map(textOf));
     write({ events: "a=x/,a=y%2c/" });
     expect(heard()).toEqual([["x/", "y,/"], []]);
-    write({});
-    expect(heard()).toEqual([undefined, undefined]);
+    rmSync(join(out, "permissions.conf"));
+    write({ clients: "a,b,new" });
+    expect(heard()).toEqual([["x/", "y,/"], [], []]);
+    write({ clients: "a,b,new", events: "all" });
+    expect(heard()).toEqual([undefined, undefined, undefined]);
+  });
+
+  const importers = { clients: undefined, account: "Q", importers: "A=ann,B=bob" };
+
+  it.each([
+    [{ anyClient: true }, "a=x/"],
+    [importers, "A=/x.y//ä%2c/,A=z/"],
+  ])("writes the same again for %j without --events", (flags, events) => {
+    write({ ...flags, events });
+    const first = read("permissions.conf");
+    expect(write(flags)).toEqual([expect.stringContaining("Kept --events")]);
+    expect(read("permissions.conf")).toBe(first);
+  });
+
+  it("keeps --events for the accounts of nsc", () => {
+    write(importers);
+    const seed = read("credentials/member-all.nkey");
+    const creds = `-----BEGIN NATS USER JWT-----\njwt\n${seed}`;
+    writeFileSync(join(out, "credentials/member-all.creds"), creds, { mode: 0o600 });
+    rmSync(join(out, "permissions.conf"));
+    write({ ...importers, events: "A=x/" });
+    const first = read("streams.txt");
+    write(importers);
+    expect(read("streams.txt")).toBe(first);
+  });
+
+  it.each([
+    [
+      { events: "a=x/,b=x/y/" },
+      { events: "a=x/y/,b=x/" },
+      /^Wider rights for client-b: subscribe \S+\.x\.>\.$/,
+    ],
+    [{ clients: "a", events: "a=x/" }, { clients: "a", events: "all" }, /client-a: subscribe \S+event\.>/],
+    [{ members: "m=a1" }, { members: "m=*" }, /^Wider rights for member-m: .* more\.$/],
+    [{}, { anyClient: true }, /^Newly admitted: connections without credentials/],
+    [{}, { clients: "a", admins: "b" }, /^Newly admitted: admin-b/],
+    [importers, { ...importers, importers: "A=ann,A=al,B=bob" }, /account-A: subscribe \S+inbox\.al\.>/],
+  ])("says what is wider than %j in %j", (first, second, line) => {
+    expect(write(first)).toEqual([]);
+    expect(write(second)).toEqual([expect.stringMatching(line)]);
+  });
+
+  it("says nothing about rights that become narrower", () => {
+    write({ anyClient: true });
+    expect(write({ members: "all=a1", events: "a=x/" })).toEqual([]);
   });
 
   it("lets clients without a secret hear nothing once --events is given", () => {

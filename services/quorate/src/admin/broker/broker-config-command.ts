@@ -17,12 +17,14 @@ import {
   brokerUsersText,
   type BrokerLogin,
   inboxTokenOf,
+  notedPrefixes,
   noteHeardPrefixes,
   type PlannedLogin,
   secretPathOf,
   writeNewCredentials,
 } from "@quorate/broker";
 import { accountFiles, importingAccounts, type AccountFlags } from "./account-files";
+import { heardIn, widenings, writtenRights, type Rights } from "./written-rights";
 
 interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags {
   readonly cluster: string;
@@ -77,25 +79,31 @@ export function brokerConfigCommand(): Command {
     )
     .option(
       "--events <list>",
-      "who hears which changes: NAME=PREFIX,... with a client, admin or account. Others then hear none",
+      "who hears which changes: NAME=PREFIX,... with a client, admin or account. Others then hear none. Later runs keep this, until --events all lifts it",
     )
     .action((flags: Flags) => {
-      process.stdout.write(writeBrokerConfig(flags));
+      process.stdout.write(writeBrokerConfig(flags, (line) => void process.stderr.write(`${line}\n`)));
     });
 }
 
-/** Writes the files. @returns The text to print. @throws {CommandError} A flag is invalid, or a file can't be used. */
-export function writeBrokerConfig(flags: Flags): string {
+/**
+ * Writes the files.
+ *
+ * @param warn Hears what is kept of the last run, and who may do more than before.
+ * @returns The text to print.
+ * @throws {CommandError} A flag is invalid, or a file can't be used.
+ */
+export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): string {
   const cluster = clusterNameOf(flags.cluster);
   const out = resolve(flags.out);
   const folder = join(out, "credentials");
   const planned = plannedLogins(flags);
   const accounts = importingAccounts(flags);
   const applications = planned.filter(isApplication);
-  const heardBy = heardPrefixes(flags.events, [
-    ...applications.map(givenName),
-    ...accounts.map(({ name }) => name),
-  ]);
+  const before = writtenRights(out, flags.account);
+  const kept = flags.events === undefined ? keptPrefixes(before, folder, applications) : undefined;
+  const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
+  const heardBy = kept ?? heardPrefixes(flags.events === "all" ? undefined : flags.events, names);
   const hears = (name: string): Uint8Array[] | undefined => heardBy(name)?.map(eventPrefixBytes);
   const logins = planned.map((login): BrokerLogin => ({
     ...login,
@@ -131,6 +139,10 @@ export function writeBrokerConfig(flags: Flags): string {
     if (hasPasswords) rmSync(path, { force: true }); // an existing file would keep its mode
     writeFileSync(path, text, hasPasswords ? { mode: 0o600 } : {});
   }
+  if (kept !== undefined)
+    warn("Kept --events of the last run. --events all lets everybody hear all changes.");
+  if (before !== undefined)
+    for (const line of widenings(before, writtenRights(out, flags.account)!)) warn(line);
   const inbox = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [
@@ -163,6 +175,22 @@ function isApplication({ roles }: PlannedLogin): boolean {
 /** The name without its kind. */
 function givenName({ name }: PlannedLogin): string {
   return name.slice(name.indexOf("-") + 1);
+}
+
+/** Returns the prefixes that the last run let a name hear, and none for a new name. `undefined`: that run had no `--events`. */
+function keptPrefixes(
+  before: Rights | undefined,
+  folder: string,
+  applications: readonly PlannedLogin[],
+): ((name: string) => string[] | undefined) | undefined {
+  const heard = heardIn(before);
+  // The notes stay with the secrets, also if permissions.conf was moved to the brokers.
+  for (const login of applications) {
+    const noted = notedPrefixes(folder, login.name);
+    if (noted !== undefined) heard.set(givenName(login), noted);
+  }
+  if ([...heard.values()].every((prefixes) => prefixes === undefined)) return undefined;
+  return (name) => (heard.has(name) ? heard.get(name) : []);
 }
 
 /** @returns The prefixes that a name may hear. None lies below another, because an account would get such a change twice. */

@@ -1,0 +1,76 @@
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { subjectMatches } from "@quorate/transport";
+
+/** What each user (`client-app`) or importing account (`account-A`) may do, such as `publish SUBJECT`. */
+export type Rights = ReadonlyMap<string, readonly string[]>;
+
+const ANONYMOUS = "connections without credentials";
+const SHOWN_MAX = 3;
+
+/**
+ * Reads the rights from the files of the last run, which an earlier build may have written.
+ *
+ * @param own The cluster's account.
+ * @returns `undefined` if there are no such files.
+ */
+export function writtenRights(out: string, own: string | undefined): Rights | undefined {
+  const [newest] = ["permissions.conf", "streams.txt"]
+    .map((name) => join(out, name))
+    .filter((path) => existsSync(path))
+    .sort((one, other) => statSync(other).mtimeMs - statSync(one).mtimeMs);
+  return newest === undefined ? undefined : rightsIn(readFileSync(newest, "utf8"), own);
+}
+
+function rightsIn(text: string, own: string | undefined): Rights {
+  const rights = new Map<string, string[]>();
+  const add = (who: string, right: string): void => void rights.set(who, [...(rights.get(who) ?? []), right]);
+  for (const [, who, block] of text.matchAll(/^ {4}# (.+?): .*\n([^]*?)^ {4}\}/gm))
+    for (const [, operation, list] of block!.matchAll(/(publish|subscribe) \{\s+allow: \[([^\]]*)/g))
+      for (const [, subject] of list!.matchAll(/"(.*)"/g)) add(who!, `${operation} ${subject}`);
+  for (const [, subject, list] of text.matchAll(/stream: "(.*)", accounts: \[(.*)\]/g))
+    for (const [, to] of list!.matchAll(/"(.*?)"/g)) add(`account-${to}`, `subscribe ${subject}`);
+  for (const [, from, subject] of text.matchAll(/account: "(.*)", subject: "(.*)"/g))
+    add(`account-${from}`, `publish ${subject}`);
+  for (const [, from, to, subject] of text.matchAll(/^([\w-]+) ([\w-]+) (\S+\.\S+)$/gm)) {
+    if (to === own) add(`account-${from}`, `publish ${subject}`);
+    else add(`account-${to}`, `subscribe ${subject}`);
+  }
+  return rights;
+}
+
+/** Returns the prefixes that each application and account hears, by its name in `--events`. `undefined`: it hears all changes. */
+export function heardIn(rights: Rights | undefined): Map<string, string[] | undefined> {
+  const heard = new Map<string, string[] | undefined>();
+  for (const [who, all] of rights ?? []) {
+    const name = who === ANONYMOUS ? "" : /^(?:client|admin|account)-(.*)/.exec(who)?.[1];
+    if (name === undefined) continue;
+    const events = all.flatMap((right) => /^subscribe quorate\.[^.]+\.event\.(.*)/.exec(right)?.[1] ?? []);
+    heard.set(name, events.includes(">") ? undefined : events.map(prefixOf));
+  }
+  return heard;
+}
+
+/** @param tokens Such as `*.config.>`. A token `%` is an empty part of the key. */
+function prefixOf(tokens: string): string {
+  const parts = tokens.split(".").slice(1, -1);
+  return parts.map((part) => (part === "%" ? "/" : `${part}/`)).join("");
+}
+
+/** Returns a line for each user and account that may do more than before. */
+export function widenings(before: Rights, after: Rights): string[] {
+  return [...after].flatMap(([who, rights]) => {
+    const earlier = before.get(who);
+    if (earlier === undefined) return [`Newly admitted: ${who}.`];
+    const added = rights.filter((right) => !earlier.some((old) => covers(old, right)));
+    const more = added.length > SHOWN_MAX ? `, and ${added.length - SHOWN_MAX} more` : "";
+    return added.length === 0
+      ? []
+      : [`Wider rights for ${who}: ${added.slice(0, SHOWN_MAX).join(", ")}${more}.`];
+  });
+}
+
+function covers(old: string, right: string): boolean {
+  // To subjectMatches, a final > in the subject is one token, which a * would match.
+  return old === right || ((old.endsWith(">") || !right.endsWith(">")) && subjectMatches(old, right));
+}
