@@ -1,4 +1,4 @@
-import { equalBytes } from "@quorate/base";
+import { binaryString, equalBytes } from "@quorate/base";
 import {
   ContenderQueue,
   isQueued,
@@ -8,9 +8,10 @@ import {
   type ResponseHeader,
 } from "@quorate/client";
 import type { LeaseId } from "@quorate/lease";
+import { signedId, type v3lockpb } from "@quorate/wire";
 import type { FailureCode } from "../../call/request-failure";
 import type { Deletions } from "./deletions";
-import { RecipeError, type Caller, type RecipeStore } from "./recipe-store";
+import { RecipeError, REPEATED, type Caller, type RecipeStore } from "./recipe-store";
 
 export interface ContendRequest {
   /** The name of the lock or the election. */
@@ -44,7 +45,7 @@ export interface ContendDependencies {
  * callers and failures.
  *
  * If the call fails or the caller leaves, the key is deleted. As in etcd, that includes a key that an earlier call created,
- * unless that key was already the first one in the queue.
+ * unless that key was already the first one in the queue. A call that a repeat has replaced leaves the key to it.
  */
 export async function contend(
   { name, lease, value, overwrites, lost }: ContendRequest,
@@ -68,9 +69,15 @@ export async function contend(
     if (header === undefined) throw RecipeError.of(lost);
     return { contender, joined, header };
   } catch (error) {
-    afterwards(() => withdraw(contender, store, caller));
+    if (caller.signal.reason !== REPEATED) afterwards(() => withdraw(contender, store, caller));
     throw error;
   }
+}
+
+/** Names the place in a queue that a request waits for. Each request without a lease gets a place of its own. */
+export function placeOf({ name, lease }: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
+  const id = signedId(lease);
+  return id === 0n ? undefined : `${id} ${binaryString(name)}`;
 }
 
 /** Deletes the contender's key, unless it was replaced by a later one. Safe to repeat. */

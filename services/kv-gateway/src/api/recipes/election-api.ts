@@ -5,7 +5,7 @@ import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/wire"
 import type { ApiMethod } from "../../call/api-method";
 import type { StreamMethod } from "../../call/stream-method";
 import type { WatchApi } from "../watch/watch-api";
-import { contend, withdraw, type ContendDependencies } from "./contend";
+import { contend, placeOf, withdraw, type ContendDependencies } from "./contend";
 import { LeaderObservation } from "./leader-observation";
 import type { RecipeCalls } from "./recipe-calls";
 import { RecipeError, leaseOf } from "./recipe-store";
@@ -38,15 +38,20 @@ export class ElectionApi {
 
   constructor(dependencies: ElectionApiDependencies) {
     const { calls, store } = dependencies;
-    this.campaign = calls.method("CampaignRequest", CampaignRequest, async (request, caller) => {
-      const { name, value } = request;
-      const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
-      const contending = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
-      const { contender, joined } = await contend(contending, dependencies, caller);
-      const { key, createRevision } = contender;
-      const leader = { name, key, rev: createRevision, lease: wireId(lease) };
-      return CampaignResponse.encode({ header: wireHeader(joined), leader }).finish();
-    });
+    this.campaign = calls.method(
+      "CampaignRequest",
+      CampaignRequest,
+      async (request, caller) => {
+        const { name, value } = request;
+        const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
+        const contending = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
+        const { contender, joined } = await contend(contending, dependencies, caller);
+        const { key, createRevision } = contender;
+        const leader = { name, key, rev: createRevision, lease: wireId(lease) };
+        return CampaignResponse.encode({ header: wireHeader(joined), leader }).finish();
+      },
+      placeOf,
+    );
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
       const contender = contenderOf(leader);
       // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for ever.

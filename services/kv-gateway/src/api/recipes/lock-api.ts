@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { signedId, v3lockpb } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
-import { contend, type ContendDependencies } from "./contend";
+import { contend, placeOf, type ContendDependencies } from "./contend";
 import type { RecipeCalls } from "./recipe-calls";
 import { leaseOf } from "./recipe-store";
 import { wireHeader } from "./wire-messages";
@@ -21,19 +21,24 @@ export class LockApi {
 
   constructor(dependencies: LockApiDependencies) {
     const { calls, store } = dependencies;
-    this.lock = calls.method("LockRequest", v3lockpb.LockRequest, async (request, caller) => {
-      const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
-      const { name } = request;
-      const contending = {
-        name,
-        lease,
-        value: EMPTY_BYTES,
-        overwrites: false,
-        lost: "session-expired",
-      } as const;
-      const { contender, header } = await contend(contending, dependencies, caller);
-      return v3lockpb.LockResponse.encode({ header: wireHeader(header), key: contender.key }).finish();
-    });
+    this.lock = calls.method(
+      "LockRequest",
+      v3lockpb.LockRequest,
+      async (request, caller) => {
+        const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
+        const { name } = request;
+        const contending = {
+          name,
+          lease,
+          value: EMPTY_BYTES,
+          overwrites: false,
+          lost: "session-expired",
+        } as const;
+        const { contender, header } = await contend(contending, dependencies, caller);
+        return v3lockpb.LockResponse.encode({ header: wireHeader(header), key: contender.key }).finish();
+      },
+      placeOf,
+    );
     this.unlock = calls.method("UnlockRequest", v3lockpb.UnlockRequest, async ({ key }, caller) => {
       const header = await store.deleteKey(key, caller);
       return v3lockpb.UnlockResponse.encode({ header: wireHeader(header) }).finish();

@@ -32,6 +32,9 @@ export class RecipeError extends Error {
   }
 }
 
+/** The reason for which a call is aborted when a repeat of it waits in its place. */
+export const REPEATED = RecipeError.of("deadline-exceeded");
+
 /** Failures that a later attempt may not have. */
 const TEMPORARY: ReadonlySet<FailureCode> = new Set<FailureCode>([
   "leader-changed",
