@@ -25,6 +25,8 @@ function start(senders: readonly MemberId[]) {
   const nodes = network.connect("nodes");
   const term = 1 as LeaderNotice["term"];
   const leader = { isSilent: false, names: LEADER };
+  const other: { names: () => MemberId | undefined } = { names: () => LEADER };
+  const cutOff: boolean[] = [];
   const events: Uint8Array[] = [];
   let feedSubject = "";
   const follower = new FeedFollower({
@@ -34,6 +36,7 @@ function start(senders: readonly MemberId[]) {
     logger: SILENT_LOGGER,
     fanout: {
       tell: (message) => {
+        if (message.kind === "position") cutOff.push(message.isCutOff === true);
         if (message.kind === "feed") events.push(...message.batch.events.map(({ bytes }) => bytes));
       },
     },
@@ -45,7 +48,11 @@ function start(senders: readonly MemberId[]) {
       const revision = 1 as Revision;
       const position = {
         ...{ clusterId: 1n, memberId, term, revision, compactRevision: revision },
-        ...{ leader: memberId === LEADER ? leader.names : LEADER, isAuthEnabled: false, atOwnSubject: true },
+        ...{
+          leader: memberId === LEADER ? leader.names : other.names(),
+          isAuthEnabled: false,
+          atOwnSubject: true,
+        },
       };
       nodes.publish(reply!, encodeFeedPosition(position));
     });
@@ -76,16 +83,17 @@ function start(senders: readonly MemberId[]) {
     nodes.publish(feedSubject, encodeFeedBatch(span, [{ event: { kind: "put", kv } } as never]));
     time.advance(10);
   };
-  return { leader, followedWithin, feed, events };
+  return { leader, other, cutOff, time, followedWithin, feed, events };
 }
 
 /** A fan-out that has left the leader, because that was silent. */
 function afterSilence() {
-  const { leader, followedWithin } = start([LEADER, OTHER]);
+  const started = start([LEADER, OTHER]);
+  const { leader, followedWithin } = started;
   expect(followedWithin(1)).toEqual([LEADER]);
   leader.isSilent = true;
   expect(followedWithin(3).at(-1)).toBe(OTHER);
-  return { leader, followedWithin };
+  return started;
 }
 
 describe("FeedFollower", () => {
@@ -112,6 +120,28 @@ describe("FeedFollower", () => {
 
   it("keeps its feed while the leader stays silent", () => {
     expect(afterSilence().followedWithin(30)).toEqual([OTHER]);
+  });
+
+  it.each([
+    ["knows no leader", () => false],
+    ["knows one only every other second", (ms: number) => ms % 2000 < 1000],
+  ])("is cut off while its node %s, and not afterwards", (_, isLed) => {
+    const { other, cutOff, time, followedWithin } = afterSilence();
+    other.names = () => (isLed(time.now()) ? LEADER : undefined);
+    followedWithin(8);
+    expect(cutOff.splice(0).at(-1)).toBe(true);
+    followedWithin(30);
+    expect(new Set(cutOff)).toEqual(new Set([true]));
+    other.names = () => LEADER;
+    followedWithin(7);
+    expect(cutOff.at(-1)).toBe(false);
+  });
+
+  it("is not cut off by elections", () => {
+    const { other, cutOff, time, followedWithin } = afterSilence();
+    other.names = () => (time.now() % 10_000 < 1000 ? undefined : LEADER);
+    followedWithin(60);
+    expect(cutOff).not.toContain(true);
   });
 
   it("doesn't return to a node that leads no more", () => {

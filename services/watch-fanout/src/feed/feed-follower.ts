@@ -30,10 +30,15 @@ const SEARCH_MS = 200;
 const AVOID_MS = 3000;
 /** After this long without any feed, "feed-lost" is reported. */
 const LOST_AFTER_MS = 5000;
+/** After this long without a leader, the fan-out is cut off. An election takes less. */
+const CUT_OFF_MS = 3000;
+/** A node must name a leader for this long until its times without one are forgotten. One that flaps names a leader now and then. */
+const STEADY_MS = 3000;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
-  | { readonly kind: "position"; readonly position: FeedPosition }
+  /** `isCutOff`: the followed nodes have known no leader for some seconds, so the cluster may have newer events. */
+  | { readonly kind: "position"; readonly position: FeedPosition; readonly isCutOff?: boolean }
   /** No node has answered for long, so events may be missing. */
   | { readonly kind: "feed-lost" };
 
@@ -69,7 +74,12 @@ export class FeedFollower {
   #turn = 0;
   /** The number of the last request. It tells a late answer from a current one. */
   #asked = 0;
+  /** Answers of the followed node that named no leader, since it last had a steady one. */
   #leaderless = 0;
+  /** The time without a leader since the last steady one. It goes on across nodes, because the next one may be no better. */
+  #leaderlessMs = 0;
+  /** Since when all positions have named a leader. `undefined`: the last one named none. */
+  #ledSince: number | undefined;
   #wantsEvents = false;
   #wantsPrevious = false;
   #heardAt: number;
@@ -227,16 +237,26 @@ export class FeedFollower {
     }
     this.#missed = 0;
     this.#failedAt.delete(followed);
+    this.#noteLeader(position);
     this.#heardAt = this.#positionAt = this.dependencies.clock.now();
     if (position.atOwnSubject) this.#endShared();
     else if (this.#feed === undefined) return this.#share(followed);
-    this.dependencies.fanout.tell({ kind: "position", position });
-    this.#leaderless = position.leader === undefined ? this.#leaderless + 1 : 0;
+    this.dependencies.fanout.tell({ kind: "position", position, isCutOff: this.#leaderlessMs >= CUT_OFF_MS });
+    if (position.leader === undefined) this.#leaderless += 1;
     const { leader } = this.#directory;
     // The node may be cut off from the others. Then the leader has newer events.
-    if (this.#leaderless < 2) return this.#tryLeader();
+    if (position.leader !== undefined || this.#leaderless < 2) return this.#tryLeader();
     this.#directory.ask();
     if (leader !== undefined && leader !== followed) this.#changeNode(followed);
+  }
+
+  #noteLeader({ leader, memberId }: FeedPosition): void {
+    const now = this.dependencies.clock.now();
+    if (this.#ledSince === undefined) this.#leaderlessMs += now - (this.#positionAt ?? now);
+    this.#ledSince = leader === undefined ? undefined : (this.#ledSince ?? now);
+    // A node that leads has a majority, so there is no need to wait.
+    if (leader === memberId || now - (this.#ledSince ?? now) >= STEADY_MS)
+      this.#leaderless = this.#leaderlessMs = 0;
   }
 
   /**

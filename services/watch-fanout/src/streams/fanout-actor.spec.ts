@@ -565,3 +565,71 @@ describe("the memory of watchers", () => {
     expect(memory.bytes).toBe(0);
   });
 });
+
+describe("a fan-out that is cut off", () => {
+  const live = { ...create, next: (revision + 1) as Revision };
+
+  function startCutOff() {
+    const started = start();
+    const position = {
+      clusterId: 1n,
+      memberId: 1n,
+      term: 1,
+      revision,
+      compactRevision,
+    } as unknown as FeedPosition;
+    const cutOff = (isCutOff = true): void => started.actor.receive({ kind: "position", position, isCutOff });
+    return { ...started, cutOff };
+  }
+
+  it("ends and refuses the live streams of applications, and serves those of gateways", () => {
+    const { open, ask, lead, told, cutOff } = startCutOff();
+    open(1, live, ANYBODY);
+    open(2, live);
+    lead(NO_AUTH);
+    told();
+    cutOff();
+    ask(1, ANYBODY);
+    ask(2);
+    expect(told()).toEqual(["unknown", "answer"]);
+    open(3, live, ANYBODY);
+    open(4, live);
+    expect(told()).toEqual([expect.stringMatching(/^refused opened3: 14 .*leader/), "opened4", "to4"]);
+    cutOff(false);
+    open(5, live, ANYBODY);
+    lead(NO_AUTH);
+    expect(told()).toEqual(["opened5", "to5"]);
+  });
+
+  it("ends a watch in JSON, and tells one that asks again to try on", () => {
+    const { actor, lead, told, json, cutOff } = startCutOff();
+    const request = readJsonRequest(utf8('{"key":"a","start_revision":11}'), "text/json");
+    const openJson = (): void =>
+      actor.receive({ kind: "json-open", request, inbox: "inbox", application: ANYBODY });
+    openJson();
+    lead(NO_AUTH);
+    told();
+    cutOff();
+    openJson();
+    const ended = expect.stringContaining("ask again") as string;
+    expect(json).toEqual(["message", ended, ended]);
+  });
+
+  it("serves history without a majority, and ends the stream after it", () => {
+    const { actor, clock, open, lead, told, delivered, cutOff } = startCutOff();
+    cutOff();
+    open(1, create, ANYBODY);
+    lead(NO_AUTH, revision, false);
+    clock.advance(5000);
+    cutOff();
+    actor.nextHistoryQuery();
+    actor.receive({
+      kind: "history",
+      read: { ...historyOf(revision), withPrevious: false },
+    } as FanoutMessage);
+    told();
+    expect(delivered).toHaveLength(1);
+    cutOff();
+    expect(actor.streamCount).toBe(0);
+  });
+});

@@ -210,7 +210,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
         return this.#hub?.compacted(batch.compactRevision);
       }
       case "position":
-        return this.#moveTo(message.position);
+        this.#moveTo(message.position);
+        return this.#streams.setCutOff(message.isCutOff === true);
       case "feed-lost":
         return this.#forgetAll();
       case "history":

@@ -118,10 +118,17 @@ const NO_NODE: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   text: "no node is followed yet: ask again in a moment",
 };
+const CUT_OFF: Refusal = {
+  code: GrpcCode.UNAVAILABLE,
+  text: "the fan-out reaches no member that knows a leader: ask again, from next_revision on",
+};
 const TAKEN_STREAM: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   text: "the id of the stream is taken: use another one",
 };
+
+/** A stream that is opened while the fan-out is cut off lasts at least this long, so that a heartbeat tells it its position. */
+const CUT_OFF_STREAM_MS = 3000;
 
 /** The memory of a waiting request without its watchers. */
 const REQUEST_BYTES = 1024;
@@ -142,6 +149,8 @@ export class SubscriberStreams {
   #traces = new RecentTraces();
   /** Requests of this turn. They are answered after the deliveries of their streams. */
   #positionRequests: PositionRequest[] = [];
+  /** Set while the fan-out is cut off: when each of the newest streams was opened. */
+  #cutOff: Map<StreamId, number> | undefined;
 
   constructor(
     private readonly options: SubscriberStreamsOptions,
@@ -207,12 +216,31 @@ export class SubscriberStreams {
     }
   }
 
+  /**
+   * While the fan-out is cut off, it ends the streams of applications that have all its events. Their silence would look like a store
+   * without changes. Gateways decide that for their clients, by `require-leader`.
+   */
+  setCutOff(isCutOff: boolean): void {
+    const { hub, clock, logger } = this.dependencies;
+    if (isCutOff && this.#cutOff === undefined)
+      logger.warn("no leader is known: the watches of applications are ended", {});
+    const newest = (this.#cutOff = isCutOff ? (this.#cutOff ?? new Map<StreamId, number>()) : undefined);
+    if (newest === undefined) return;
+    for (const [id, openedAt] of newest) if (clock.now() - openedAt >= CUT_OFF_STREAM_MS) newest.delete(id);
+    const isOver = (id: StreamId): boolean => !newest.has(id) && hub()?.isBehind(id) !== true;
+    for (const [id, { application }] of this.#streams)
+      if (application !== undefined && isOver(id)) this.close(id);
+    for (const [id] of this.#json.applications()) if (isOver(id)) this.#json.end(hub(), CUT_OFF.text, [id]);
+  }
+
   open(message: OpenMessage): void {
     const { open, application, reply } = message;
     const refusal = this.#refusalOfStream(open.stream);
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
     if (application === undefined) return this.#serve(message);
     if (this.#waiting.isFull) return this.dependencies.refuse(reply, TOO_MANY_STREAMS);
+    const starts = open.commands.flatMap((command) => (command.kind === "create" ? [command.next] : []));
+    if (this.#hasNothingFor(starts)) return this.dependencies.refuse(reply, CUT_OFF);
     const ranges = rangesOf(open.commands);
     this.#afterLeader(open.stream, ranges, (revision) => {
       this.#admit(open.stream, { application, reply }, ranges, (forbidden) => {
@@ -226,6 +254,7 @@ export class SubscriberStreams {
     const { request, application } = message;
     if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
     if (this.#isFull || this.#waiting.isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
+    if (this.#hasNothingFor([request.from.revision])) return this.#json.refuse(message, CUT_OFF);
     const ranges = [request.spec.range];
     this.#afterLeader(undefined, ranges, (revision) => {
       this.#admit(undefined, { application, reply: message.inbox }, ranges, (forbidden) => {
@@ -321,6 +350,7 @@ export class SubscriberStreams {
     const share = application === undefined ? open.share : permissions.shareOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, share ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, whole, application, heardAt: clock.now() });
+    this.#cutOff?.set(id, clock.now());
     this.#carryOut({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
@@ -331,7 +361,14 @@ export class SubscriberStreams {
     if (current === undefined) return this.#json.refuse(message, NO_NODE);
     const share = permissions.shareOf(message.application, message.inbox);
     const { stream: id, create } = this.#json.open(current, message, clock.now(), share);
+    this.#cutOff?.set(id, clock.now());
     this.#carryOut({ id, first: 1, commands: [create] }, revision);
+  }
+
+  /** True if the fan-out is cut off, and all watchers start after its last revision. So does a stream that was ended for that reason. */
+  #hasNothingFor(starts: readonly Revision[]): boolean {
+    const revision = this.dependencies.hub()?.revision ?? 0;
+    return this.#cutOff !== undefined && starts.length > 0 && starts.every((next) => next > revision);
   }
 
   /** Returns why there can't be a new stream with this id. */
