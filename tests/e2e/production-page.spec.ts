@@ -96,7 +96,8 @@ describe("docs/using/production.md", () => {
       credentialsFile: here("/etc/billing/nats"),
       credentials: { user: "billing", password: "CHANGE-ME" },
     };
-    await expect(QuorateClient.connect({ ...options, cluster: "prd" })).rejects.toThrow('no cluster "prd"');
+    await using misspelt = await QuorateClient.connect({ ...options, cluster: "prd" });
+    await expect(misspelt.put("billing/1", "", { timeoutMs: 1000 })).rejects.toThrow('no cluster "prd"');
     await expect(QuorateClient.connect(options)).rejects.toThrow("only with the cluster's name");
     await using early = await QuorateClient.connect({ ...options, cluster: "prd", checkCluster: false });
     await expect(early.put("billing/1", "", { timeoutMs: 1000 })).rejects.toThrow('is "prd" its name');
@@ -105,8 +106,8 @@ describe("docs/using/production.md", () => {
     const write = (key: string): Promise<void> => client.transact((tx) => void tx.put(key, ""));
     await write("billing/1");
     await expect(write("greeting")).rejects.toThrow(/permission denied$/);
-    await run("quorate role revoke-permission billing quorate/transactions/ --prefix");
-    await expect(write("billing/1")).rejects.toThrow("readwrite quorate/transactions/ --prefix");
+    await run("quorate role revoke-permission billing quorate/users/billing/ --prefix");
+    await expect(write("billing/1")).rejects.toThrow("readwrite quorate/users/billing/ --prefix");
   }, 60_000);
 
   it("publishes the chosen prefix with users on, and nothing else", async () => {

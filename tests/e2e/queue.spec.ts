@@ -3,11 +3,11 @@ import { once } from "node:events";
 
 import { prefix, QuorateClient, QuotaError, type ClientOptions } from "@quorate/client";
 
-import { killAndWait } from "../harness/child-process";
+import { killAndWait, run, type Finished } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { leaderOf } from "../harness/member-states";
 import { QuorateCluster } from "../harness/quorate-cluster";
-import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
 import { QUEUE, QueueLoad } from "../workloads/queue-load";
 
 const RECOVERY_MS = 60_000;
@@ -45,7 +45,18 @@ describe("a queue on a cluster of real processes", () => {
     return cleanUp.adopt(worker, killAndWait);
   }
 
-  it("finishes each job exactly once while workers, gateways and the leader are killed", async () => {
+  it("finishes each job exactly once while workers, gateways and the leader are killed, and a neighbour deletes markers", async () => {
+    const neighbour = await connect();
+    await using markers = neighbour.watch(prefix("quorate/transactions/"));
+    let deletedMarkers = 0;
+    void markers.forEach(async ({ type, keyValue }) => {
+      // Without a pause, no transaction would find the marker that it has left.
+      if (type !== "put" || keyValue.modRevision % 5 !== 0) return;
+      await neighbour.delete(keyValue.key).then(
+        () => (deletedMarkers += 1),
+        () => undefined,
+      );
+    });
     const hanging = startHangingWorker();
     const hasTaken = once(hanging.stdout!, "data");
     const load = new QueueLoad(await connect(), await Promise.all([connect(), connect(), connect()]));
@@ -65,7 +76,45 @@ describe("a queue on a cluster of real processes", () => {
     await load.stop(RECOVERY_MS);
     expect(load.violations).toEqual([]);
     expect(load.added).toBeGreaterThanOrEqual(30);
+    expect(deletedMarkers).toBeGreaterThan(0);
   }, 240_000);
+
+  it("is listed by the command, which tells why a job is dead and puts it back", async () => {
+    const quorate = (...args: readonly string[]): Promise<Finished> => {
+      const at = ["--nats-url", cluster.brokerUrl, "--cluster", cluster.name];
+      return run(nodeExecutable, [serviceMain("quorate"), "queue", ...args, ...at], {
+        timeoutMs: RECOVERY_MS,
+      });
+    };
+    const stop = new AbortController();
+    const queue = client.queue("shop/mails", { attemptsMax: 1, onDead: () => stop.abort() });
+    await queue.add("to ann", { id: "order-7" });
+    await queue.add("tomorrow", { delayMs: 86_400_000 });
+    await queue.work(() => Promise.reject(new Error("no such mailbox")), {
+      signal: stop.signal,
+      onError: () => undefined,
+    });
+    const [listed, dead, wrong] = await Promise.all([
+      quorate("list", "shop/", "-w", "json"),
+      quorate("dead", "shop/mails"),
+      quorate("retry", "shop/mails", "order-8"),
+    ]);
+    expect(JSON.parse(listed.stdout)).toEqual({
+      queues: [{ name: "shop/mails", waiting: 1, delayed: 1, taken: 0, dead: 1 }],
+    });
+    expect(dead.stdout).toMatch(/order-7 │ 2\S+Z │ 1 +│ no such mailbox │ to ann/);
+    expect(wrong).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining("no dead job order-8") as string,
+    });
+    expect(await quorate("retry", "shop/mails", "--all")).toMatchObject({
+      exitCode: 0,
+      stdout: "1 job waits again\n",
+    });
+    await using job = await queue.take();
+    expect(job).toMatchObject({ id: "order-7", attempt: 1 });
+    await job.finish();
+  }, 120_000);
 
   it("lets workers empty a queue that is at its quota", async () => {
     await client.quotas.set({ prefix: "full/" }, { keys: 6 });
@@ -96,7 +145,7 @@ describe("a queue on a cluster of real processes", () => {
     expect(await taking).toMatchObject({ id, attempt: 2 });
   }, 60_000);
 
-  it("needs only its own keys and those of transactions if there are users", async () => {
+  it("needs only its own keys and those of its user if there are users", async () => {
     const { auth } = client;
     await Promise.all([
       auth.addUser("root", "secret"),
@@ -105,7 +154,7 @@ describe("a queue on a cluster of real processes", () => {
     ]);
     await auth.grantRole("root", "root");
     await auth.grantRole("worker", "mail");
-    for (const keys of ["mail/", "quorate/transactions/"])
+    for (const keys of ["mail/", "quorate/users/worker/"])
       await auth.grantPermission("mail", "readwrite", prefix(keys));
     await auth.enable();
     const worker = await connect({ credentials: { user: "worker", password: "secret" } });

@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { prefix as keysBelow, QuorateClient } from "@quorate/client";
+
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
 import { damage } from "../e2e/disk-damage";
 import { WriteLoad } from "../e2e/write-load";
@@ -14,6 +16,7 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { settledMemberStates } from "../harness/member-states";
 import { OtherBuild } from "../harness/other-build";
+import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
 import { SecuredMembers } from "../harness/secured-members";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
@@ -350,3 +353,43 @@ async function leaveOrder(cluster: SecuredMembers, name: string): Promise<void> 
   cleanUp.adopt(spawn(nodeExecutable, words, { stdio: "ignore" }), killAndWait);
   await cluster.operator.until("the order", () => existsSync(cluster.pathOf(name, "recovery.json")));
 }
+
+/** Finishes each job with the time at which it got it. */
+const RELEASED_WORKER = `
+  const [library, servers, cluster] = process.argv.slice(1);
+  require(library).QuorateClient.connect({ servers, cluster }).then((client) =>
+    client.queue("mails").work((job) => job.finish((tx) => tx.put("done/" + job.text, "" + Date.now()))),
+  );`;
+
+describe("a worker of the last release", () => {
+  scenario("shares a queue with one of this build, and takes no job before its time", async () => {
+    await using cluster = await QuorateCluster.start({ members: 1 });
+    await using client = await QuorateClient.connect({ servers: cluster.brokerUrl, cluster: cluster.name });
+    await using cleanUp = new AsyncDisposableStack();
+    const queue = client.queue("mails");
+    const notBefore = Date.now() + 1500;
+    await queue.add("delayed", { delayMs: 1500 });
+    await queue.add("chosen", { id: "order-7" });
+    await queue.add("never", { delayMs: 86_400_000 });
+    const args = [join(build, "libs/client/dist/package"), cluster.brokerUrl, cluster.name];
+    cleanUp.adopt(spawn(nodeExecutable, ["-e", RELEASED_WORKER, ...args], { stdio: "inherit" }), killAndWait);
+    await eventually(
+      "the first job",
+      { withinMs: WITHIN_MS },
+      async () => (await client.get("done/chosen")) !== undefined,
+    );
+
+    // Only a worker of this build ends a delay. It gives back what it gets, so that the other one finishes it.
+    await eventually("the delayed job", { withinMs: WITHIN_MS }, async () => {
+      await (await client.queue("mails", { attemptsMax: 1000 }).tryTake())?.giveBack();
+      return (await client.get("done/delayed")) !== undefined;
+    });
+    const { keyValues } = await client.range(keysBelow("done/"));
+    expect(keyValues.map(({ keyText, version }) => `${keyText} ${version}`)).toEqual([
+      "done/chosen 1",
+      "done/delayed 1",
+    ]);
+    expect(Number(keyValues[1]!.text)).toBeGreaterThanOrEqual(notBefore);
+    expect(await queue.counts()).toEqual({ waiting: 1, delayed: 1, taken: 0, dead: 0 });
+  });
+});

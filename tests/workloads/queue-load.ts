@@ -11,6 +11,12 @@ const ADD_EVERY_MS = 50;
 /** One in so many jobs loses its lease just before its first attempt commits. */
 const OVERTAKEN_EVERY = 25;
 const OVERTAKEN_MS = 5000;
+/** One in so many jobs is added with a delay, and the handler of one in so many throws at its first attempt. */
+const DELAYED_EVERY = 7;
+const DELAY_MS = 500;
+const FAILING_EVERY = 11;
+
+class HandlerFailure extends Error {}
 
 /** Adds jobs and works on them until it is stopped. Each job must then have been finished exactly once. */
 export class QueueLoad {
@@ -21,6 +27,8 @@ export class QueueLoad {
   overtaken = 0;
   /** What became of the `add` of each job, by its number. */
   readonly #adds: ("added" | "definite" | "unknown")[] = [];
+  /** The time before which a delayed job must not be taken, by its number. */
+  readonly #notBefore = new Map<number, number>();
   readonly #stopAdding = new AbortController();
   readonly #stopWorking = new AbortController();
   readonly #adding: Promise<void>;
@@ -69,8 +77,11 @@ export class QueueLoad {
   async #add(): Promise<void> {
     const queue = this.producer.queue(QUEUE.name);
     while (!this.#stopAdding.signal.aborted) {
+      const number = this.#adds.length;
+      const delayMs = number % DELAYED_EVERY === 0 ? DELAY_MS : 0;
+      if (delayMs > 0) this.#notBefore.set(number, Date.now() + delayMs);
       try {
-        await queue.add(`${this.#adds.length}`);
+        await queue.add(`${number}`, { delayMs });
         this.#adds.push("added");
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
@@ -83,14 +94,22 @@ export class QueueLoad {
   async #work(client: QuorateClient): Promise<void> {
     const { name, ttlSeconds, attemptsMax, done } = QUEUE;
     const handler = async (job: Job): Promise<void> => {
+      const number = Number(job.text);
+      if (Date.now() < (this.#notBefore.get(number) ?? 0))
+        this.violations.push(`job ${number} was taken early`);
+      if (job.attempt === 1 && number % FAILING_EVERY === 1) throw new HandlerFailure();
       await job.finish(async (tx) => {
-        if (job.attempt === 1 && Number(job.text) % OVERTAKEN_EVERY === 0) await this.#letOvertake(job);
+        if (job.attempt === 1 && number % OVERTAKEN_EVERY === 0) await this.#letOvertake(job);
         tx.put(done + job.text, "");
       });
       this.finished += 1;
     };
     const onError = (error: unknown): void => {
-      if (!(error instanceof QuorateError || error instanceof ClaimLostError))
+      if (!(
+        error instanceof QuorateError ||
+        error instanceof ClaimLostError ||
+        error instanceof HandlerFailure
+      ))
         this.violations.push(String(error));
     };
     await client

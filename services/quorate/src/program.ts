@@ -20,6 +20,7 @@ const LAZY_COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   events: async () => (await import("./admin/inspect/events-command.js")).eventsCommand(),
   usage: async () => (await import("./admin/inspect/usage-command.js")).usageCommand(),
   quota: async () => (await import("./admin/quotas/quota-command.js")).quotaCommand(),
+  queue: async () => (await import("./admin/queues/queue-command.js")).queueCommand(),
   audit: async () => (await import("./admin/audit/audit-command.js")).auditCommand(),
   backup: async () => (await import("./admin/backup/backup-command.js")).backupCommand(),
 };

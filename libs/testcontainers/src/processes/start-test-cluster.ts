@@ -40,7 +40,7 @@ const PORTS_PER_MEMBER = 3;
  * @throws {TestClusterError} `quorate` or `nats-server` isn't installed, or a member doesn't start.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  checkOptionNames(options);
+  warnOfUnknownOptions(options);
   const { members: count = 1, cluster = "test", program = findQuorate() } = options;
   checkMemberCount(count);
   checkClusterName(cluster);
@@ -66,11 +66,12 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   }
 }
 
-function checkOptionNames(options: TestClusterOptions): void {
+function warnOfUnknownOptions(options: TestClusterOptions): void {
   const names = ["members", "cluster", "environment", "program"];
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
-    throw new TestClusterError("usage", `There is no option "${name}". There are: ${names.join(", ")}.`);
+    const message = `There is no option "${name}", so it is ignored. There are: ${names.join(", ")}.`;
+    process.emitWarning(message, { code: "QUORATE_UNKNOWN_OPTION" });
   }
 }
 

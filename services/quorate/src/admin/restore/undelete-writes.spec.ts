@@ -47,13 +47,16 @@ describe("the writes of undelete", () => {
     },
   );
 
-  it.each(["locks/a/2a", "locks/a/2a-3", "work/taken/0000000000000007-x", "quorate/transactions/x"])(
-    "leave out %s if its lease has ended",
-    async (key) => {
-      const counts = await bringBack([keyValue(0x2an, undefined, key)], cluster());
-      expect(counts).toEqual({ written: 0, withoutLease: 0, leftOut: 1 });
-    },
-  );
+  it.each([
+    "locks/a/2a",
+    "locks/a/2a-3",
+    "work/taken/0000000000000007-x",
+    "quorate/transactions/x",
+    "quorate/users/ann/x",
+  ])("leave out %s if its lease has ended", async (key) => {
+    const counts = await bringBack([keyValue(0x2an, undefined, key)], cluster());
+    expect(counts).toEqual({ written: 0, withoutLease: 0, leftOut: 1 });
+  });
 
   it("send only a few large values at a time", async () => {
     let [open, most] = [0, 0];

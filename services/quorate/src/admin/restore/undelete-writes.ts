@@ -24,7 +24,9 @@ export async function endedLeases(
  */
 export function needsLease({ keyText, lease }: KeyValue): boolean {
   const contender = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
-  return contender.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/transactions\//.test(keyText);
+  return (
+    contender.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/(transactions|users\/[^/]+)\//.test(keyText)
+  );
 }
 
 export interface WriteCounts {

@@ -1,0 +1,27 @@
+import { successorOf } from "@quorate/base";
+import { prefix, type KeyRange, type QuorateClient } from "@quorate/client";
+
+const PAGE_KEYS = 1000;
+/** A key of a job. Its id, or its time if it is delayed, begins with 16 digits. */
+const JOB_KEY = /^(.+?)\/(jobs|ready|taken|delayed|dead|causes)\/\d{16}/s;
+
+/**
+ * Returns the sorted names of the queues that have jobs in a range. Nothing registers a queue, so this reads the keys. It skips the
+ * jobs of a queue that it has found.
+ */
+export async function findQueues(range: KeyRange, client: Pick<QuorateClient, "range">): Promise<string[]> {
+  const names = new Set<string>();
+  for (let rest = range; ;) {
+    const { keyValues, more } = await client.range(rest, { keysOnly: true, limit: PAGE_KEYS });
+    let skipped: string | undefined;
+    for (const { keyText } of keyValues) {
+      const [, name, part] = JOB_KEY.exec(keyText) ?? [];
+      if (part === "jobs" || part === "dead") names.add(name!);
+      // A name that isn't UTF-8 would lead to other keys.
+      skipped = name === undefined || name.includes("\uFFFD") ? undefined : `${name}/${part}/`;
+    }
+    if (!more) return [...names].sort();
+    const start = skipped === undefined ? successorOf(keyValues.at(-1)!.key) : prefix(skipped).end!;
+    rest = { ...rest, start };
+  }
+}
