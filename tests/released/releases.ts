@@ -15,6 +15,20 @@ const INTENDED: readonly { readonly pattern: RegExp; readonly reason: string }[]
     pattern: /^\w+ ConnectOptions\.cluster is now optional$/,
     reason: "10c51d1d stays: it finds the only cluster",
   },
+  {
+    pattern: /^c5cd3175 ends with its loop, its informer and its client$/,
+    reason: "Since 4edbb2b1, `informer` of a closed client rejects `synced` and no longer throws",
+  },
+  {
+    pattern:
+      /^(c5cd3175 (Informer|Watch)Dependencies\.(keys|mustBeOpen)|4edbb2b1 ClusterAuth\(dependencies\)\.secrecy) is now required$/,
+    reason: "The client makes these objects. No manual shows their constructors",
+  },
+  {
+    pattern:
+      /^c5cd3175 (Transport\.(isDirect|openInbox) is now|ServiceEndpoint\.handler\(failed\) is now|KeyRange\.\w+ is gone, at Pick\.watch)/,
+    reason: "Only a program with its own transport, or its own stand-in for the client, sees this",
+  },
 ];
 
 export interface Release {
