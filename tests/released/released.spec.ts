@@ -9,7 +9,6 @@ import { commandsOf, namesInReference } from "./names";
 import { breaks, describeReleases } from "./releases";
 import { compareExports, mistakesIn } from "./types";
 
-jest.setTimeout(180_000);
 let commandsOfToday: Promise<string[]> | undefined;
 
 describeReleases((release) => {
@@ -65,7 +64,7 @@ describeReleases((release) => {
   it("has examples that run", async () => {
     expect(examples).not.toEqual([]);
     expect(breaks(release, await failuresOf(examples))).toEqual([]);
-  });
+  }, 180_000);
 
   for (const spec of newSpecs) describe(basename(spec), () => declareTests(release, spec));
 });

@@ -29,6 +29,10 @@ const INTENDED: readonly { readonly pattern: RegExp; readonly reason: string }[]
       /^c5cd3175 (Transport\.(isDirect|openInbox) is now|ServiceEndpoint\.handler\(failed\) is now|KeyRange\.\w+ is gone, at Pick\.watch)/,
     reason: "Only a program with its own transport, or its own stand-in for the client, sees this",
   },
+  {
+    pattern: /^(4edbb2b1|10c51d1d) refuses options that don't exist, /,
+    reason: "An unknown option now causes a warning",
+  },
 ];
 
 export interface Release {
