@@ -51,13 +51,16 @@ export function publicSpecs({ root }: Release): string[] {
 
 /** Declares the tests of a spec as tests of the running file, which saves a second jest. Leaves out the intended differences. */
 export function declareTests(release: Release, spec: string): void {
-  const { it } = globalThis;
+  const { describe, it } = globalThis;
   const unlessIntended =
     (declare: (title: string, ...rest: never[]) => void) =>
     (title: string, ...rest: never[]) =>
       isIntended(release, title) || declare(title, ...rest);
   const each = (table: unknown[]) => unlessIntended(it.each(table));
-  Object.assign(globalThis, { it: Object.assign(unlessIntended(it), { each }) });
+  Object.assign(globalThis, {
+    it: Object.assign(unlessIntended(it), { each }),
+    describe: Object.assign(unlessIntended(describe), { each: describe.each }),
+  });
   jest.requireActual(spec);
-  Object.assign(globalThis, { it });
+  Object.assign(globalThis, { describe, it });
 }

@@ -8,7 +8,7 @@ import { repositoryRoot } from "../harness/repository";
 /** The released commits. Add a row for each release. */
 const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d"];
 
-/** The differences that are intended. A pattern matches `COMMIT FINDING`, or `COMMIT TITLE` of a test. */
+/** The differences that are intended. A pattern matches `COMMIT FINDING`, or `COMMIT TITLE` of a test or a group. */
 const INTENDED: readonly { readonly pattern: RegExp; readonly reason: string }[] = [
   { pattern: /^\w+ InformerEntry\.toJSON is now required$/, reason: "10c51d1d stays: results have `toJSON`" },
   {
@@ -21,7 +21,7 @@ const INTENDED: readonly { readonly pattern: RegExp; readonly reason: string }[]
   },
   {
     pattern:
-      /^(c5cd3175 (Informer|Watch)Dependencies\.(keys|mustBeOpen)|4edbb2b1 ClusterAuth\(dependencies\)\.secrecy) is now required$/,
+      /^\w+ ((Informer|Watch|Session|Queue)Dependencies|QueueContext|ClusterAuth\(dependencies\))\.\w+ is now required$/,
     reason: "The client makes these objects. No manual shows their constructors",
   },
   {
@@ -30,8 +30,13 @@ const INTENDED: readonly { readonly pattern: RegExp; readonly reason: string }[]
     reason: "Only a program with its own transport, or its own stand-in for the client, sees this",
   },
   {
-    pattern: /^(4edbb2b1|10c51d1d) refuses options that don't exist, /,
-    reason: "An unknown option now causes a warning",
+    pattern:
+      /^\w+ (refuses options that don't exist, |the options of a call$|is refused by list if it finds nothing)/,
+    reason: "These refusals are now warnings",
+  },
+  {
+    pattern: /^10c51d1d doesn't finish a job without its result if the handler hides/,
+    reason: "It takes a failed job again at once, but retries now back off",
   },
 ];
 

@@ -190,6 +190,9 @@ function membersOf(type: ts.Type): Map<string, ts.Symbol> {
   const isPublic = ({ name, valueDeclaration }: ts.Symbol): boolean =>
     !name.startsWith("#") &&
     !(
+      valueDeclaration && ts.getJSDocTags(valueDeclaration).some(({ tagName }) => tagName.text === "internal")
+    ) &&
+    !(
       valueDeclaration &&
       ts.getCombinedModifierFlags(valueDeclaration) & ts.ModifierFlags.NonPublicAccessibilityModifier
     );
