@@ -297,6 +297,7 @@ export class QuorateClient implements AsyncDisposable {
       withName(named),
       { ...dependencies, ...connected, requests },
       async () => {
+        requests.stopChecking();
         await transport[Symbol.asyncDispose]();
       },
     );
@@ -775,6 +776,8 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#closed) return;
     this.#closed = true;
     for (const open of [...this.#open]) await open[Symbol.asyncDispose]();
+    // A write that was made before may wait for one of the watches, which have ended now.
+    if (this.#root === this) await this.#starting.beforeWrite()?.catch(() => undefined);
     await this.#onClose();
   }
 
@@ -864,7 +867,7 @@ export class QuorateClient implements AsyncDisposable {
     return this.#sender.batched({ kind: "txn", bytes }, { writes: false, decode }, options, waitsFor);
   }
 
-  /** An empty transaction tells the revision, and needs no permission. It is linearizable only with another one inside. */
+  /** An empty transaction tells the revision, and needs no permission. One member would answer it alone, so it has another inside, which takes it through the log. */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => headerOf(payload).revision;

@@ -8,6 +8,7 @@ import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
 import { checkCallOptions } from "./options";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { headerOf } from "../values/results";
+import { isTemporary } from "./repeat";
 import { activeTraceparent, SAMPLED } from "./traces";
 import { attempt, failed } from "./transport-failure";
 
@@ -116,16 +117,27 @@ export class CallSender {
       if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
       else if (!call.isDone) transmit(call);
     };
-    const ready = writes ? beforeWrite() : undefined;
+    let ready = writes ? beforeWrite() : undefined;
     ready?.catch(() => undefined); // an aborted call never looks at it
-    const sendWhenReady = (call: PendingCall<unknown>): void =>
-      void ready!.then(
-        () => send(call),
-        ({ code, message }: QuorateError) => call.settle(failed(code, message, false)),
+    const sendWhenReady = (call: PendingCall<unknown>): void => {
+      if (ready === undefined) return send(call);
+      ready.then(
+        () => {
+          ready = undefined;
+          // The call was made before the client was closed, if that has happened.
+          if (!call.isDone) transmit(call);
+        },
+        (error: QuorateError) => {
+          if (!isTemporary(error) || call.isDone || isClosed())
+            return call.settle(failed(error.code, error.message, false));
+          ready = beforeWrite();
+          sendWhenReady(call);
+        },
       );
+    };
     return new PendingCall(
       { writes, decode: withHeader, timeoutMs, signal },
-      { clock, login, transmit: ready === undefined ? send : sendWhenReady, finished },
+      { clock, login, transmit: sendWhenReady, finished },
     ).promise;
   }
 }

@@ -125,6 +125,7 @@ const OPTIONS = {
   queue: ["ttlSeconds", "attemptsMax", "onDead"],
   "queue.add": ["id", "delayMs", "signal", "timeoutMs"],
   "queue.in.add": ["delayMs"],
+  "queue.retry": ["signal", "timeoutMs"],
   "queue.take": ["signal", "timeoutMs"],
   "queue.work": ["concurrency", "timeoutMs", "retryDelayMs", "onError", "signal"],
   "queue.counts": CALL,

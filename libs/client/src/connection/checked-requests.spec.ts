@@ -15,7 +15,7 @@ function start() {
   );
   const ask = () =>
     requests.request("subject", EMPTY_BYTES, { timeoutMs: 1000 }, ({ kind }) => results.push(kind));
-  return { time, ping, sent, results, ask };
+  return { time, ping, sent, results, ask, requests };
 }
 
 describe("CheckedRequests", () => {
@@ -28,6 +28,15 @@ describe("CheckedRequests", () => {
     ping.reject(new Error("closed"));
     await ping.promise.catch(String);
     expect([sent.length, results]).toEqual([1, ["answer", "not-sent"]]);
+  });
+
+  it("sends a waiting request before the client is closed", () => {
+    const { time, sent, ask, requests } = start();
+    time.advance(8000);
+    ask();
+    requests.stopChecking();
+    ask();
+    expect(sent).toHaveLength(2);
   });
 
   it("sends the requests that are still awaited when the broker has answered, and later ones at once", async () => {

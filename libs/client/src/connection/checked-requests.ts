@@ -35,10 +35,15 @@ export class CheckedRequests implements Pick<Transport, "request"> {
     (this.#waiting ??= []).push({ request, endsAt: now + request[2].timeoutMs });
   }
 
+  /** Sends the requests that wait, and all later ones, without a ping. Its answer would come after the connection was closed. */
+  stopChecking(): void {
+    this.#pinged(Infinity, true);
+  }
+
   #pinged(sentAt: number, isAnswered: boolean): void {
     const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
-    if (isAnswered) this.#heardAt = sentAt;
+    if (isAnswered) this.#heardAt = Math.max(this.#heardAt, sentAt);
     const now = this.clock.now();
     for (const { request, endsAt } of waiting) {
       const callback = request[3];

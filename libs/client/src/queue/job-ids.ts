@@ -11,14 +11,18 @@ const ANSWER_MS = 2000;
 
 const MADE_ID = /^\d{16}-[0-9a-z]+-[0-9a-z]{9}~/;
 
-/** An id that the caller has chosen stands behind one of `JobIds`, so that the job keeps its place in the queue. */
+/**
+ * An id that the caller has chosen stands behind one of `JobIds`, so that the job keeps its place in the queue. Slashes are
+ * escaped, because workers in other languages take the last part of a key for the id.
+ */
 export function withChosenId(madeId: string, chosenId: string | undefined): string {
-  return chosenId === undefined ? madeId : `${madeId}~${chosenId}`;
+  return chosenId === undefined ? madeId : `${madeId}~${chosenId.replace(/[%/]/g, encodeURIComponent)}`;
 }
 
 /** Returns the id that the application knows, given the id in the job's keys. */
 export function shownIdOf(storedId: string): string {
-  return storedId.replace(MADE_ID, "");
+  if (!MADE_ID.test(storedId)) return storedId;
+  return storedId.replace(MADE_ID, "").replace(/%25|%2F/g, decodeURIComponent);
 }
 
 /**

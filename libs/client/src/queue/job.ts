@@ -65,7 +65,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #use: Disposable;
   readonly #context: QueueContext;
   readonly #lost = new AbortController();
-  readonly #timedOut = deferred<never>();
+  readonly #timedOut = deferred<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
   /** A handler may catch the failure of its `finish`. The job must not be finished without its result then. */
   #hasTriedToFinish = false;
@@ -179,13 +179,14 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#release([this.#context.keys.toReady(this.#storedId)], false);
   }
 
-  /** @internal Rejects after `timeOut`. */
-  get timedOut(): Promise<never> {
+  /** @internal Settles after `timeOut`, and rejects unless the job was finished. */
+  get timedOut(): Promise<void> {
     return this.#timedOut.promise;
   }
 
   /** @internal Tells the handler that its time is over. It can't finish the job any more. */
   timeOut(timeoutMs: number): void {
+    if (this.#state === "finished") return this.#timedOut.resolve();
     const error = new ClaimLostError(this.#claimKey, `its handler took more than ${timeoutMs} ms`);
     if (this.#state === "held") this.#lost.abort(error);
     this.#timedOut.reject(error);

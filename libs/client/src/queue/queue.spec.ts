@@ -406,5 +406,44 @@ describe("a queue", () => {
       expect(finished.sort()).toEqual(["a", "b", "c"]);
       expect((await done(queue.dead().next())).value).toMatchObject({ text: "bad", attempts: 3 });
     });
+
+    it("keeps no job waiting for ever beside a crashed one, whose handler may need its result", async () => {
+      await add("parent", "crashed child");
+      const crashed = bench.client("crashed");
+      const held = crashed.queue("q", { ttlSeconds: 2 });
+      await done(Promise.all([held.take(), held.take()]));
+      await done(crashed.close());
+      await bench.pass(4000);
+      await add("healthy child");
+      const begun: string[] = [];
+      const handler = (job: Job): Promise<void> => new Promise(() => begun.push(job.text));
+      void bench.client("next").queue("q").work(handler, { concurrency: 4 });
+      await bench.pass(4000);
+      expect(begun).toEqual(["parent"]);
+      await bench.pass(4000);
+      expect(begun).toEqual(["parent", "healthy child"]);
+      await bench.pass(55_000);
+      expect(begun).toEqual(["parent", "healthy child", "crashed child"]);
+    });
+
+    it("keeps a slash of a chosen id out of its keys, where other languages would cut the id", async () => {
+      await done(queue.add("x", { id: "order/7%2F" }));
+      expect(bench.cluster.keys.find((key) => key.startsWith("q/ready/"))!.split("/")).toHaveLength(3);
+      expect((await done(queue.take())).id).toBe("order/7%2F");
+    });
+
+    it("reports no error if a handler runs out of time after it has finished its job", async () => {
+      await add("slow");
+      const onError = jest.fn();
+      void queue.work((job) => job.finish().then(() => new Promise(() => undefined)), {
+        timeoutMs: 800,
+        onError,
+      });
+      await bench.pass(2000);
+      expect([onError.mock.calls, await done(queue.counts())]).toEqual([
+        [],
+        { waiting: 0, taken: 0, dead: 0 },
+      ]);
+    });
   });
 });

@@ -28,17 +28,18 @@ export interface QueueOptions {
 export type Payload = Bytes | object;
 
 export interface JobOptions {
-  /** The job's id. For an hour after its delay, a second `add` with the same id adds nothing, so the call is safe to repeat. Default: a new id. */
+  /** The job's id. For its delay and at least an hour, a second `add` with the same id adds nothing, so the call is safe to repeat. Default: a new id. */
   readonly id?: string | undefined;
   /** Milliseconds before which no worker takes the job. */
   readonly delayMs?: number | undefined;
 }
 
-/** `add` has failed, but may have added the job. Another `add` with `jobId` as its `id` adds nothing while the job is in the queue. */
+/** `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller had chosen an `id`. */
 export class UnknownAddError extends QuorateError {
   /** @internal */
   constructor(
     cause: QuorateError,
+    /** The id that the job has if it was added. */
     readonly jobId: string,
   ) {
     super(cause.code, cause.message, "unknown", { cause });
@@ -114,7 +115,7 @@ export class Queue {
       return expiring.write({ ttlSeconds, timeoutMs, signal }, ({ lease }) =>
         client.transact(
           async (tx) => {
-            // The id may also be one that an earlier `add` has made.
+            // The id may also be the `jobId` of a failed `add`, whose job is still there.
             const found = await Promise.all(
               (["ids", "jobs", "dead"] as const).map((part) => tx.get(keys.of(part, id))),
             );
@@ -190,7 +191,7 @@ export class Queue {
     return { waiting: jobs - taken, ...(delayed > 0 && { delayed }), taken, dead };
   }
 
-  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until their keys in `NAME/dead/` are deleted. */
+  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until their keys in `NAME/dead/` and `NAME/causes/` are deleted. */
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     checkOptions("queue.counts", options);
     const { client, keys } = this.#context;
@@ -206,9 +207,9 @@ export class Queue {
     }
   }
 
-  /** Lets a dead job wait again at its old place, with all its attempts. @returns False if there is no such dead job. */
+  /** Lets a dead job wait again at its old place. Its attempts are counted anew. @returns False if there is no such dead job. */
   async retry(id: string, options: WaitOptions = {}): Promise<boolean> {
-    checkOptions("queue.take", options);
+    checkOptions("queue.retry", options);
     if (typeof id !== "string") throw invalidArgument("retry needs the id of a dead job, as a string");
     const { client, keys } = this.#context;
     if (await this.#revive(id, options)) return true;

@@ -19,7 +19,11 @@ const CANDIDATES = 8;
 const TAKES_MAX = 32;
 const ANSWER_MS = 2000;
 /** A worker that waits to be alone with a job looks this often whether another worker has taken it. */
-const ALONE_MS = 1000;
+const LOOK_MS = 1000;
+/** A suspect, which is a job that may have crashed its worker, and other jobs wait for each other only until a handler has run so long. */
+const ALONE_MS = 5000;
+/** The same for two suspects. A handler may need the result of another job, so this wait must end too. */
+const SUSPECTS_APART_MS = 60_000;
 
 /** The call that wants a job. "work" waits like "take", and tells when its handler is done. */
 export type TakerKind = "take" | "tryTake" | "work";
@@ -46,8 +50,8 @@ export class Takers {
   #isIdle = false;
   /** Whether the last wait ended because a job was ready. */
   #expectsJob = false;
-  /** The jobs that handlers of `work` have, each with whether it must be the only one. */
-  readonly #working = new Map<Job, boolean>();
+  /** The jobs that handlers of `work` have. */
+  readonly #working = new Map<Job, { readonly isSuspect: boolean; readonly since: number }>();
   #waitsForHandlers = false;
 
   constructor(private readonly context: QueueContext) {
@@ -78,7 +82,7 @@ export class Takers {
   /** Called when `work` is done with a job. */
   workedOn(job: Job): void {
     this.#working.delete(job);
-    if (this.#waitsForHandlers && this.#working.size === 0) this.#round?.abort();
+    if (this.#waitsForHandlers) this.#round?.abort();
   }
 
   async #serve(): Promise<void> {
@@ -153,15 +157,28 @@ export class Takers {
   async #takeReady(ready: readonly KeyValue[], signal: AbortSignal): Promise<void> {
     const ids = ready.map((key) => this.context.keys.idOf("ready", key)!);
     if ([...this.#takers].some(({ kind }) => kind !== "work")) return this.#takeAmong(ids, false, signal);
-    const aloneAt = ready.findIndex(({ text }) => text === ALONE);
-    const mustWait = aloneAt === 0 ? this.#working.size > 0 : [...this.#working.values()].includes(true);
-    if (!mustWait)
-      return this.#takeAmong(aloneAt < 0 ? ids : ids.slice(0, Math.max(1, aloneAt)), aloneAt === 0, signal);
+    const suspects = new Set(ids.filter((_, at) => ready[at]!.text === ALONE));
+    const allowed = this.#hasBegun("suspect", SUSPECTS_APART_MS)
+      ? ids.filter((id) => !suspects.has(id))
+      : ids;
+    const suspectAt = allowed.findIndex((id) => suspects.has(id));
+    if (allowed.length > 0 && !this.#hasBegun(suspectAt === 0 ? "job" : "suspect", ALONE_MS)) {
+      const next = suspectAt < 0 ? allowed : allowed.slice(0, Math.max(1, suspectAt));
+      return this.#takeAmong(next, suspectAt === 0, signal);
+    }
     this.#waitsForHandlers = true;
-    await delay(this.context.clock, ALONE_MS, signal).finally(() => (this.#waitsForHandlers = false));
+    await delay(this.context.clock, LOOK_MS, signal).finally(() => (this.#waitsForHandlers = false));
   }
 
-  async #takeAmong(ids: readonly string[], isAlone: boolean, signal: AbortSignal): Promise<void> {
+  /** Whether a running handler has begun with such a job less than `withinMs` ago. */
+  #hasBegun(kind: "job" | "suspect", withinMs: number): boolean {
+    const after = this.context.clock.now() - withinMs;
+    return [...this.#working.values()].some(
+      ({ isSuspect, since }) => since > after && (isSuspect || kind === "job"),
+    );
+  }
+
+  async #takeAmong(ids: readonly string[], isSuspect: boolean, signal: AbortSignal): Promise<void> {
     const { client, ttlSeconds } = this.context;
     if (this.#lease?.isAlive !== true) {
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
@@ -178,19 +195,19 @@ export class Takers {
       }),
     );
     const jobs = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? (outcome.value ?? []) : []));
-    for (const job of jobs) this.#handOut(job, isAlone);
+    for (const job of jobs) this.#handOut(job, isSuspect);
     this.#expectsJob = false;
     if (jobs.length > 0) return this.#idle.won();
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     this.#idle.lost();
   }
 
-  #handOut(job: Job, isAlone: boolean): void {
+  #handOut(job: Job, isSuspect: boolean): void {
     const [taker] = this.#takers;
     // Nobody has worked on it, so it is never moved to the dead jobs.
     if (taker === undefined || !job.isHeld) return void job.release();
     this.#takers.delete(taker);
-    if (taker.kind === "work") this.#working.set(job, isAlone);
+    if (taker.kind === "work") this.#working.set(job, { isSuspect, since: this.context.clock.now() });
     taker.resolve(job);
   }
 }

@@ -11,7 +11,7 @@ import type { Takers } from "./takers";
 export interface WorkOptions {
   /** The jobs that are worked on at once. Default: 1. */
   readonly concurrency?: number | undefined;
-  /** Stops taking jobs. `work` resolves when the handlers have returned. */
+  /** Stops taking jobs. `work` resolves when the handlers have returned, or their time is over. */
   readonly signal?: AbortSignal | undefined;
   /** The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed. Default: no limit. */
   readonly timeoutMs?: number | undefined;

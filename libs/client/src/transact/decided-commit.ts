@@ -15,7 +15,7 @@ import {
   type TransactionPlan,
 } from "../kv/transaction";
 import type { WatchEvent, WatchOptions } from "../watch/watch";
-import { isDenial, SHARED_PREFIX, type Marker, type Markers } from "./markers";
+import { isDenial, type Marker, type Markers } from "./markers";
 
 /** The calls that a decided commit makes. */
 export interface CommitClient {
@@ -150,8 +150,8 @@ async function decide(
   }
   const excludedAt = found?.modRevision ?? answer.revision;
   let appliedAt = found?.text === attempt ? found.modRevision : undefined;
-  if (appliedAt === undefined && marker.revision === 0 && marker.prefix === SHARED_PREFIX) {
-    const deadline = { signal, timeoutMs: decideMs === Infinity ? undefined : decideMs };
+  if (appliedAt === undefined && marker.revision === 0) {
+    const deadline = { signal, timeoutMs: Math.min(decideMs, DECIDE_MS) };
     appliedAt = await withDeadline(deadline, dependencies, (ended) =>
       findInHistory(marker, { attempt, before: excludedAt, signal: ended }, dependencies),
     ).catch(() => Promise.reject(cause));

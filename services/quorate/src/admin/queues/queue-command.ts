@@ -30,7 +30,7 @@ export function queueCommand(): Command {
       return withClient(flags, (client) => printDeadJobs(name, options, client));
     });
   const retry = clusterCommand("retry")
-    .description("let dead jobs wait again, with all their attempts")
+    .description("let dead jobs wait again, and count their attempts anew")
     .argument("<queue>")
     .argument("[ids...]")
     .option("--all", "all dead jobs of the queue")
