@@ -149,6 +149,20 @@ describe("QuorateClient", () => {
     expect(deadlines).toEqual(["625m"]);
   });
 
+  it("tells that a write found no connection, also if its deadline meets one of its attempts", async () => {
+    const bench = new Bench();
+    bench.serve(() => undefined);
+    bench.network.disconnect("client");
+    const lost = { code: "UNAVAILABLE", outcome: "definite" };
+    const put = bench.client.put("a", "1", { timeoutMs: 300 }).catch((error: unknown) => error);
+    bench.time.advance(100);
+    // The application stalls, so the next attempt and the deadline are due at once.
+    jest.spyOn(bench.time, "now").mockReturnValue(bench.time.now() + 200);
+    bench.network.reconnect("client");
+    bench.time.advance(200);
+    expect(await put).toMatchObject(lost);
+  });
+
   it("splits a turn's calls at 1000 calls and at 512 KiB", async () => {
     const bench = new Bench();
     bench.serve(() => putAnswer);

@@ -10,6 +10,7 @@ import { exportCommand } from "./admin/export/export-command";
 import { importCommand } from "./admin/import/import-command";
 import { topCommand } from "./admin/inspect/top-command";
 import { quotaCommand } from "./admin/quotas/quota-command";
+import { queueCommand } from "./admin/queues/queue-command";
 import { eventsCommand } from "./admin/inspect/events-command";
 import { usageCommand } from "./admin/inspect/usage-command";
 import { undeleteCommand } from "./admin/restore/undelete-command";
@@ -35,6 +36,7 @@ describe("the examples in the help", () => {
     eventsCommand(),
     usageCommand(),
     quotaCommand(),
+    queueCommand(),
     takeoverProgram(),
   ];
   for (const command of [...kvCommands(), ...loaded]) program.addCommand(command);

@@ -127,9 +127,10 @@ export class CallSender {
           // The call was made before the client was closed, if that has happened.
           if (!call.isDone) transmit(call);
         },
-        (error: QuorateError) => {
+        (error: unknown) => {
+          const { code, message } = error as QuorateError;
           if (!isTemporary(error) || call.isDone || isClosed())
-            return call.settle(failed(error.code, error.message, false));
+            return call.settle(failed(code, message, false));
           ready = beforeWrite();
           sendWhenReady(call);
         },

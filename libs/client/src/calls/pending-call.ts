@@ -68,6 +68,8 @@ export class PendingCall<T> {
   #attempts = 0;
   /** The failure after which the call waits for its next attempt. It tells more than the timeout. */
   #whyRepeated = "";
+  /** Why a write has found no connection. It stays when the write is tried again, because that attempt may meet the deadline. */
+  #whyUnsent: string | undefined;
   #sent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS;
@@ -115,7 +117,10 @@ export class PendingCall<T> {
   settle(result: AttemptResult): void {
     if (this.#done) return;
     if (result.kind === "failed") {
-      if (result.isUnsent === true) this.#sent = false;
+      if (result.isUnsent === true && this.#options.writes) {
+        this.#sent = false;
+        this.#whyUnsent = result.message;
+      }
       if (this.#mayRetry(result)) this.#retryLater(result.message);
       else if (this.#mayRenew(result)) this.#renew();
       else this.#fail(result.code, result.message, result.unknownOutcome, result.cause);
@@ -174,15 +179,17 @@ export class PendingCall<T> {
   }
 
   #timedOut(): void {
-    const foundNoConnection = this.#options.writes && this.#whyRepeated !== "";
-    if (foundNoConnection) this.#fail("UNAVAILABLE", this.#whyRepeated);
+    if (this.#whyUnsent !== undefined) this.#fail("UNAVAILABLE", this.#whyUnsent);
     else this.#fail("DEADLINE_EXCEEDED", `context deadline exceeded${this.whyRepeated}`);
   }
 
   #retryLater(why: string): void {
     this.#whyRepeated = why;
     const delayMs = retryDelayMs(this.#attempts);
-    this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => this.#attempt());
+    this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
+      // A write that leaves at its deadline could only end with an unknown outcome.
+      if (!this.#options.writes || this.remainingMs > RETRY_DELAY_MIN_MS) this.#attempt();
+    });
   }
 
   readonly #abort = (): void => {

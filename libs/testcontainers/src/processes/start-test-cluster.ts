@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HeldPorts } from "@quorate/programs";
 import { ClusterControls } from "../cluster/cluster-controls";
-import { TestClusterError } from "../cluster/errors";
 import { isReady } from "../cluster/member-requests";
 import {
   checkClusterName,
