@@ -105,6 +105,7 @@ describe("the command line without a majority", () => {
       "role grant-permission": ["role", "read", "k"],
       "quota set": ["k", "--keys", "1"],
       "quota remove": ["k"],
+      "queue retry": ["q", "id"],
     };
     // The broker is a process of its own, which goes on taking requests.
     const [, broker] = /^listen: "(.*)"$/m.exec(

@@ -4,6 +4,7 @@ import { connect as connectEarlier } from "nats";
 
 import { eventually } from "../harness/eventually";
 import { MemberCluster, SMALL_BALLAST } from "../harness/member-cluster";
+import { QuorateCluster } from "../harness/quorate-cluster";
 
 jest.setTimeout(120_000);
 
@@ -35,9 +36,9 @@ describe("a member with users", () => {
   it("tells its cluster to the library's own connection, with and without credentials", async () => {
     const refusal = { code: "NOT_FOUND", clusters: [members.name] };
     for (const user of [{}, { credentials }])
-      await expect(QuorateClient.connect({ servers, cluster: "wrong", ...user })).rejects.toMatchObject(
-        refusal,
-      );
+      await expect(
+        QuorateClient.connect({ servers, cluster: "wrong", checkCluster: true, ...user }),
+      ).rejects.toMatchObject(refusal);
     await using client = await QuorateClient.connect({ servers, credentials, timeoutMs });
     expect(await client.get("missing")).toBeUndefined();
     await expect(client.alarms()).rejects.toMatchObject({ code: "PERMISSION_DENIED" });
@@ -47,7 +48,8 @@ describe("a member with users", () => {
     it("serves calls, large values, watches, leases and locks, until the connection is drained", async () => {
       const connection = await connect({ servers, inboxPrefix: "_INBOX.mine" });
       await using _connection = { [Symbol.asyncDispose]: () => connection.close() };
-      await expect(QuorateClient.connect({ connection, cluster: "wrong" })).rejects.toThrow(members.name);
+      await using misspelt = await QuorateClient.connect({ connection, cluster: "wrong" });
+      await expect(misspelt.put("a", "")).rejects.toThrow(members.name);
       await using nobody = await QuorateClient.connect({ connection, cluster: members.name });
       await expect(nobody.get("a")).rejects.toMatchObject({ reason: "user-needed" });
       await using root = await QuorateClient.connect({ connection, credentials, timeoutMs });
@@ -103,5 +105,19 @@ describe("a member with users", () => {
     await applications[0]!.client.put("after", "the restart");
     for (const { watch } of applications)
       expect((await watch.next()).value?.keyValue.text).toBe("the restart");
+  });
+});
+
+describe("a broker that lets connections choose their inboxes", () => {
+  it("carries the watches of a connection with a prefix of its own", async () => {
+    await using cluster = await QuorateCluster.start({ members: 1 });
+    for (const connect of Object.values(PACKAGES)) {
+      const connection = await connect({ servers: cluster.brokerUrl, inboxPrefix: "_INBOX_app" });
+      await using _connection = { [Symbol.asyncDispose]: () => connection.close() };
+      await using client = await QuorateClient.connect({ connection, cluster: cluster.name, timeoutMs });
+      const watch = client.watch("k");
+      const { revision } = await client.put("k", "v");
+      expect((await watch.next()).value?.revision).toBe(revision);
+    }
   });
 });

@@ -27,7 +27,8 @@ export class Denials {
     // A denial names no request. With fewer denials than requests, one may have passed before the permissions changed.
     if (waiting.denials < waiting.ends.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
-    for (const end of [...waiting.ends]) end(refusal("PERMISSION_DENIED", message));
+    const more = this.#answered.size === 0 && this.whyNobodyAnswers ? `. ${this.whyNobodyAnswers}` : "";
+    for (const end of [...waiting.ends]) end(refusal("PERMISSION_DENIED", message + more));
   };
 
   /** Returns the requests of `transport`, which now end when the broker refuses them. Subjects that have answered cost nothing. */

@@ -3,7 +3,7 @@ import { prefix, type DeadJob, type QuorateClient } from "@quorate/client";
 import { shortened } from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { withClient } from "../../connection/connection";
+import { timeoutOf, withClient } from "../../connection/connection";
 import { jsonLine, parseOutputFormat, renderCounts, table, textLine } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
@@ -36,14 +36,14 @@ export function queueCommand(): Command {
     .option("--all", "all dead jobs of the queue")
     .action((name: string, ids: string[], flags: OutputFlags & { readonly all?: boolean }) => {
       if (ids.length > 0 === (flags.all === true)) throw usageError("Give the ids of dead jobs, or --all.");
-      const format = parseOutputFormat(flags.writeOut);
+      const [format, timeoutMs] = [parseOutputFormat(flags.writeOut), timeoutOf(flags)];
       return withClient(flags, async (client) => {
         const queue = client.queue(name);
         // The ids are read first, so that a job which dies again isn't put back for ever.
         const chosen = [...ids];
         if (flags.all === true) for await (const { id } of queue.dead()) chosen.push(id);
         const missing: string[] = [];
-        for (const id of chosen) if (!(await queue.retry(id))) missing.push(id);
+        for (const id of chosen) if (!(await queue.retry(id, { timeoutMs }))) missing.push(id);
         const retried = chosen.length - missing.length;
         const sentence = retried === 1 ? "1 job waits again" : `${retried} jobs wait again`;
         process.stdout.write(renderCounts(sentence, { retried }, format));
