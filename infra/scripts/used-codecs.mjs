@@ -29,8 +29,22 @@ export async function withUsedCodecs(bundled) {
   // The loop also reaches the names that it adds: those of the messages in a message.
   for (const name of names) for (const inner of codecs.get(name)?.match(NAME) ?? []) names.add(inner);
   const used = generated.replace(CODEC, (code, _indent, name) => (names.has(name) ? code : ""));
-  const code = await minified(`${PLACEHOLDER} = function ($protobuf) { ${used} }`);
+  const code = await minified(`${PLACEHOLDER} = function ($protobuf) { ${withoutRepeats(used)} }`);
   return bundled.replace(PLACEHOLDER, () => `(${code.slice(code.indexOf("function")).replace(/;\s*$/, "")})`);
+}
+
+/** Gives names to the expressions that nearly every codec has, so that they are shortened too. */
+function withoutRepeats(code) {
+  const repeats = [
+    ["$hasOwn", "Object.hasOwn", /\$Object\.hasOwnProperty\.call/g],
+    ["$tooDeep", '"max depth exceeded"'],
+    ["$outOfRange", '"index out of range"'],
+    ["$unknownsName", '"$unknowns"'],
+  ];
+  let shorter = code;
+  for (const [name, value, found = value] of repeats)
+    shorter = `var ${name} = ${value};\n${shorter.replaceAll(found, () => name)}`;
+  return shorter;
 }
 
 function generatedCode() {

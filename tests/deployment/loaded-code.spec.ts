@@ -97,7 +97,7 @@ describe("the code that is loaded", () => {
 });
 
 describe("an uncaught error of the client library", () => {
-  it.each(["client.QuorateClient.connect({ user: 'ann' })", "client.prefix(null)"])(
+  it.each(["client.QuorateClient.connect({ servers: 5 })", "client.prefix(null)"])(
     "in %s is printed without a line of minified code",
     async (call) => {
       const library = JSON.stringify(join(repositoryRoot, "libs/client/dist/package/index.js"));
