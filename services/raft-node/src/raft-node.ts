@@ -451,7 +451,7 @@ export class RaftNode {
       applier: this.#space.sampling(this.#applier),
       ticked: () => {
         this.#slowTicker.nudge();
-        this.#membership.publishIfDue();
+        this.#membership.raftTicked();
       },
       leaderChanged: (leadership) => this.dependencies.timeline?.leadershipChanged(leadership),
       lessor: this.#lessor,

@@ -84,13 +84,16 @@ export class MembershipTasks {
     this.#retirement.configurationApplied(configuration, removed.includes(this.options.memberId));
   }
 
-  /** Called at each tick of Raft. Until the attributes are in the log, other members take this one for a member that has never run. */
-  publishIfDue(): void {
+  /**
+   * Called at each tick of Raft, because both tasks are urgent. A new cluster at the first version has no users and stores large values
+   * twice. Until its attributes are in the log, this member counts as one that has never run.
+   */
+  raftTicked(): void {
+    this.#versionRaise.tick();
     this.#attributes.tick();
   }
 
   tick(): void {
     this.#retirement.tick();
-    this.#versionRaise.tick();
   }
 }
