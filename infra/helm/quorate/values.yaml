@@ -22,7 +22,8 @@ members:
   # Members that run. They join and leave by themselves.
   replicas: 3
   # Lets members read the scale of their StatefulSet, so that they leave before their pods end. It needs the right to create a Role.
-  readScale: true
+  # auto: true for a new release, and unchanged in an upgrade.
+  readScale: auto
   # Flags of `quorate member` by their names, as text: quota-backend-bytes: "4294967296"
   # auto-compaction-mode is space, unless it or auto-compaction-retention is given. auto-heal is on.
   settings: {}

@@ -236,6 +236,17 @@ describe("the members of the chart", () => {
     ).toHaveLength(1);
   });
 
+  it.each([
+    { before: false, now: "auto", hasRole: false },
+    { before: false, now: true, hasRole: true },
+    { before: "auto", now: "auto", hasRole: true },
+    { before: true, now: false, hasRole: false },
+  ])("have a Role after readScale went from $before to $now: $hasRole", ({ before, now, hasRole }) => {
+    const installed = renderChart({ ...PLAIN, members: { readScale: before } });
+    const upgraded = renderChart({ ...PLAIN, members: { readScale: now } }, installed);
+    expect(upgraded.some(({ kind }) => kind === "Role")).toBe(hasRole);
+  });
+
   it("restore a backup only as founders", async () => {
     const pods = (await optionsOfPods(RESTORING)).map(({ options }) => options);
     expect(pods.filter(({ initialBackup }) => initialBackup === "some-id")).toEqual(pods.slice(0, 3));
@@ -525,6 +536,7 @@ function another(path: Path, value: unknown): unknown {
     topology: "external",
     antiAffinity: "preferred",
     whenScaled: "Delete",
+    readScale: "false",
   };
   if (typeof value === "string") return choices[path.at(-1)!] ?? `${value}x`;
   if (typeof value === "number") return value + 1;

@@ -30,9 +30,12 @@ export function valuesOf(given: Mapping): Mapping {
   return merged(readChartFile("values.yaml"), given);
 }
 
-/** @throws {ChartFailure} The chart refuses these values. */
-export function renderChart(given: Mapping): readonly Manifest[] {
-  return Object.entries(renderChartTexts(given))
+/**
+ * @param installed The objects that `lookup` finds.
+ * @throws {ChartFailure} The chart refuses these values.
+ */
+export function renderChart(given: Mapping, installed: readonly Manifest[] = []): readonly Manifest[] {
+  return Object.entries(renderChartTexts(given, installed))
     .filter(([file]) => file.endsWith(".yaml"))
     .flatMap(([, text]) => manifestsOf(text));
 }
@@ -48,7 +51,10 @@ export function manifestsOf(text: string): Manifest[] {
 }
 
 /** The rendered text of each file of `templates`. */
-export function renderChartTexts(given: Mapping): Readonly<Record<string, string>> {
+export function renderChartTexts(
+  given: Mapping,
+  installed: readonly Manifest[] = [],
+): Readonly<Record<string, string>> {
   const folder = join(chartFolder, "templates");
   const files = readdirSync(folder).sort();
   const templates: Templates = new Map();
@@ -60,13 +66,16 @@ export function renderChartTexts(given: Mapping): Readonly<Record<string, string
     Chart: { Name: chart["name"], Version: chart["version"], AppVersion: chart["appVersion"] },
   };
   const shown = files.filter((file) => !file.startsWith("_"));
-  return Object.fromEntries(shown.map((file) => [file, new Renderer(templates).run(file, dot)]));
+  return Object.fromEntries(shown.map((file) => [file, new Renderer(templates, installed).run(file, dot)]));
 }
 
 type Scope = Map<string, { value: unknown }>;
 
 class Renderer {
-  constructor(private readonly templates: Templates) {}
+  constructor(
+    private readonly templates: Templates,
+    private readonly installed: readonly Manifest[],
+  ) {}
 
   run(name: string, dot: unknown): string {
     const nodes = this.templates.get(name);
@@ -127,6 +136,8 @@ class Renderer {
 
   #call(name: string, args: readonly unknown[]): unknown {
     if (name === "include") return this.run(args[0] as string, args[1]);
+    if (name === "lookup")
+      return this.installed.find(({ kind, metadata }) => kind === args[1] && metadata.name === args[3]) ?? {};
     const called = TEMPLATE_FUNCTIONS[name];
     if (called === undefined) throw new Error(`there is no function ${name}`);
     return called(...args);

@@ -59,6 +59,13 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
 {{- default "" (index .Values.backups "restore") -}}
 {{- end -}}
 
+{{- /* Unless members.readScale says so, an upgrade adds no Role: whoever installed the release may lack the right to create one. */ -}}
 {{- define "quorate.readsScale" -}}
-{{- if index .Values.members "readScale" }}true{{ end -}}
+{{- $given := toString (index .Values.members "readScale") -}}
+{{- if eq $given "true" -}}
+true
+{{- else if ne $given "false" -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) -}}
+{{- if or (not $installed) (contains "QUORATE_KUBERNETES_ACCOUNT" (toYaml $installed)) }}true{{ end -}}
+{{- end -}}
 {{- end -}}
