@@ -8,6 +8,8 @@ import type { ReadView } from "./view";
 
 /** Each command has at least this part of the room, so that a small answer needn't wait because the ones before it were large. */
 const OWN_PART = 1 / 256;
+/** Answers that wait for their clients may hold this many rooms together. */
+const UNSENT_ROOMS = 4;
 /** Key-values that are read but not returned take time and no memory. They count with this part of their size. */
 const SCANNED_PART = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
@@ -19,8 +21,12 @@ export class AnswerRoom {
   askedBytes = 0;
   #leftBytes: number;
 
-  constructor(readonly bytesMax: number) {
-    this.#leftBytes = bytesMax;
+  /** @param unsentBytes The key-values that earlier answers still hold, because their clients haven't fetched them. */
+  constructor(
+    readonly bytesMax: number,
+    unsentBytes = 0,
+  ) {
+    this.#leftBytes = Math.max(0, Math.min(bytesMax, UNSENT_ROOMS * bytesMax - unsentBytes));
   }
 
   beginCommand(): void {

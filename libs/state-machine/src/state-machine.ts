@@ -250,7 +250,7 @@ export class StateMachine {
 
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
-    const room = new AnswerRoom(answerBytesMax);
+    const room = new AnswerRoom(answerBytesMax, options.unsentAnswerBytes);
     // The events of the running entry are those that steps have written, and those in the recorder from `eventsFrom` on.
     // An entry with steps is the last one of its batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;

@@ -200,6 +200,8 @@ export interface ApplyOptions {
   readonly answered?: ReadonlySet<number>;
   /** The bytes of key-values that the batch reads for its answers. Further ones are left unread. Default: no limit. */
   readonly answerBytesMax?: number | undefined;
+  /** The bytes of key-values that answers of earlier batches still hold. Many of them leave less room for this batch. */
+  readonly unsentAnswerBytes?: number | undefined;
   /** Lets the changes of a large entry be written in steps. Members may differ, because steps change no effect. */
   readonly steps?: ApplySteps | undefined;
 }

@@ -69,6 +69,7 @@ export * from "./range-pages";
 export * from "./quota-refusal";
 export { encodeReadResults, RangeResult } from "./read-results";
 export {
+  heldBytesOf,
   isLargeResponse,
   leaseKeyParts,
   PART_BYTES,

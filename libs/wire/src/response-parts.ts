@@ -51,6 +51,12 @@ function bytesLeftBy(op: ResponseOp, bytes: number): number {
   return left;
 }
 
+/** The bytes of the key-values that a response keeps in memory until it is sent. */
+export function heldBytesOf(op: ResponseOp): number {
+  if (op.kind === "txn") return op.response.responses.reduce((sum, inner) => sum + heldBytesOf(inner), 0);
+  return kvsOf(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_BYTES, 0);
+}
+
 function kvsOf(op: KeyOp): readonly KeyValue[] {
   switch (op.kind) {
     case "range":

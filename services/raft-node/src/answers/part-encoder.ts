@@ -1,7 +1,14 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import { UnreadRanges, type LeaseId, type ResponseOp, type Revision } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
-import { leaseKeyParts, PART_BYTES, responseParts, type ResponseParts, type Result } from "@quorate/wire";
+import {
+  heldBytesOf,
+  leaseKeyParts,
+  PART_BYTES,
+  responseParts,
+  type ResponseParts,
+  type Result,
+} from "@quorate/wire";
 import type { AnswerFailedReport, AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
 import { answerFailed } from "./answer-failure";
 
@@ -26,6 +33,8 @@ interface OpenAnswer {
   readonly parts: ResponseParts;
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
   readonly revision: Revision;
+  /** The key-values that were read before the answer was opened. */
+  readonly heldBytes: number;
   readonly begunAt: number;
   isAwaited: boolean;
   totalBytes: number;
@@ -60,6 +69,7 @@ export class PartEncoder {
   /** Each ends an answer that holds scans of the state open. */
   readonly #scanEnds = new Set<() => void>();
   readonly #ranges: UnreadRanges;
+  #heldBytes = 0;
   #isScheduled = false;
   #isPaused = false;
 
@@ -82,9 +92,18 @@ export class PartEncoder {
     return oldest;
   }
 
+  /** The bytes of the key-values that open answers keep in memory. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
   /** @returns The id of the answer. */
   openResponse(response: ResponseOp): bigint {
-    return this.#add(responseParts(response, this.#ranges), oldestRevisionOf(response));
+    return this.#add(
+      responseParts(response, this.#ranges),
+      oldestRevisionOf(response),
+      heldBytesOf(response),
+    );
   }
 
   /** Encodes the `keys` fields of a LeaseTimeToLiveResponse, as a result without a header. */
@@ -120,14 +139,16 @@ export class PartEncoder {
   }
 
   /** @returns The id of the answer. */
-  #add(parts: ResponseParts, revision: Revision): bigint {
+  #add(parts: ResponseParts, revision: Revision, heldBytes = 0): bigint {
     const { reports, clock } = this.dependencies;
     const id = this.#nextId;
     this.#nextId += 1n;
+    this.#heldBytes += heldBytes;
     this.#open.set(id, {
       id,
       parts,
       revision,
+      heldBytes,
       begunAt: clock.now(),
       isAwaited: false,
       totalBytes: 0,
@@ -163,6 +184,7 @@ export class PartEncoder {
 
   #close(answer: OpenAnswer): void {
     answer.parts.return();
+    this.#heldBytes -= answer.heldBytes;
     this.#open.delete(answer.id);
     this.#begun.delete(answer);
     this.#due.delete(answer);

@@ -35,7 +35,7 @@ import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;
 
-function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), deaths = NO_DEATHS) {
+function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), deaths = NO_DEATHS, memory = {}) {
   const time = new VirtualTime();
   const state = new AppliedState({ storage: new MemorySnapshotStorage(place, 0 as LogIndex) });
   const reports: ApplierReport[] = [];
@@ -55,6 +55,7 @@ function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), deaths 
       sliceRowsMax: 5,
       mayHaveAppliedUpTo: 0,
       firstAnswerId: 1n,
+      ...memory,
     },
     { state, snapshots, marks: new MemoryHoldMarks(), deaths, ...shared },
   );
@@ -153,6 +154,32 @@ describe("ApplierActor", () => {
       return saturatingNumber(etcdserverpb.PutResponse.decode(result.bytes).header!.revision!);
     });
     expect(revisions).toEqual([3, 4]);
+  });
+
+  it("reads no large value for a write while earlier answers wait with theirs", () => {
+    const { actor, reports, state } = build(undefined, undefined, { applyAnswerBytes: 2_000_000 });
+    const reading = (key: string): RawCommand => {
+      const success = [{ requestRange: { key: utf8(key) } }, { requestPut: { key: utf8("other") } }];
+      return { kind: "txn", bytes: etcdserverpb.TxnRequest.encode({ success }).finish() };
+    };
+    /** @returns The id of the answer, if it is sent in parts. */
+    const write = (...commands: RawCommand[]): bigint | undefined => {
+      const index = state.stateMachine.position.index + 1;
+      apply(actor, [entry(index, commands)], [index]);
+      actor.turnEnded();
+      const { answers } = reports.findLast((report) => report.kind === "answers")!;
+      const answer = decodeNodeAnswer(answers[0]!.bytes);
+      if (answer.kind !== "results" || !answer.results[0]?.ok) throw new Error("no results");
+      return answer.results[0].large;
+    };
+    write(put("large", "x".repeat(1_130_000)), put("medium", "x".repeat(100_000)), put("small", "x"));
+
+    const unfetched = Array.from({ length: 7 }, () => write(reading("large"))!);
+    expect(write(reading("medium"))).toBeDefined();
+    expect(write(reading("small"))).toBeUndefined();
+
+    actor.receive({ kind: "answer-parts", id: unfetched[0]!, wanted: undefined });
+    expect(write(reading("medium"))).toBeUndefined();
   });
 
   describe("with entries that cost more than one batch", () => {

@@ -87,7 +87,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const { state, reports, clock, meters = new ThreadMeters(), written = () => undefined } = given;
     this.dependencies = { ...given, meters, written };
     const applied = (batch: Applied): void => this.#applied(batch);
-    this.#entries = new EntryApplier(options, { ...this.dependencies, applied });
+    const unsentAnswerBytes = (): number => this.#parts.heldBytes;
+    this.#entries = new EntryApplier(options, { ...this.dependencies, applied, unsentAnswerBytes });
     this.#batch = state.store.batch();
     const encoder = new ResponseEncoder(options);
     this.#parts = new PartEncoder(options, { state, reports, clock });

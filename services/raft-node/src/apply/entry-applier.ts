@@ -47,6 +47,8 @@ export interface EntryApplierDependencies {
   readonly deaths: ApplyCrashes;
   readonly reports: ActorRef<ApplyFailureReport>;
   readonly applied: (applied: Applied) => void;
+  /** See `ApplyOptions`. */
+  readonly unsentAnswerBytes: () => number;
   readonly clock: Clock;
   readonly meters: ThreadMeters;
   /** Called after each step, and between the batches of one turn. Timers get no turn meanwhile, so garbage must be collected here. */
@@ -181,6 +183,7 @@ export class EntryApplier {
           costMax: BATCH_COST_MAX,
           answered,
           answerBytesMax: this.options.applyAnswerBytes,
+          unsentAnswerBytes: this.dependencies.unsentAnswerBytes(),
           steps: this.#steps,
         });
       } catch (error) {
