@@ -44,10 +44,11 @@ export const NO_STREAM: WatchStream = {
 const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 1000;
+/** Heartbeats slow down when a fan-out can't answer them all. But it closes a stream that is silent for 6 s. */
+const HEARTBEAT_WAIT_MS_MAX = 3000;
 
-/** A heartbeat waits for one interval at most, because a fan-out closes a stream that is silent for six. */
 export function newWatchPace(clock: Clock): WatchPace {
-  return { open: new RequestLine(clock), heartbeat: new RequestLine(clock, HEARTBEAT_MS) };
+  return { open: new RequestLine(clock), heartbeat: new RequestLine(clock, HEARTBEAT_WAIT_MS_MAX) };
 }
 
 /** Opens a watch stream: at the client address, or on the subjects that applications may use. */
