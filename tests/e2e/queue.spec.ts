@@ -22,13 +22,27 @@ const HANGING_WORKER = `
     console.log("taken");
   });`;
 
+/** Finishes jobs as the other workers do, and is killed by its third one. */
+const CRASHING_WORKER = `
+  const { QuorateClient } = require("@quorate/client");
+  const [servers, cluster, name] = process.argv.slice(1);
+  let jobs = 0;
+  QuorateClient.connect({ servers, cluster }).then((client) =>
+    client.queue(name, { ttlSeconds: 2, attemptsMax: ${QUEUE.attemptsMax} }).work(
+      (job) => ++jobs === 3 ? process.kill(process.pid, "SIGKILL") : job.finish((tx) => tx.put("${QUEUE.done}" + job.text, "")),
+      { concurrency: 2, onError: () => undefined },
+    ),
+  );`;
+
 describe("a queue on a cluster of real processes", () => {
   const cleanUp = new AsyncDisposableStack();
   let cluster: QuorateCluster;
   let client: QuorateClient;
 
   beforeAll(async () => {
-    cluster = cleanUp.use(await QuorateCluster.start({ members: 3, gateways: 2 }));
+    cluster = cleanUp.use(
+      await QuorateCluster.start({ members: 3, gateways: 2, flags: ["--quota-backend-bytes", "8388608"] }),
+    );
     client = await connect();
   }, 60_000);
   afterAll(() => cleanUp.disposeAsync(), 30_000);
@@ -39,13 +53,22 @@ describe("a queue on a cluster of real processes", () => {
     );
   }
 
-  function startHangingWorker(): ChildProcess {
-    const args = ["-e", HANGING_WORKER, cluster.brokerUrl, cluster.name, QUEUE.name];
+  function startWorker(program: string): ChildProcess {
+    const args = ["-e", program, cluster.brokerUrl, cluster.name, QUEUE.name];
     const worker = spawn(nodeExecutable, args, { cwd: repositoryRoot, stdio: ["ignore", "pipe", "inherit"] });
     return cleanUp.adopt(worker, killAndWait);
   }
 
-  it("finishes each job exactly once while workers, gateways and the leader are killed, and a neighbour deletes markers", async () => {
+  /** Raises NOSPACE. @returns A function that makes room again. */
+  async function fillStore(): Promise<() => Promise<unknown>> {
+    const fill = async (): Promise<never> => {
+      for (let count = 0; ; count += 1) await client.put(`ballast/${count}`, "x".repeat(200_000));
+    };
+    await expect(fill()).rejects.toThrow("database space exceeded");
+    return async () => client.compact((await client.deleteRange(prefix("ballast/"))).revision);
+  }
+
+  it("finishes each job exactly once while jobs crash, the store fills, processes are killed, and a neighbour deletes markers", async () => {
     const neighbour = await connect();
     await using markers = neighbour.watch(prefix("quorate/transactions/"));
     let deletedMarkers = 0;
@@ -57,7 +80,7 @@ describe("a queue on a cluster of real processes", () => {
         () => undefined,
       );
     });
-    const hanging = startHangingWorker();
+    const hanging = startWorker(HANGING_WORKER);
     const hasTaken = once(hanging.stdout!, "data");
     const load = new QueueLoad(await connect(), await Promise.all([connect(), connect(), connect()]));
     cleanUp.defer(() => load.abandon());
@@ -66,10 +89,21 @@ describe("a queue on a cluster of real processes", () => {
       await eventually("more jobs to be finished", { withinMs: RECOVERY_MS }, () => load.finished >= target);
     };
     await hasTaken;
+    const makeRoom = await fillStore();
     await killAndWait(hanging);
+    await eventually(
+      "the jobs of the killed worker to be finished in the full store",
+      { withinMs: RECOVERY_MS },
+      async () => {
+        return (await client.range(prefix(`${QUEUE.name}/`), { countOnly: true })).count === 0;
+      },
+    );
+    await makeRoom();
     for (const victim of ["gateway1", await leaderOf(cluster, RECOVERY_MS), "gateway2"]) {
+      const crashed = once(startWorker(CRASHING_WORKER), "exit");
       await cluster.tell("kill", victim);
       await untilMoreFinished();
+      expect(await crashed).toEqual([null, "SIGKILL"]);
       await cluster.tell("start", victim);
     }
     await eventually("a worker to be overtaken", { withinMs: RECOVERY_MS }, () => load.overtaken > 0);

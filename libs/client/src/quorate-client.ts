@@ -11,6 +11,7 @@ import {
   wireId,
   type BatchCall,
   serviceHeaders,
+  withMarginMark,
 } from "@quorate/wire";
 import { ClusterAuth } from "./admin/cluster-auth";
 import { described, kept, type Bytes } from "./values/bytes";
@@ -155,6 +156,8 @@ export interface ClientDependencies {
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
+  /** Transactions and lease grants may use the margin beyond the space quota. */
+  readonly usesMargin?: true;
 }
 
 const TIMEOUT_MS = 5000;
@@ -209,6 +212,7 @@ export class QuorateClient implements AsyncDisposable {
   /** The client that has the connection: this one, unless this is a namespace of it. */
   readonly #root: QuorateClient;
   readonly #keys: KeySpace;
+  readonly #marked: (request: Uint8Array) => Uint8Array;
   readonly #markers: Markers;
   readonly #turns: KeyTurns;
   readonly #expiring: ExpiringLeases;
@@ -228,6 +232,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#dependencies = dependencies;
     this.#root = namespace?.root ?? this;
     this.#keys = namespace?.keys ?? KeySpace.whole;
+    this.#marked = namespace?.usesMargin === true ? withMarginMark : (request) => request;
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     this.#subjects = new Subjects(parseClusterName(options.cluster));
     this.#transport = dependencies.transport;
@@ -238,7 +243,11 @@ export class QuorateClient implements AsyncDisposable {
     this.#onClose = onClose;
     this.#markers =
       namespace === undefined
-        ? new Markers(this, this.#clock, () => this.#login?.user)
+        ? new Markers(
+            () => this.#withMargin(),
+            this.#clock,
+            () => this.#login?.user,
+          )
         : namespace.root.#markers;
     this.#turns = namespace === undefined ? new KeyTurns(this.#scheduler) : namespace.root.#turns;
     this.#expiring = namespace === undefined ? this.#newExpiringLeases() : namespace.root.#expiring;
@@ -604,6 +613,7 @@ export class QuorateClient implements AsyncDisposable {
   queue(name: string, options: QueueOptions = {}): Queue {
     return new Queue(name, options, {
       ...this.#transactDependencies(),
+      workerClient: this.#withMargin(),
       wallClock: wallClockOf(this.#dependencies.clock),
       expiring: this.#expiring,
       sampledTrace: () => this.#sender.sampledTrace(),
@@ -628,8 +638,12 @@ export class QuorateClient implements AsyncDisposable {
       TTL: givenWholeNumber("ttlSeconds", Math.ceil(ttlSeconds)),
       ID: wireId(id),
     }).finish();
-    return this.#ask(this.#subjects.api("lease", "grant"), request, callOptions, true, (payload) =>
-      leaseTtl(decodeMessage("LeaseGrantResponse", LeaseGrantResponse, payload)),
+    return this.#ask(
+      this.#subjects.api("lease", "grant"),
+      this.#marked(request),
+      callOptions,
+      true,
+      (payload) => leaseTtl(decodeMessage("LeaseGrantResponse", LeaseGrantResponse, payload)),
     );
   }
 
@@ -861,7 +875,7 @@ export class QuorateClient implements AsyncDisposable {
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
     const decode = (payload: Uint8Array): TransactionResult =>
       transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
-    if (writes(plan)) return this.#write("txn", bytes, options, decode);
+    if (writes(plan)) return this.#write("txn", this.#marked(bytes), options, decode);
     this.#mustBeOpen();
     const waitsFor = isSerializable(plan) ? "one member" : "read index";
     return this.#sender.batched({ kind: "txn", bytes }, { writes: false, decode }, options, waitsFor);
@@ -896,6 +910,12 @@ export class QuorateClient implements AsyncDisposable {
     checkOptions("this call", options);
     this.#mustBeOpen();
     return this.#sender.single(subject, request, { writes: isWrite, decode }, options);
+  }
+
+  /** Returns this client for the writes that are needed to work off a queue. They go on while the store is full. */
+  #withMargin(): QuorateClient {
+    const namespace = { root: this.#root, keys: this.#keys, usesMargin: true } as const;
+    return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);
   }
 
   #newExpiringLeases(): ExpiringLeases {

@@ -164,6 +164,10 @@ export class Raft {
     return this.#member.log.commit;
   }
 
+  get lastIndex(): LogIndex {
+    return this.#member.log.lastIndex;
+  }
+
   /** Whether the log certainly lacks this entry. */
   lacks(entry: EntryId): boolean {
     return lacks(this.#member.log, entry);

@@ -80,4 +80,5 @@ export * from "./snapshot-chunks";
 export * from "./subjects";
 export * from "./watch-responses";
 export * from "./watch-stream";
+export { hasMarginMark, withMarginMark } from "./margin-mark";
 export { isHistoryToBlame, reserveBytesOf, type Room } from "./room";

@@ -1,6 +1,9 @@
 import { utf8 } from "@quorate/base";
 import { deferred } from "../calls/deferred";
 import { checkOptions } from "../calls/options";
+import { OutageWarning } from "../calls/outage-warning";
+import { retryDelayMs } from "../calls/pending-call";
+import { delay } from "../calls/repeat";
 import { SAMPLED } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
 import type { Condition, Operation } from "../kv/transaction";
@@ -11,7 +14,7 @@ import type { Transaction } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
 import type { QueueContext } from "./queue-context";
 import { shownIdOf } from "./job-ids";
-import { attemptsOf, isExhausted } from "./queue-keys";
+import { attemptsOf, isExhausted, isExhaustedForNow } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 
@@ -69,6 +72,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   #state: "held" | "finished" | "given back" | "lost" = "held";
   /** A handler may catch the failure of its `finish`. The job must not be finished without its result then. */
   #hasTriedToFinish = false;
+  /** See {@link waitForRoomUntil}. */
+  #waitEnds: AbortSignal | undefined;
   /** The last call of `finish` or `giveBack`. They take turns, so that none mistakes the effect of another for a loss. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -134,7 +139,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     };
     return this.#inTurn(async () => {
       this.#hasTriedToFinish = true;
-      const result = await client.transact(finish, options);
+      const result = await this.#whenRoom(() => client.transact(finish, options));
       this.#end("finished");
       return result;
     });
@@ -150,6 +155,11 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.giveBack();
+  }
+
+  /** @internal Lets `finish` wait while the store has no room, until the signal is aborted. Otherwise a full store would use up the attempts. */
+  waitForRoomUntil(signal: AbortSignal): void {
+    this.#waitEnds = signal;
   }
 
   /** @internal Finishes the job unless the caller has finished it or given it back. */
@@ -219,6 +229,20 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#end("given back");
       return true;
     });
+  }
+
+  async #whenRoom<T>(commit: () => Promise<T>): Promise<T> {
+    const { clock, keys } = this.#context;
+    const outage = new OutageWarning(`The queue ${keys.name}`, clock);
+    for (let refusals = 1; ; refusals += 1) {
+      try {
+        return await commit();
+      } catch (error) {
+        if (this.#waitEnds?.aborted !== false || !isExhaustedForNow(error)) throw error;
+        outage.failed(error);
+        await delay(clock, retryDelayMs(refusals), this.#waitEnds).catch(() => undefined);
+      }
+    }
   }
 
   get #claimKey(): Uint8Array {

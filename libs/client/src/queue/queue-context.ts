@@ -10,6 +10,8 @@ export interface QueueDependencies extends CommitDependencies {
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
   };
+  /** The same client for taking and finishing jobs, which a full store doesn't refuse. */
+  readonly workerClient: QueueDependencies["client"];
   readonly clock: Clock;
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;

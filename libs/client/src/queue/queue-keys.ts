@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 import { between, prefix, type KeyRange } from "../values/key-range";
@@ -141,6 +142,11 @@ export function keysRead(result: OperationResult | undefined): readonly KeyValue
 /** Whether a quota or a limit has refused a call. It may let the call pass later. */
 export function isExhausted(error: unknown): boolean {
   return error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED";
+}
+
+/** Whether a call was refused only for now: the store is full or busy, or a rate is used up. */
+export function isExhaustedForNow(error: unknown): boolean {
+  return isExhausted(error) && /space exceeded|too many requests|Try again in/.test(messageOf(error));
 }
 
 export function countOf(result: OperationResult | undefined): number {

@@ -91,7 +91,7 @@ export class Queue {
       queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts)));
     this.#context = { ...dependencies, keys, ttlSeconds, attemptsMax, died };
     this.#ids = new JobIds(this.#context);
-    this.#takers = new Takers(this.#context);
+    this.#takers = new Takers({ ...this.#context, client: dependencies.workerClient });
   }
 
   /**

@@ -69,6 +69,7 @@ export async function work(
   }
 
   async function workOn(job: Job): Promise<void> {
+    job.waitForRoomUntil(stop.signal);
     try {
       await handleInTime(job);
       await job.finishIfOpen();

@@ -55,7 +55,7 @@ export class Markers {
   #isSharing: boolean | undefined;
 
   constructor(
-    private readonly client: MarkerClient,
+    private readonly client: () => MarkerClient,
     private readonly clock: Clock,
     private readonly user: () => string | undefined,
   ) {}
@@ -76,7 +76,7 @@ export class Markers {
   /** Whether the user may read and write keys below `prefix`. Nothing is written, because no key has the revision that is compared. */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
-    const tried = this.client
+    const tried = this.client()
       .txn()
       .if(compare.modRevision(key, "=", Number.MAX_SAFE_INTEGER))
       .then(operation.put(key, ""))
@@ -125,7 +125,7 @@ export class Markers {
       const sentAt = this.clock.now();
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
       let revision = 0;
-      const { id, ttlSeconds } = await this.client.grantLease(TTL_SECONDS, {
+      const { id, ttlSeconds } = await this.client().grantLease(TTL_SECONDS, {
         timeoutMs: GRANT_ATTEMPT_MS,
         onHeader: (header) => (revision = header.revision),
       });

@@ -17,6 +17,7 @@ import { type ReadCounts, Reads } from "./reads";
 import type { LessorMessage } from "../leases/lessor-actor";
 import type { LogWriterMessage } from "../messages/log-writer-messages";
 import type { QuotaActor } from "../space/quota-actor";
+import type { ProposedEntry } from "../space/quota-margin";
 import type { Answer, ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 type Installed = Extract<ApplierReport, { kind: "snapshot-installed" }>;
@@ -50,7 +51,7 @@ export interface RaftActorDependencies {
   /** Handles each message at once: when a leadership ends, it must know before anything else happens. */
   readonly lessor: ActorRef<LessorMessage>;
   /** Also called directly, because each proposal is checked. */
-  readonly quota: Pick<QuotaActor, "receive" | "entryBefore">;
+  readonly quota: Pick<QuotaActor, "receive" | "entryBefore" | "margin">;
   /** Called on every change, in order. */
   readonly leadershipChanged: (leadership: LeadershipChange) => void;
   /** Called when a sync is stalled, and again while it goes on. `index`: the last index of the write. */
@@ -261,12 +262,19 @@ export class RaftActor implements Actor<RaftMessage> {
       return requester.answer(refusal("overloaded", this.#leadership));
     }
     const alarm = this.dependencies.quota.entryBefore(data, expectedTerm);
-    if (alarm !== undefined) this.#step(expectedTerm, alarm.data, alarm.requester);
-    this.#step(expectedTerm, data, requester);
+    if (alarm !== undefined) this.#step(expectedTerm, alarm);
+    this.#step(expectedTerm, message);
   }
 
-  #step(expectedTerm: Term, data: Uint8Array, requester: Requester): void {
-    this.dependencies.raft.step({ kind: "propose", id: this.#proposals.open(requester), expectedTerm, data });
+  #step(expectedTerm: Term, proposed: ProposedEntry): void {
+    const { quota, raft } = this.dependencies;
+    const { data, requester } = quota.margin.admit(proposed, {
+      term: this.#leadership.term,
+      lastIndex: raft.lastIndex,
+      appliedIndex: this.#position.index,
+      condition: this.#condition,
+    });
+    raft.step({ kind: "propose", id: this.#proposals.open(requester), expectedTerm, data });
   }
 
   #conditionChanged(condition: StoreCondition): void {

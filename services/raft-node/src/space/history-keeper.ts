@@ -152,7 +152,8 @@ export class HistoryKeeper {
     if (!isFar && cost > SMALL_PART * leftBytes) {
       const historyBytes = historyBytesOf(this.#facts());
       const isShort = leftBytes - cost < reserveBytesOf({ historyBytes, freeBytes }) / 2;
-      if (isShort && isHistoryToBlame(historyBytes + comingBytes, quotaBytes)) return undefined;
+      if (isShort && isHistoryToBlame(historyBytes + comingBytes, quotaBytes) && !this.#hasAlarm)
+        return undefined;
     }
     pending.bytes += cost;
     const answer = (bytes: Uint8Array): void => {
@@ -161,6 +162,11 @@ export class HistoryKeeper {
       requester.answer(bytes);
     };
     return { ...proposal, requester: { ...requester, answer } };
+  }
+
+  /** Once NOSPACE is active, the members refuse each request by itself. */
+  get #hasAlarm(): boolean {
+    return this.dependencies.view().condition.alarms.some(({ type }) => type === "no-space");
   }
 
   get #freeBytes(): number {

@@ -2,9 +2,10 @@ import { type Actor, type ActorRef, assertNever } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import type { AlarmRequest, StoreCondition } from "@quorate/state-machine";
 import { encodeAlarmRequest, encodeCommandBatch } from "@quorate/wire";
-import type { Requester, LeadershipChange, RaftMessage } from "../messages/raft-messages";
+import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 import { QuotaCounting } from "./quota-counting";
+import { QuotaMargin, type ProposedEntry } from "./quota-margin";
 
 export type QuotaMessage =
   /** Time to retry a refused proposal. */
@@ -33,6 +34,8 @@ interface AlarmProposal {
 
 /** The alarm is cleared below this share of the quota. A share of 1 would raise it again with the next write. */
 const CLEAR_BELOW = 0.9;
+/** The workers of queues may fill the store up to this multiple of the quota. A compaction then frees enough to clear the alarm. */
+const MARGIN_UP_TO = 1.25;
 
 /**
  * The space quota, on the leader. It refuses nothing itself, because one proposal holds the requests of many clients.
@@ -44,6 +47,7 @@ const CLEAR_BELOW = 0.9;
  * uncommitted entries.
  */
 export class QuotaActor implements Actor<QuotaMessage> {
+  readonly margin: QuotaMargin;
   #leadership: { readonly term: Term; readonly established: boolean } | undefined;
   #condition: StoreCondition;
   /** The last proposal of this leadership, until its outcome is known. */
@@ -59,6 +63,8 @@ export class QuotaActor implements Actor<QuotaMessage> {
     },
   ) {
     this.#condition = dependencies.condition;
+    const { quotaBytes } = options;
+    this.margin = new QuotaMargin({ min: CLEAR_BELOW * quotaBytes, max: MARGIN_UP_TO * quotaBytes });
     this.#counting = new QuotaCounting(dependencies.raft, () =>
       this.#leadership?.established === true
         ? { term: this.#leadership.term, condition: this.#condition }
@@ -87,10 +93,7 @@ export class QuotaActor implements Actor<QuotaMessage> {
   }
 
   /** Returns the alarm entry that must come directly before `data` in the log, if any. */
-  entryBefore(
-    data: Uint8Array,
-    term: Term,
-  ): { readonly data: Uint8Array; readonly requester: Requester } | undefined {
+  entryBefore(data: Uint8Array, term: Term): ProposedEntry | undefined {
     if (term !== this.#leadership?.term || !this.#reachesQuota(data)) return undefined;
     const isActive =
       this.#proposal === undefined ? this.#spaceAlarms.length > 0 : this.#proposal.action === "activate";
@@ -123,10 +126,7 @@ export class QuotaActor implements Actor<QuotaMessage> {
     this.dependencies.raft.tell({ kind: "propose", expectedTerm: term, ...entry });
   }
 
-  #entry(
-    action: AlarmRequest["action"],
-    requests: readonly AlarmRequest[],
-  ): { readonly data: Uint8Array; readonly requester: Requester } {
+  #entry(action: AlarmRequest["action"], requests: readonly AlarmRequest[]): ProposedEntry {
     const proposal: AlarmProposal = { action };
     this.#proposal = proposal;
     const answer = (): void => {

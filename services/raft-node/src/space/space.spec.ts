@@ -49,7 +49,8 @@ class Bench {
     const note = (line: string): void => void this.lines.push(line);
     const dependencies = {
       raft: this.raft,
-      view: () => ({ raft: { role: this.role, term: 7 } }) as NodeView,
+      view: () =>
+        ({ raft: { role: this.role, term: 7 }, condition: { alarms: this.alarms } }) as unknown as NodeView,
       liveBytes: () => this.liveBytes,
       roomChanged: (room: () => Room) => void (this.room = room()),
       historyAges: agesOf(
@@ -194,6 +195,14 @@ describe("the mode space", () => {
     expect(bench.admits(100_000)).toBe(false);
     bench.space.applied(bench.store);
     expect(bench.admits(100_000)).toBe(true);
+  });
+
+  it("refuses no proposal once NOSPACE is active", () => {
+    const bench = new Bench(SPACE);
+    bench.run(40, 20_000);
+    expect(bench.admits(200_000)).toBe(false);
+    bench.alarms = [{ type: "no-space", memberId: 1n }];
+    expect(bench.admits(200_000)).toBe(true);
   });
 
   it("keeps the end of the store for small proposals", () => {

@@ -1,6 +1,13 @@
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
-import { isHistoryToBlame, reserveBytesOf, isUser, shareOfSender, type Share } from "@quorate/wire";
+import {
+  hasMarginMark,
+  isHistoryToBlame,
+  reserveBytesOf,
+  isUser,
+  shareOfSender,
+  type Share,
+} from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";
@@ -60,6 +67,8 @@ export class HistoryGuard {
   refusalOf(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { room } = this.routing.tracker;
     if (room === undefined) return undefined;
+    // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
+    if (room.freeBytes === 0 && hasMarginMark(call.bytes)) return undefined;
     this.#forgetTold(room, call.startedAt);
     const bytes = storedBytesOf(call.bytes.length);
     const historyBytes = room.historyBytes + this.#pendingBytes;

@@ -9,6 +9,8 @@ import {
   encodeLeaseAccess,
   encodeLeaseGrantRequest,
   etcdserverpb,
+  hasMarginMark,
+  withMarginMark,
   type LeaseAccess,
 } from "@quorate/wire";
 import type { LeaseQueryCall, ReadCall, WriteCall } from "../../call/routed-call";
@@ -52,7 +54,13 @@ export class LeaseApi {
       const id = request.id === NO_LEASE ? this.dependencies.drawLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));
       const { calls, proposer } = this.dependencies;
-      const call = calls.begin("lease-grant", encodeLeaseGrantRequest({ id, ttlSeconds }), context, done);
+      const grant = encodeLeaseGrantRequest({ id, ttlSeconds });
+      const call = calls.begin(
+        "lease-grant",
+        hasMarginMark(bytes) ? withMarginMark(grant) : grant,
+        context,
+        done,
+      );
       // No other request can name an id that is drawn here.
       call.isIndependent = request.id === NO_LEASE;
       proposer.tell(call);

@@ -1,18 +1,36 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { textOf, utf8 } from "@quorate/base";
 import { headerOf } from "@quorate/transport";
-import { v3electionpb, v3lockpb } from "@quorate/wire";
-import type { Deletions } from "../../api/recipes/deletions";
-import { ElectionApi, type ElectionApiDependencies } from "../../api/recipes/election-api";
-import { LockApi } from "../../api/recipes/lock-api";
-import { untilOver } from "../../api/recipes/recipe-store";
 import { RecipeBench } from "../../../testing/recipe-bench";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";
 
 /** The recipes wait 5 s for an answer, and ask again after a pause. */
 const REPEAT_MS = 5100;
-const DAY_MS = 24 * 3600 * 1000;
+const HOURS = Number(process.env["RECIPE_HOURS"] ?? 0.5);
 const METHODS = ["lock.lock", "election.campaign"];
+/** What the counter, the configuration, the worker and the registry ask of a gateway. Their watches go to a fan-out. */
+const OTHER_CALLS = [
+  [
+    "kv.txn",
+    {
+      compare: [{ key: "visits", target: "MOD", mod_revision: 1 }],
+      success: [{ request_put: { key: "visits" } }],
+    },
+  ],
+  ["kv.deleterange", { key: "visits/call" }],
+  ["kv.range", { key: "config/", range_end: "config0" }],
+  ["kv.txn", { success: [{ request_range: { key: "work/ready/", range_end: "work/ready0" } }] }],
+  ["lease.keepalive", { ID: 2 }],
+] as const;
+
+function liveHeapBytes(): number {
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc()");
+  setFlagsFromString("--no-expose-gc");
+  return process.memoryUsage().heapUsed;
+}
 
 /** A gateway, and a plain NATS client that sends no deadline. The lease 1 holds a lock and leads. */
 async function start() {
@@ -28,17 +46,18 @@ async function start() {
     answers.set(subject, headerOf(headers, "nats-service-error") ?? textOf(payload));
   });
   let calls = 0;
-  const call = (method: string, lease: number): string => {
+  const send = (method: string, fields: object): string => {
     const reply = `_INBOX.client.${(calls += 1)}`;
     open.add(reply);
-    const request = utf8(JSON.stringify({ name: method, lease }));
+    const request = utf8(JSON.stringify(fields));
     client.publish(`quorate.c1.${method}`, request, { reply, headers: { "Content-Type": "text/json" } });
     return reply;
   };
+  const call = (method: string, lease: number): string => send(method, { name: method, lease });
   for (const lease of [1n, 2n, 3n]) await bench.grant(lease);
   for (const method of METHODS) call(method, 1);
   await bench.pass();
-  return { bench, call, open, answers };
+  return { bench, call, send, open, answers };
 }
 
 describe("a standby that repeats its call over NATS", () => {
@@ -70,55 +89,36 @@ describe("a standby that repeats its call over NATS", () => {
     expect([gateway.watch.watcherCount, open.size, gateway.recipeCalls.idle]).toEqual([0, 0, true]);
   });
 
-  // With the broker, the members and the fan-out of the test above, a day takes a minute.
-  it("holds no more after a day than after two minutes", async () => {
-    const { time, parts } = new RecipeBench();
-    const { recipeCalls: calls } = parts.gateway;
-    const held = { watchers: 0, callers: 0 };
-    const range = (createRevision: number) => ({
-      kind: "range",
-      keyValues: [{ key: utf8("k"), value: utf8(""), createRevision }],
-    });
-    const header = { revision: 3 };
-    const store = {
-      write: () => Promise.resolve({ header, succeeded: false, results: [range(3), range(2)] }),
-      read: () => Promise.resolve({ header, succeeded: true, results: [range(2)] }),
-    };
-    const untilAny: Deletions["untilAny"] = (keys, _from, signal) =>
-      untilOver(signal, () => {
-        held.watchers += keys.length;
-        return () => (held.watchers -= keys.length);
-      });
-    const afterwards = jest.fn();
-    const recipes = {
-      calls,
-      store,
-      deletions: { untilAny },
-      afterwards,
-    } as unknown as ElectionApiDependencies;
-    const request = { name: utf8("n"), lease: 2 };
-    const standbys = [
-      [new LockApi(recipes).lock, v3lockpb.LockRequest.encode(request).finish()],
-      [new ElectionApi(recipes).campaign, v3electionpb.CampaignRequest.encode(request).finish()],
-    ] as const;
-    const context = {
-      timeoutMs: Infinity,
-      requireLeader: false,
-      client: { protocol: "nats", address: "a" },
-    } as const;
-    const levels = new Set<string>();
-    for (let at = 0; at < DAY_MS; at += REPEAT_MS) {
-      for (const [method, bytes] of standbys) {
-        held.callers += 1;
-        method(bytes, context, () => (held.callers -= 1));
+  // A day takes some minutes: RECIPE_HOURS=24.
+  it(
+    `holds no more after ${HOURS} h beside the calls of all other recipes than after two minutes`,
+    async () => {
+      const { bench, call, send, open, answers } = await start();
+      const { gateway, nodes } = bench.parts;
+      const levels = new Set<string>();
+      const heapBytes: number[] = [];
+      const rounds = Math.ceil((HOURS * 3600_000) / REPEAT_MS);
+      for (let round = 0; round < rounds; round += 1) {
+        nodes[0].leads(5);
+        for (const method of METHODS) call(method, 2);
+        const others = OTHER_CALLS.map(([method, request]) => send(method, request));
+        await bench.pass(8);
+        for (const reply of others) expect(answers.get(reply)).toMatch(/^\{/);
+        bench.time.advance(REPEAT_MS - 8);
+        answers.clear();
+        // The stand-ins record every request.
+        for (const { proposals, backlogs, reads, leaseAsks } of nodes)
+          for (const records of [proposals, backlogs, reads, leaseAsks]) records.length = 0;
+        bench.store.fanout!.wanted.length = 0;
+        if (round * REPEAT_MS > 120_000)
+          levels.add(`${gateway.watch.watcherCount} watchers, ${open.size} calls`);
+        if (round === Math.floor(rounds / 2) || round === rounds - 1) heapBytes.push(liveHeapBytes());
       }
-      for (let turn = 0; turn < 12; turn += 1) await Promise.resolve();
-      time.advance(REPEAT_MS);
-      if (at > 120_000) levels.add(`${held.watchers} watchers, ${held.callers} callers`);
-    }
-    expect([...levels].slice(0, 2)).toEqual(["4 watchers, 32 callers"]);
-    expect(afterwards).not.toHaveBeenCalled();
-  }, 60_000);
+      expect([...levels].slice(0, 2)).toEqual(["4 watchers, 32 calls"]);
+      expect(heapBytes[1]! - heapBytes[0]!).toBeLessThan(2 * 1024 * 1024);
+    },
+    60_000 * (1 + HOURS),
+  );
 
   it("answers the earlier call too, whose caller may still wait", async () => {
     const { bench, call, answers } = await start();

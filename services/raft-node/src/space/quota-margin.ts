@@ -1,0 +1,82 @@
+import type { Term } from "@quorate/raft";
+import type { Alarm, AlarmRequest, StoreCondition } from "@quorate/state-machine";
+import {
+  decodeNodeAnswer,
+  decodeRawCommandBatch,
+  encodeAlarmRequest,
+  encodeCommandBatch,
+  encodeNodeAnswer,
+  hasMarginMark,
+  tryDecode,
+  type RawCommand,
+} from "@quorate/wire";
+import type { Requester } from "../messages/raft-messages";
+
+/** The data of an entry, and who waits for its answer. */
+export interface ProposedEntry {
+  readonly data: Uint8Array;
+  readonly requester: Requester;
+}
+
+/** What the leader knows when a proposal arrives. */
+export interface LeaderState {
+  readonly term: Term;
+  readonly lastIndex: number;
+  readonly appliedIndex: number;
+  /** As of `appliedIndex`. */
+  readonly condition: StoreCondition;
+}
+
+/**
+ * Lets the workers of a queue write while NOSPACE is active. The leader rewrites the proposal: it deactivates the alarm before each
+ * marked request, and activates the alarm again after it. An entry is applied as a whole, so no client sees the alarm missing, and members
+ * of earlier builds need no new rule.
+ */
+export class QuotaMargin {
+  #term: Term | undefined;
+  /** True if the last proposal may change the alarms. */
+  #mayChangeAlarms = false;
+  /** Until this index is applied, the applied alarms may differ from those at the end of the log. */
+  #alarmsKnownFrom = 0;
+
+  /** @param bytes The margin is open while the store has such a size. An alarm below it has another reason than the quota. */
+  constructor(private readonly bytes: { readonly min: number; readonly max: number }) {}
+
+  /** Must see every proposal. @returns The entry to propose, which is `proposed` unless a request may use the margin. */
+  admit(proposed: ProposedEntry, { term, lastIndex, appliedIndex, condition }: LeaderState): ProposedEntry {
+    if (this.#mayChangeAlarms || term !== this.#term) this.#alarmsKnownFrom = lastIndex;
+    this.#term = term;
+    const { storedBytes } = condition;
+    const isOpen = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
+    const alarms = isOpen ? condition.alarms.filter(({ type }) => type === "no-space") : [];
+    const commands = alarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
+    this.#mayChangeAlarms = commands?.some(({ kind }) => kind === "alarm") ?? true;
+    // With outdated alarms, the entry could activate an alarm that an operator has just deactivated.
+    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFrom || !commands?.some(isMarked))
+      return proposed;
+    return withoutAlarms(commands, alarms, proposed.requester);
+  }
+}
+
+function isMarked({ kind, bytes }: RawCommand): boolean {
+  return (kind === "txn" || kind === "lease-grant") && hasMarginMark(bytes);
+}
+
+/** The new entry has no trace contexts, because these name commands by their positions. */
+function withoutAlarms(
+  commands: readonly RawCommand[],
+  alarms: readonly Alarm[],
+  requester: Requester,
+): ProposedEntry {
+  const changes = (action: AlarmRequest["action"]): RawCommand[] =>
+    alarms.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest({ action, ...alarm }) }));
+  const [deactivations, activations] = [changes("deactivate"), changes("activate")];
+  const all = commands.flatMap((one) => (isMarked(one) ? [...deactivations, one, ...activations] : [one]));
+  const answer = (bytes: Uint8Array): void => {
+    const whole = decodeNodeAnswer(bytes);
+    if (whole.kind === "refused") return requester.answer(bytes);
+    const results = whole.results.filter((_, at) => all[at]!.kind !== "alarm");
+    requester.answer(encodeNodeAnswer({ kind: "results", results }));
+  };
+  return { data: encodeCommandBatch(all), requester: { ...requester, answer } };
+}
