@@ -100,10 +100,14 @@ describe("a queue on a cluster of real processes", () => {
     );
     await makeRoom();
     for (const victim of ["gateway1", await leaderOf(cluster, RECOVERY_MS), "gateway2"]) {
-      const crashed = once(startWorker(CRASHING_WORKER), "exit");
+      const crashing = startWorker(CRASHING_WORKER);
       await cluster.tell("kill", victim);
       await untilMoreFinished();
-      expect(await crashed).toEqual([null, "SIGKILL"]);
+      await eventually(
+        "a job to crash its worker",
+        { withinMs: RECOVERY_MS },
+        () => crashing.signalCode === "SIGKILL",
+      );
       await cluster.tell("start", victim);
     }
     await eventually("a worker to be overtaken", { withinMs: RECOVERY_MS }, () => load.overtaken > 0);

@@ -156,8 +156,8 @@ export interface ClientDependencies {
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
-  /** Transactions and lease grants may use the margin beyond the space quota. */
-  readonly usesMargin?: true;
+  /** Set if the new client makes the writes of this one that may use the margin beyond the space quota. It ends with this one. */
+  readonly marginOf?: QuorateClient;
 }
 
 const TIMEOUT_MS = 5000;
@@ -205,14 +205,14 @@ export class QuorateClient implements AsyncDisposable {
   readonly #randomId: () => bigint;
   readonly #inboxPrefix: string;
   /** Watches and informers that have not ended. */
-  readonly #open = new Set<AsyncDisposable>();
+  readonly #open: Set<AsyncDisposable>;
   readonly #login: Login | undefined;
   readonly #sender: CallSender;
   readonly #onClose: () => Promise<void>;
   /** The client that has the connection: this one, unless this is a namespace of it. */
   readonly #root: QuorateClient;
+  readonly #marginOf: QuorateClient | undefined;
   readonly #keys: KeySpace;
-  readonly #marked: (request: Uint8Array) => Uint8Array;
   readonly #markers: Markers;
   readonly #turns: KeyTurns;
   readonly #expiring: ExpiringLeases;
@@ -232,7 +232,8 @@ export class QuorateClient implements AsyncDisposable {
     this.#dependencies = dependencies;
     this.#root = namespace?.root ?? this;
     this.#keys = namespace?.keys ?? KeySpace.whole;
-    this.#marked = namespace?.usesMargin === true ? withMarginMark : (request) => request;
+    this.#marginOf = namespace?.marginOf;
+    this.#open = this.#marginOf === undefined ? new Set() : this.#marginOf.#open;
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     this.#subjects = new Subjects(parseClusterName(options.cluster));
     this.#transport = dependencies.transport;
@@ -812,7 +813,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
-    return this.#closed || this.#root.#closed;
+    return (this.#marginOf ?? this).#closed || this.#root.#closed;
   }
 
   /** Remembers what has to end with this client, or with the one that has the connection. */
@@ -914,8 +915,12 @@ export class QuorateClient implements AsyncDisposable {
 
   /** Returns this client for the writes that are needed to work off a queue. They go on while the store is full. */
   #withMargin(): QuorateClient {
-    const namespace = { root: this.#root, keys: this.#keys, usesMargin: true } as const;
+    const namespace = { root: this.#root, keys: this.#keys, marginOf: this };
     return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);
+  }
+
+  #marked(request: Uint8Array): Uint8Array {
+    return this.#marginOf === undefined ? request : withMarginMark(request);
   }
 
   #newExpiringLeases(): ExpiringLeases {

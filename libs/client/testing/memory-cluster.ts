@@ -47,6 +47,8 @@ export class MemoryCluster {
   late = 0;
   /** Whether more writes and a compaction follow each batch. */
   compactsAfterBatch = false;
+  /** Whether all writes in batches are refused, as beyond the margin of a full store. */
+  isFull = false;
   /** The number of batches that have arrived. */
   batches = 0;
   /** Called when a batch arrives, before it is counted. */
@@ -128,6 +130,7 @@ export class MemoryCluster {
       if (!found.ok || found.kind !== "txn") return { ok: false, ...REFUSED };
       return { ok: true, bytes: this.#encoder.txn(found.response, TERM) };
     }
+    if (this.isFull) return { ok: false, ...NO_SPACE };
     const outcome = this.#apply(command);
     if (!outcome.ok) {
       const isLeaseGone = outcome.error.code === "lease-not-found";
@@ -234,4 +237,5 @@ const LEASE_NOT_FOUND = {
   message: "etcdserver: requested lease not found",
   unknownOutcome: false,
 };
+const NO_SPACE = { code: 8, message: "etcdserver: mvcc: database space exceeded", unknownOutcome: false };
 const REFUSED = { code: 13, message: "refused by the memory cluster", unknownOutcome: false };

@@ -9,6 +9,8 @@ export interface RepeatOptions {
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds after which no new attempt starts. Default: no limit. */
   readonly forMs?: number | undefined;
+  /** Tells the failures after which the call is repeated. Default: {@link isTemporary}. */
+  readonly after?: (error: unknown) => boolean;
 }
 
 /**
@@ -19,7 +21,7 @@ export interface RepeatOptions {
  */
 export async function repeat<T>(
   call: () => Promise<T>,
-  { clock, signal, forMs = Infinity }: RepeatOptions,
+  { clock, signal, forMs = Infinity, after = isTemporary }: RepeatOptions,
 ): Promise<T> {
   const end = clock.now() + forMs;
   const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
@@ -28,7 +30,7 @@ export async function repeat<T>(
       return await call();
     } catch (error) {
       const delayMs = retryDelayMs(attempts);
-      if (!isTemporary(error) || clock.now() + delayMs >= end) throw error;
+      if (!after(error) || clock.now() + delayMs >= end) throw error;
       outage?.failed(error);
       await delay(clock, delayMs, signal);
     }

@@ -1,9 +1,7 @@
 import { utf8 } from "@quorate/base";
 import { deferred } from "../calls/deferred";
 import { checkOptions } from "../calls/options";
-import { OutageWarning } from "../calls/outage-warning";
-import { retryDelayMs } from "../calls/pending-call";
-import { delay } from "../calls/repeat";
+import { repeat } from "../calls/repeat";
 import { SAMPLED } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
 import type { Condition, Operation } from "../kv/transaction";
@@ -74,6 +72,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   #hasTriedToFinish = false;
   /** See {@link waitForRoomUntil}. */
   #waitEnds: AbortSignal | undefined;
+  #waitsForRoom = false;
   /** The last call of `finish` or `giveBack`. They take turns, so that none mistakes the effect of another for a loss. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -125,21 +124,33 @@ export class Job extends StoredJob implements AsyncDisposable {
         "finish needs a function that writes the result: finish((tx) => tx.put(key, value))",
       );
     if (options !== undefined) checkOptions("transact", options);
-    const { client, keys } = this.#context;
+    const { client, clock, keys } = this.#context;
     const claim = keys.of("taken", this.#storedId);
+    // What `run` throws is the caller's, also if it tells of a full store.
+    let isCommitting = true;
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
+      isCommitting = false;
       // The transaction depends on this read, so it fails if the job is lost before it commits.
       if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
+      isCommitting = true;
       return result;
     };
+    const signal = this.#waitEnds;
+    const hasOwnLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
+    const waitsAfter = (error: unknown): boolean =>
+      (this.#waitsForRoom =
+        signal?.aborted === false && !hasOwnLimit && isCommitting && isExhaustedForNow(error));
     return this.#inTurn(async () => {
       this.#hasTriedToFinish = true;
-      const result = await this.#whenRoom(() => client.transact(finish, options));
+      const commit = (): Promise<unknown> => client.transact(finish, options);
+      const result = await repeat(commit, { clock, signal, after: waitsAfter }).finally(
+        () => (this.#waitsForRoom = false),
+      );
       this.#end("finished");
       return result;
     });
@@ -160,6 +171,11 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal Lets `finish` wait while the store has no room, until the signal is aborted. Otherwise a full store would use up the attempts. */
   waitForRoomUntil(signal: AbortSignal): void {
     this.#waitEnds = signal;
+  }
+
+  /** @internal */
+  get waitsForRoom(): boolean {
+    return this.#waitsForRoom;
   }
 
   /** @internal Finishes the job unless the caller has finished it or given it back. */
@@ -229,20 +245,6 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#end("given back");
       return true;
     });
-  }
-
-  async #whenRoom<T>(commit: () => Promise<T>): Promise<T> {
-    const { clock, keys } = this.#context;
-    const outage = new OutageWarning(`The queue ${keys.name}`, clock);
-    for (let refusals = 1; ; refusals += 1) {
-      try {
-        return await commit();
-      } catch (error) {
-        if (this.#waitEnds?.aborted !== false || !isExhaustedForNow(error)) throw error;
-        outage.failed(error);
-        await delay(clock, retryDelayMs(refusals), this.#waitEnds).catch(() => undefined);
-      }
-    }
   }
 
   get #claimKey(): Uint8Array {

@@ -272,6 +272,50 @@ describe("a queue", () => {
     expect([await drain(), await drain(inner), keys()]).toEqual([[], ["a"], []]);
   });
 
+  it("stops the workers of a namespace that is closed", async () => {
+    const shop = client.namespace("shop/");
+    const handler = jest.fn();
+    const working = shop.queue("q").work(handler);
+    await bench.pass(50);
+    await done(shop.close());
+    await done(working);
+    await done(client.namespace("shop/").queue("q").add("late"));
+    await bench.pass(50);
+    expect(handler).not.toHaveBeenCalled();
+  });
+
+  describe("whose store fills while a handler runs", () => {
+    async function workWith(finish: (job: Job) => Promise<unknown>): Promise<unknown[]> {
+      await add("a");
+      const errors: unknown[] = [];
+      const handler = (job: Job): Promise<unknown> => {
+        bench.cluster.isFull = true;
+        return finish(job);
+      };
+      const options = { timeoutMs: 500, onError: (error: unknown) => errors.push(error) };
+      void worker("w", { attemptsMax: 1, onDead: () => undefined }).work(handler, options);
+      await bench.pass(3000);
+      return errors;
+    }
+
+    it("finishes the job when there is room, also after the handler's time", async () => {
+      const errors = await workWith((job) => job.finish((tx) => tx.put("done", "")));
+      bench.cluster.isFull = false;
+      await bench.pass(3000);
+      expect([errors, keys()]).toEqual([[], ["done"]]);
+    });
+
+    it.each([
+      ["has a limit of its own", () => undefined, { attemptsMax: 1 }],
+      ["fails in the caller's function", () => client.put("other", ""), {}],
+    ])("doesn't repeat a finish that %s", async (_what, write, options) => {
+      const run = jest.fn<unknown, []>(write);
+      const errors = await workWith((job) => job.finish(run, options));
+      expect(errors).toMatchObject([{ code: "RESOURCE_EXHAUSTED" }]);
+      expect(run).toHaveBeenCalledTimes(1);
+    });
+  });
+
   it("refuses what it would store or do wrongly", async () => {
     const invalid = { code: "INVALID_ARGUMENT" };
     expect(() => client.queue("")).toThrow("needs a name");

@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { messageOf } from "@quorate/base";
+import { messageOf, type Timer } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import { inTraceOf } from "../calls/traces";
@@ -59,8 +59,12 @@ export async function work(
 
   /** Nothing can stop a handler whose time is over. But it can't finish its job, and the next job doesn't wait for it. */
   async function handleInTime(job: Job): Promise<void> {
-    const timer =
-      timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => job.timeOut(timeoutMs));
+    let timer: Timer | undefined;
+    // A handler that waits for room in the store isn't slow, so it gets its time again.
+    const limit = (ms: number): void => {
+      timer = clock.setTimer(ms, () => (job.waitsForRoom ? limit(ms) : job.timeOut(ms)));
+    };
+    if (timeoutMs !== undefined) limit(timeoutMs);
     try {
       await Promise.race([job.timedOut, handler(job)]);
     } finally {

@@ -34,7 +34,7 @@ interface AlarmProposal {
 
 /** The alarm is cleared below this share of the quota. A share of 1 would raise it again with the next write. */
 const CLEAR_BELOW = 0.9;
-/** The workers of queues may fill the store up to this multiple of the quota. A compaction then frees enough to clear the alarm. */
+/** The workers of queues may fill the store up to this multiple of the quota. Then they wait for a compaction. */
 const MARGIN_UP_TO = 1.25;
 
 /**

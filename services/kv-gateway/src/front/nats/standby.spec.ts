@@ -89,7 +89,7 @@ describe("a standby that repeats its call over NATS", () => {
     expect([gateway.watch.watcherCount, open.size, gateway.recipeCalls.idle]).toEqual([0, 0, true]);
   });
 
-  // A day takes some minutes: RECIPE_HOURS=24.
+  // RECIPE_HOURS=24 plays a whole day, which takes a minute.
   it(
     `holds no more after ${HOURS} h beside the calls of all other recipes than after two minutes`,
     async () => {
