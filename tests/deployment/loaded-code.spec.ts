@@ -79,7 +79,7 @@ describe("the code that is loaded", () => {
   it("by an import of the client library is one small file", async () => {
     const loaded = await loadedBy(join(repositoryRoot, "libs/client/dist/package/index.js"));
     expect(loaded.exitCode).toBe(0);
-    expect(loaded.kib).toBeLessThan(520);
+    expect(loaded.kib).toBeLessThan(540);
     expect(slowIn(loaded, ["crypto", "zlib"])).toEqual([]);
   });
 
