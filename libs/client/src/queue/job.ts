@@ -124,7 +124,7 @@ export class Job extends StoredJob implements AsyncDisposable {
         "finish needs a function that writes the result: finish((tx) => tx.put(key, value))",
       );
     if (options !== undefined) checkOptions("transact", options);
-    const { client, clock, keys } = this.#context;
+    const { client, keys } = this.#context;
     const claim = keys.of("taken", this.#storedId);
     // What `run` throws is the caller's, also if it tells of a full store.
     let isCommitting = true;
@@ -140,17 +140,11 @@ export class Job extends StoredJob implements AsyncDisposable {
       isCommitting = true;
       return result;
     };
-    const signal = this.#waitEnds;
     const hasOwnLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
-    const waitsAfter = (error: unknown): boolean =>
-      (this.#waitsForRoom =
-        signal?.aborted === false && !hasOwnLimit && isCommitting && isExhaustedForNow(error));
     return this.#inTurn(async () => {
       this.#hasTriedToFinish = true;
       const commit = (): Promise<unknown> => client.transact(finish, options);
-      const result = await repeat(commit, { clock, signal, after: waitsAfter }).finally(
-        () => (this.#waitsForRoom = false),
-      );
+      const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit);
       this.#end("finished");
       return result;
     });
@@ -168,12 +162,12 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.giveBack();
   }
 
-  /** @internal Lets `finish` wait while the store has no room, until the signal is aborted. Otherwise a full store would use up the attempts. */
+  /** @internal Lets the writes of this job wait while the store has no room, until the signal is aborted. Otherwise a full store would use up the attempts. */
   waitForRoomUntil(signal: AbortSignal): void {
     this.#waitEnds = signal;
   }
 
-  /** @internal */
+  /** @internal Stays true if the signal has ended the wait. */
   get waitsForRoom(): boolean {
     return this.#waitsForRoom;
   }
@@ -229,7 +223,8 @@ export class Job extends StoredJob implements AsyncDisposable {
       const store = new RepeatingStore(this.#lease.over, this.#context);
       for (const then of ways) {
         try {
-          if ((await store.write({ conditions: [this.guard], then, otherwise: [] })).succeeded) released?.();
+          const plan = { conditions: [this.guard], then, otherwise: [] };
+          if ((await this.#whenRoom(() => store.write(plan))).succeeded) released?.();
           break;
         } catch (error) {
           if (isExhausted(error) && then !== ways.at(-1)) continue;
@@ -245,6 +240,18 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#end("given back");
       return true;
     });
+  }
+
+  /** Repeats a write of `work` while the store has no room for it. */
+  async #whenRoom<T>(write: () => Promise<T>, mayWait = (): boolean => true): Promise<T> {
+    const signal = this.#waitEnds;
+    const after = (error: unknown): boolean => {
+      this.#waitsForRoom = signal !== undefined && mayWait() && isExhaustedForNow(error);
+      return this.#waitsForRoom && !signal!.aborted;
+    };
+    const result = await repeat(write, { clock: this.#context.clock, signal, after });
+    this.#waitsForRoom = false;
+    return result;
   }
 
   get #claimKey(): Uint8Array {

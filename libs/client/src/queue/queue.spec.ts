@@ -285,14 +285,17 @@ describe("a queue", () => {
   });
 
   describe("whose store fills while a handler runs", () => {
-    async function workWith(finish: (job: Job) => Promise<unknown>): Promise<unknown[]> {
+    async function workWith(
+      finish: (job: Job) => Promise<unknown>,
+      signal?: AbortSignal,
+    ): Promise<unknown[]> {
       await add("a");
       const errors: unknown[] = [];
       const handler = (job: Job): Promise<unknown> => {
         bench.cluster.isFull = true;
         return finish(job);
       };
-      const options = { timeoutMs: 500, onError: (error: unknown) => errors.push(error) };
+      const options = { timeoutMs: 500, signal, onError: (error: unknown) => errors.push(error) };
       void worker("w", { attemptsMax: 1, onDead: () => undefined }).work(handler, options);
       await bench.pass(3000);
       return errors;
@@ -303,6 +306,22 @@ describe("a queue", () => {
       bench.cluster.isFull = false;
       await bench.pass(3000);
       expect([errors, keys()]).toEqual([[], ["done"]]);
+    });
+
+    it("keeps its lease until there is room for the end of a failed job", async () => {
+      await workWith(() => Promise.reject(new Error("no such mailbox")));
+      bench.cluster.isFull = false;
+      await bench.pass(3000);
+      expect((await done(queue.dead().next())).value).toMatchObject({ reason: "no such mailbox" });
+    });
+
+    it("gives the job back if the worker is stopped while it waits", async () => {
+      const stop = new AbortController();
+      const errors = await workWith((job) => job.finish(), stop.signal);
+      bench.cluster.isFull = false;
+      stop.abort();
+      await bench.pass(50);
+      expect([errors, await drain()]).toEqual([[], ["a"]]);
     });
 
     it.each([

@@ -62,7 +62,9 @@ export async function work(
     let timer: Timer | undefined;
     // A handler that waits for room in the store isn't slow, so it gets its time again.
     const limit = (ms: number): void => {
-      timer = clock.setTimer(ms, () => (job.waitsForRoom ? limit(ms) : job.timeOut(ms)));
+      timer = clock.setTimer(ms, () =>
+        job.waitsForRoom && !stop.signal.aborted ? limit(ms) : job.timeOut(ms),
+      );
     };
     if (timeoutMs !== undefined) limit(timeoutMs);
     try {
@@ -78,6 +80,8 @@ export async function work(
       await handleInTime(job);
       await job.finishIfOpen();
     } catch (error) {
+      // The job hasn't failed: the worker stops before the store has room for the result.
+      if (job.waitsForRoom && stop.signal.aborted) return void (await job.release());
       const retrying: Promise<void> = retryLater(job, error).finally(() => delayed.delete(retrying));
       delayed.add(retrying);
       onError(error, job);
