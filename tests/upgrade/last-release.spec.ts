@@ -115,8 +115,16 @@ describe("a cluster of the last release", () => {
     using cleanUp = new DisposableStack();
     const client = cleanUp.adopt(new EtcdClient({ address: cluster.address() }), (one) => one.close());
     const load = new WriteLoad({ prefix: "load/", writers: 2, pace: "calm" }, client);
+    await using application = await QuorateClient.connect({
+      servers: cluster.brokerUrl,
+      cluster: cluster.name,
+    });
+    const queue = application.queue("mails");
     const serves = async (): Promise<void> => {
       await load.untilAcknowledged(10, WITHIN_MS);
+      // The requests of a worker have a field that the last release doesn't know.
+      await queue.add("mail");
+      await (await queue.take({ timeoutMs: WITHIN_MS })).finish();
       const watch = cleanUp.adopt(new EtcdWatch(cluster.address()), (one) => one.close());
       watch.create({ key: Buffer.from("load/"), rangeEnd: Buffer.from("load0") });
       await eventually("an event", { withinMs: WITHIN_MS }, () => watch.events.length > 0);
