@@ -6,13 +6,7 @@ import { DiskStall } from "./disk-stall";
 import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "./membership-changes";
 import { Proposals, refusal } from "./proposals";
-import type {
-  Requester,
-  LeadershipView,
-  LeadershipChange,
-  RaftMessage,
-  NodeView,
-} from "../messages/raft-messages";
+import type { LeadershipView, LeadershipChange, RaftMessage, NodeView } from "../messages/raft-messages";
 import { type ReadCounts, Reads } from "./reads";
 import type { LessorMessage } from "../leases/lessor-actor";
 import type { LogWriterMessage } from "../messages/log-writer-messages";
