@@ -1,4 +1,4 @@
-import { crc32, utf8 } from "@quorate/base";
+import { crc32, textOf, utf8 } from "@quorate/base";
 import type { Event, Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { AppliedPosition } from "@quorate/state-machine";
@@ -23,11 +23,15 @@ export class ClusterObserver {
   #compactRevision = -1 as Revision;
   #trace = 0;
 
-  /** @param now The time in the cluster's clock, in milliseconds. */
+  /**
+   * @param now The time in the cluster's clock, in milliseconds.
+   * @param isInMargin Tells whether a put of this key may succeed during NOSPACE.
+   */
   constructor(
     private readonly now: () => number,
     private readonly commits: CommitChecker,
     private readonly quorums: QuorumChecker,
+    private readonly isInMargin: (key: string) => boolean = () => false,
   ) {}
 
   /** The highest revision that any member has applied. */
@@ -85,7 +89,7 @@ export class ClusterObserver {
     this.commits.applied(member, index);
     if (revision > this.#revision) {
       const added = [...events((this.#revision + 1) as Revision)];
-      if (member.isFull && added.some(({ kind }) => kind === "put"))
+      if (member.isFull && added.some(({ kind, kv }) => kind === "put" && !this.isInMargin(textOf(kv.key))))
         throw new HistoryViolation(`a put succeeded at revision ${revision} during NOSPACE`);
       this.events.push(...added);
       this.#revision = revision;

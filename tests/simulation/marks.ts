@@ -39,6 +39,7 @@ const SEEDS_BY_MARK = {
   "a write was acknowledged across a change of leader": SOME,
   "a write of unknown outcome took effect": SOME,
   "a write was refused because of the quota": SOME,
+  "a write used the margin beyond the quota": SOME,
   "a write was refused by the quota of a prefix": SOME,
 } as const;
 

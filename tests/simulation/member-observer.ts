@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Entry } from "@quorate/raft";
 import type { LogFacts, Logger } from "@quorate/service";
-import { decodeRawCommandBatch } from "@quorate/wire";
+import { decodeRawCommandBatch, hasMarginMark } from "@quorate/wire";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
 import type { Mark, Marks } from "./marks";
@@ -94,9 +94,12 @@ export class MemberObserver {
 
   #applying({ type, data, index }: Entry): void {
     if (type !== "command") return;
-    for (const { kind } of decodeRawCommandBatch(data)) {
+    const commands = decodeRawCommandBatch(data);
+    // An entry that lifts the alarm for a marked request must leave the store full for all others.
+    const usesMargin = commands.some(({ bytes }) => hasMarginMark(bytes));
+    for (const { kind } of commands) {
       if (kind === "lease-expire") this.#expiring += 1;
-      if (kind === "alarm") this.#alarmsAt = [...this.#alarmsAt, index];
+      if (kind === "alarm" && !usesMargin) this.#alarmsAt = [...this.#alarmsAt, index];
     }
   }
 

@@ -33,7 +33,7 @@ export interface ParticipantsDependencies {
 }
 
 const KEYS = ["a", "b", "c", "d"];
-const LISTS = ["list/1", "list/2", "list/3"];
+export const LISTS = ["list/1", "list/2", "list/3"];
 const THINK_MS_MAX = 150;
 const LIST_THINK_MS_MAX = 300;
 const CALL_TIMEOUT_MS = 3000;
@@ -83,7 +83,13 @@ export class Participants {
     this.listClients = (options.hasListClients ? [200, 201, 202] : []).map(
       (number, at) =>
         new SimulatedClient(
-          { number, keys: LISTS, thinkMsMax: LIST_THINK_MS_MAX, mix: "list-append" },
+          {
+            number,
+            keys: LISTS,
+            thinkMsMax: LIST_THINK_MS_MAX,
+            mix: "list-append",
+            usesMargin: options.listsUseMargin,
+          },
           { time, prng: this.#stream(`client ${number}`), gateway: this.#gatewayOf(at) },
         ),
     );

@@ -34,6 +34,8 @@ export interface SeedOptions {
   /** The mix of requests of each client. */
   readonly mixes: readonly SimulatedClientOptions["mix"][];
   readonly hasListClients: boolean;
+  /** True if these clients mark their transactions as the workers of a queue do, so that they go on during NOSPACE. */
+  readonly listsUseMargin: boolean;
   readonly fanouts: readonly { readonly windowBytesMax: number; readonly historyChunkBytes: number }[];
   readonly watchGateways: readonly {
     readonly streamWindowBytes: number;
@@ -66,6 +68,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const logKeepBytesMax = keepsLittle ? randomPick(prng, [1000, 5000, 1024 * 1024]) : 1024 * 1024;
   const snapshotChunkBytes = randomPick(prng, [200, 2000, 512 * 1024]);
   const quota = randomChance(prng, 0.4) ? drawQuota(prng) : undefined;
+  const listsUseMargin = quota !== undefined && seed % 10 === 0;
   const mixesBuilds = randomChance(prng, 0.5);
   // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
   // strict anchor.
@@ -111,7 +114,8 @@ export function drawSeedOptions(seed: number): SeedOptions {
     memberOptions: () => drawn.shift() ?? memberOptions(),
     limits,
     mixes: times(CLIENTS, () => randomPick(prng, ["register", "register", "txn"])),
-    hasListClients: randomChance(prng, 0.4),
+    hasListClients: randomChance(prng, 0.4) || listsUseMargin,
+    listsUseMargin,
     fanouts: times(2, () => ({
       windowBytesMax: randomPick(prng, [1, 2000, 1024 * 1024]),
       historyChunkBytes: randomPick(prng, [1, 100, 100_000]),

@@ -1,4 +1,5 @@
 import { type Prng, randomInteger, type VirtualTime } from "@quorate/base";
+import { withMarginMark } from "@quorate/wire";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import {
   mayChange,
@@ -17,6 +18,8 @@ export interface SimulatedClientOptions {
   /** The maximum random pause between an answer and the next call, in milliseconds. */
   readonly thinkMsMax: number;
   readonly mix: Mix;
+  /** Its transactions may use the margin beyond the space quota. */
+  readonly usesMargin?: boolean;
 }
 
 /** A client with one call at a time. All its written values are unique. */
@@ -77,7 +80,8 @@ export class SimulatedClient {
       if (done !== undefined) done(operation);
       else this.start();
     };
-    const { method, bytes } = encodeStoreRequest(request);
+    const { method, bytes: plain } = encodeStoreRequest(request);
+    const bytes = method === "txn" && this.options.usesMargin === true ? withMarginMark(plain) : plain;
     // Only requests that may write go through the log. A transaction that only reads is sent as a read.
     if (mayChange(request)) gateway.write({ kind: method as WriteKind, bytes }, reply);
     else gateway.read({ kind: method as SimulatedReadKind, bytes }, reply);

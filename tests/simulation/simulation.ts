@@ -10,7 +10,7 @@ import { checkRevisions } from "../checkers/revision-replay";
 import { HistoryViolation, NotCheckedError } from "../checkers/violation";
 import { checkWatches, type WatchRecord } from "../checkers/watches";
 import { changesOf } from "../workloads/store-messages";
-import { Participants, SUBJECTS } from "./participants";
+import { LISTS, Participants, SUBJECTS } from "./participants";
 import { areLevel, expectAgreement } from "./convergence";
 import { directFaults, directModeOf, directOptions, type DirectMode } from "./direct-mode";
 import { drawSchedule } from "./draw-schedule";
@@ -74,7 +74,10 @@ export class Simulation {
     );
     const now = (): number => time.now();
     const quorums = new QuorumChecker({ now, subjects: SUBJECTS, commits });
-    this.#observer = new ClusterObserver(now, commits, quorums);
+    this.#observer = new ClusterObserver(now, commits, quorums, (key) => {
+      this.#marks.sometimes("a write used the margin beyond the quota");
+      return this.#options.listsUseMargin && LISTS.includes(key);
+    });
     const network = new MemoryNetwork(
       { sentKept: SENT_KEPT, ...directOptions(direct) },
       { clock: time, scheduler: time, prng: streamOf(seed, "network") },
