@@ -27,12 +27,7 @@ describe("a cluster in which nobody compacts", () => {
       members: 3,
       flags: [...flags, "--quota-backend-bytes", `${QUOTA_BYTES}`],
     });
-    // Before its version is raised, a new cluster stores each large value twice. In this small store, one burst would then be too much.
-    await eventually(
-      "the cluster version to be raised",
-      { withinMs: 10_000 },
-      () => linesOf("n1", /"cluster version"/).length > 0,
-    );
+    await cluster.untilVersionIsRaised();
     flooder = new EtcdClient({ address: cluster.address() });
     other = new EtcdClient({ address: cluster.address() });
   }, 60_000);

@@ -21,6 +21,7 @@ it.each(["space", "periodic"])(
       members: 3,
       flags: ["--quota-backend-bytes", `${QUOTA_BYTES}`, ...compaction],
     });
+    await cluster.untilVersionIsRaised();
     const connect = () => QuorateClient.connect({ servers: cluster.brokerUrl, cluster: cluster.name });
     await using producer = await connect();
     const queue = producer.queue("mails");
@@ -34,13 +35,11 @@ it.each(["space", "periodic"])(
     await using worker = await connect();
     const stop = new AbortController();
     const errors: unknown[] = [];
-    const working = worker
-      .queue("mails", { ttlSeconds: 3 })
-      .work((job) => job.finish((tx) => tx.put(`sent/${job.id}`, "yes")), {
-        concurrency: 2,
-        signal: stop.signal,
-        onError: (error) => errors.push(error),
-      });
+    const working = worker.queue("mails").work((job) => job.finish((tx) => tx.put(`sent/${job.id}`, "yes")), {
+      concurrency: 2,
+      signal: stop.signal,
+      onError: (error) => errors.push(error),
+    });
     const storedBytes = async (): Promise<number> => (await producer.status()).usedBytes!;
     await eventually(
       "the margin to be used up",

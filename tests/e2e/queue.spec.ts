@@ -11,6 +11,15 @@ import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/reposito
 import { QUEUE, QueueLoad } from "../workloads/queue-load";
 
 const RECOVERY_MS = 60_000;
+/** In the default mode, history could get a writer refused before the alarm is raised. */
+const SMALL_STORE = [
+  "--quota-backend-bytes",
+  "8388608",
+  "--auto-compaction-mode",
+  "periodic",
+  "--auto-compaction-retention",
+  "1h",
+];
 
 /** Takes three jobs, says so, and never finishes them. */
 const HANGING_WORKER = `
@@ -40,9 +49,7 @@ describe("a queue on a cluster of real processes", () => {
   let client: QuorateClient;
 
   beforeAll(async () => {
-    cluster = cleanUp.use(
-      await QuorateCluster.start({ members: 3, gateways: 2, flags: ["--quota-backend-bytes", "8388608"] }),
-    );
+    cluster = cleanUp.use(await QuorateCluster.start({ members: 3, gateways: 2, flags: SMALL_STORE }));
     client = await connect();
   }, 60_000);
   afterAll(() => cleanUp.disposeAsync(), 30_000);
