@@ -156,7 +156,7 @@ export interface ClientDependencies {
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
-  /** Set if the new client makes the writes of this one that may use the margin beyond the space quota. It ends with this one. */
+  /** If set, the new client stands in for this client, and is closed with it. Its writes may use the margin beyond the space quota. */
   readonly marginOf?: QuorateClient;
 }
 

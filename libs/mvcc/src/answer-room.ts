@@ -8,7 +8,7 @@ import type { ReadView } from "./view";
 
 /** Each command has at least this part of the room, so that a small answer needn't wait because the ones before it were large. */
 const OWN_PART = 1 / 256;
-/** Answers that wait for their clients may hold this many rooms together. */
+/** All answers that wait for their clients may together hold this multiple of `bytesMax`. */
 const UNSENT_ROOMS = 4;
 /** Key-values that are read but not returned take time and no memory. They count with this part of their size. */
 const SCANNED_PART = 1 / 16;

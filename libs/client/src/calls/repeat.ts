@@ -9,7 +9,7 @@ export interface RepeatOptions {
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds after which no new attempt starts. Default: no limit. */
   readonly forMs?: number | undefined;
-  /** Tells the failures after which the call is repeated. Default: {@link isTemporary}. */
+  /** Returns true if the call is repeated after this failure. Default: {@link isTemporary}. */
   readonly after?: (error: unknown) => boolean;
 }
 

@@ -126,7 +126,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (options !== undefined) checkOptions("transact", options);
     const { client, keys } = this.#context;
     const claim = keys.of("taken", this.#storedId);
-    // What `run` throws is the caller's, also if it tells of a full store.
+    // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
     let isCommitting = true;
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
@@ -162,12 +162,15 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.giveBack();
   }
 
-  /** @internal Lets the writes of this job wait while the store has no room, until the signal is aborted. Otherwise a full store would use up the attempts. */
+  /**
+   * @internal Lets the writes of this job wait while the store has no room. Otherwise a full store would use up the job's attempts.
+   * @param signal Ends the wait.
+   */
   waitForRoomUntil(signal: AbortSignal): void {
     this.#waitEnds = signal;
   }
 
-  /** @internal Stays true if the signal has ended the wait. */
+  /** @internal True while a write waits for room in the store. It stays true if the signal has ended that wait. */
   get waitsForRoom(): boolean {
     return this.#waitsForRoom;
   }

@@ -10,7 +10,7 @@ export interface QueueDependencies extends CommitDependencies {
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
   };
-  /** The same client for taking and finishing jobs, which a full store doesn't refuse. */
+  /** Takes and finishes jobs. The writes of this client may use the margin beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
   readonly clock: Clock;
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */

@@ -44,7 +44,7 @@ export const NO_STREAM: WatchStream = {
 const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 1000;
-/** Heartbeats slow down when a fan-out can't answer them all. But it closes a stream that is silent for 6 s. */
+/** Heartbeats slow down when a fan-out can't answer them all. The wait has a limit, because a fan-out closes a stream after 6 s of silence. */
 const HEARTBEAT_WAIT_MS_MAX = 3000;
 
 export function newWatchPace(clock: Clock): WatchPace {

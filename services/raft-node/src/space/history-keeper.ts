@@ -164,7 +164,7 @@ export class HistoryKeeper {
     return { ...proposal, requester: { ...requester, answer } };
   }
 
-  /** Once NOSPACE is active, the members refuse each request by itself. */
+  /** While NOSPACE is active, members refuse single requests. So the leader needn't refuse a whole proposal. */
   get #hasAlarm(): boolean {
     return this.dependencies.view().condition.alarms.some(({ type }) => type === "no-space");
   }

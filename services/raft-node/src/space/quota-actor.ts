@@ -44,7 +44,7 @@ const MARGIN_UP_TO = 1.25;
  * follow one rule.
  *
  * Proposals that are already on their way are still applied. The store may exceed the quota by the limit for
- * uncommitted entries.
+ * uncommitted entries. The workers of queues may go further: see {@link QuotaMargin}.
  */
 export class QuotaActor implements Actor<QuotaMessage> {
   readonly margin: QuotaMargin;

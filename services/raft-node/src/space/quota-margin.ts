@@ -39,7 +39,7 @@ export class QuotaMargin {
   /** Until this index is applied, the applied alarms may differ from those at the end of the log. */
   #alarmsKnownFrom = 0;
 
-  /** @param bytes The margin is open while the store has such a size. An alarm below it has another reason than the quota. */
+  /** @param bytes The margin is open from `min` to `max` stored bytes. An alarm below `min` may be an operator's, and must stop workers too. */
   constructor(private readonly bytes: { readonly min: number; readonly max: number }) {}
 
   /** Must see every proposal. @returns The entry to propose, which is `proposed` unless a request may use the margin. */
