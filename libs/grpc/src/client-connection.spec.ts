@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Http2Session, type ServerHttp2Stream, type Settings } from "node:http2";
-import { createServer as createTcpServer, type AddressInfo, type Server } from "node:net";
+import { connect, createServer as createTcpServer, type AddressInfo, type Server } from "node:net";
+import { VirtualTime } from "@quorate/base";
 import { GrpcConnection } from "./client-connection";
 import { framed } from "./messages";
 import { GrpcCode, type GrpcStatus } from "./status";
@@ -13,12 +14,12 @@ let cleanUp: DisposableStack;
 beforeEach(() => void (cleanUp = new DisposableStack()));
 afterEach(() => cleanUp.dispose());
 
-async function connectTo(server: Server): Promise<GrpcConnection> {
+async function connectTo(server: Server, clock = new VirtualTime()): Promise<GrpcConnection> {
   cleanUp.defer(() => server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const target = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   const address = { text: "here", isTls: false, target };
-  return cleanUp.use(await GrpcConnection.open(address, { tls: undefined, dialTimeoutMs: 10_000 }));
+  return cleanUp.use(await GrpcConnection.open(address, { tls: undefined, dialTimeoutMs: 10_000, clock }));
 }
 
 function serve(
@@ -140,6 +141,70 @@ describe("a connection to a client address", () => {
       broken,
       broken,
     ]);
+  });
+
+  it("names the address to a proxy, and reads its 503 as a reason to try again", async () => {
+    const server = createServer();
+    const asked = once(server, "stream");
+    const connection = await connectTo(server);
+    const answered = call(connection, Buffer.of());
+    const [stream, headers] = (await asked) as [ServerHttp2Stream, Record<string, string>];
+    stream.on("error", () => undefined).respond({ ":status": 503 });
+    stream.end("no healthy upstream");
+    expect(headers[":authority"]).toBe(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+    expect(await answered).toMatchObject({
+      code: GrpcCode.UNAVAILABLE,
+      message: "the server answers with HTTP status 503",
+    });
+  });
+
+  it("tells that a call which the server has refused was not begun", async () => {
+    const connection = await serve((stream) => stream.close(7));
+    expect(await call(connection, Buffer.of())).toMatchObject({
+      code: GrpcCode.UNAVAILABLE,
+      wasNotSent: true,
+    });
+  });
+
+  it("ends a call at its deadline if the server hangs", async () => {
+    const connection = await serve(() => undefined);
+    const status = await new Promise((resolve) =>
+      connection.call("/a.B/C", Buffer.of(), { timeoutMs: 1 }, resolve),
+    );
+    expect(status).toMatchObject({ code: GrpcCode.DEADLINE_EXCEEDED });
+  });
+
+  it("keeps a silent stream while the server answers pings, and ends it 16 seconds after the last answer", async () => {
+    const server = createServer().on("stream", (stream: ServerHttp2Stream, { token }) => {
+      if (token !== "silent") void echo(stream);
+      stream.on("error", () => undefined);
+    });
+    cleanUp.defer(() => server.close());
+    const pinged = once(server, "session").then(([session]) => once(session as Http2Session, "ping"));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    let die = (): void => undefined;
+    const relay = createTcpServer((near) => {
+      const far = connect((server.address() as AddressInfo).port, "127.0.0.1");
+      near
+        .on("error", () => undefined)
+        .pipe(far)
+        .pipe(near);
+      die = () => void far.unpipe(near);
+      cleanUp.defer(() => void [near.destroy(), far.destroy()]);
+    });
+    const clock = new VirtualTime();
+    const connection = await connectTo(relay, clock);
+    const ended = Promise.withResolvers<GrpcStatus>();
+    connection.openStream("/a.B/C", "silent", { message: jest.fn(), ended: ended.resolve });
+    clock.advance(10_000);
+    await pinged;
+    await call(connection, Buffer.of());
+    die();
+    clock.advance(15_000);
+    expect(connection.isOpen).toBe(true);
+    clock.advance(1000);
+    expect(await ended.promise).toMatchObject({ code: GrpcCode.UNAVAILABLE, wasNotSent: false });
+    expect(connection.isOpen).toBe(false);
   });
 
   it("refuses a server of another protocol", async () => {

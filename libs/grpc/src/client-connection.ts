@@ -1,10 +1,11 @@
-import { connect as connectSocket, type Socket } from "node:net";
-import { startTimer, messageOf } from "@quorate/base";
+import { connect, constants, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
+import { connect as connectSocket, isIPv6, type Socket } from "node:net";
+import { messageOf, startTimer, systemClock, type Clock } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
-import { type GrpcStatus, GrpcCode } from "./status";
-import { framed, MessageReader } from "./messages";
-import { ClientSession, type ClientRequest } from "./http2/client-session";
 import { statusIn } from "./headers";
+import { framed, MessageReader } from "./messages";
+import { ServerProbe } from "./server-probe";
+import { type GrpcStatus, GrpcCode } from "./status";
 
 /** Where a client address leads. */
 export interface GrpcAddress {
@@ -34,30 +35,74 @@ export interface StreamListener {
   readonly ended: (status: GrpcStatus) => void;
 }
 
-/** A gRPC connection to one client address. */
+export interface DialOptions {
+  readonly tls: TlsDialer | undefined;
+  readonly dialTimeoutMs: number;
+  /** Times the pings. */
+  readonly clock?: Clock;
+}
+
+export const TOO_LATE: GrpcStatus = {
+  code: GrpcCode.DEADLINE_EXCEEDED,
+  message: "context deadline exceeded",
+};
+
+/** The server may send this much on a paused stream. */
+const STREAM_WINDOW_BYTES = 1024 * 1024;
+/** Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends at once. */
+const SESSION_MEGABYTES = 256;
+
+/** A gRPC connection to one client address. It closes itself if the server stops answering pings. */
 export class GrpcConnection implements Disposable {
+  readonly #probe: ServerProbe;
+  #openStreams = 0;
+
   private constructor(
     readonly address: GrpcAddress,
-    private readonly session: ClientSession,
-  ) {}
+    private readonly session: ClientHttp2Session,
+    private readonly socket: Socket,
+    clock: Clock,
+  ) {
+    const probe = new ServerProbe(clock, {
+      hasCalls: () => this.#openStreams > 0,
+      ping: () => void (session.destroyed || session.ping((error) => error ?? probe.heard())),
+      giveUp: () => this.#destroy(new Error("the server answers no ping")),
+    });
+    this.#probe = probe;
+    socket.once("close", () => probe.stop());
+  }
 
   /**
    * Resolves when the server has greeted in HTTP/2. Rejects with the reason why it can't be reached.
    *
    * @param signal Ends the attempt. It has no effect on an open connection.
    */
-  static async open(
+  static open(
     address: GrpcAddress,
-    { tls, dialTimeoutMs }: { readonly tls: TlsDialer | undefined; readonly dialTimeoutMs: number },
+    { tls, dialTimeoutMs, clock = systemClock }: DialOptions,
     signal?: AbortSignal,
   ): Promise<GrpcConnection> {
     const { target, isTls } = address;
-    const session = await new Promise<ClientSession>((resolve, reject) => {
+    return new Promise((resolve, reject) => {
+      const fail = (error: NodeJS.ErrnoException): void =>
+        reject(
+          error.code === "ERR_HTTP2_ERROR" ? new Error("it doesn't speak HTTP/2", { cause: error }) : error,
+        );
       const greet = (): void => {
-        const greeting = new ClientSession(socket.setNoDelay(), () => {
-          settled();
-          resolve(greeting);
+        const session = connect(`${isTls ? "https" : "http"}://localhost`, {
+          settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
+          maxSessionMemory: SESSION_MEGABYTES,
+          createConnection: () => socket,
         });
+        // The listener stays, because an error without a listener would end the process.
+        session.on("error", fail);
+        session.once("remoteSettings", () => {
+          settled();
+          session.setLocalWindowSize(16 * STREAM_WINDOW_BYTES);
+          resolve(new GrpcConnection(address, session, socket, clock));
+        });
+        session.once("close", closed);
+        socket.off("close", closed);
       };
       // The session begins only when the server's certificate is accepted.
       const socket: Socket = isTls
@@ -70,16 +115,17 @@ export class GrpcConnection implements Disposable {
         timer.cancel();
         signal?.removeEventListener("abort", abort);
       };
-      socket.on("error", reject).once("close", () => {
+      const closed = (): void => {
         settled();
         reject(new Error("it closed the connection"));
-      });
+      };
+      socket.on("error", fail).once("close", closed);
     });
-    return new GrpcConnection(address, session);
   }
 
+  /** False if the connection takes no more calls. */
   get isOpen(): boolean {
-    return this.session.isOpen;
+    return !this.session.closed && !this.session.destroyed;
   }
 
   /** Sends one message and takes one as the answer. A stream of the API works this way, too. */
@@ -90,61 +136,103 @@ export class GrpcConnection implements Disposable {
     done: (status: GrpcStatus, answer: Uint8Array | undefined) => void,
   ): void {
     let answer: Uint8Array | undefined;
+    let isLate = false;
     const stream = this.#open(
       path,
       { "grpc-timeout": `${Math.ceil(timeoutMs)}m`, token },
       {
         message: (message) => (answer = message),
-        ended: (status) => done(status, answer),
+        ended(status) {
+          deadline.cancel();
+          if (!isLate) done(status, answer);
+        },
       },
     );
-    stream.write(framed(request), true);
+    // A server that hangs doesn't keep the deadline itself.
+    const deadline = startTimer(timeoutMs, () => {
+      isLate = true;
+      stream.cancel();
+      done(TOO_LATE, undefined);
+    });
+    stream.send(request, true);
   }
 
   openStream(path: string, token: string | undefined, listener: StreamListener): GrpcStream {
-    const stream = this.#open(path, { token }, listener);
-    return {
-      send: (message, isLast) => stream.write(framed(message), isLast),
-      pause: () => stream.pause(),
-      resume: () => stream.resume(),
-      cancel: () => stream.cancel(new Error("the stream was cancelled")),
-    };
+    return this.#open(path, { token }, listener);
   }
 
   [Symbol.dispose](): void {
-    this.session.destroy();
+    this.#destroy(undefined);
+  }
+
+  /** The session alone would wait for a dead server to take its last frames. */
+  #destroy(error: Error | undefined): void {
+    this.session.destroy(error);
+    this.socket.destroy();
   }
 
   #open(
     path: string,
     headers: Readonly<Record<string, string | undefined>>,
     listener: StreamListener,
-  ): ClientRequest {
+  ): GrpcStream {
+    const { text, target } = this.address;
+    if (!this.isOpen) {
+      const status = {
+        code: GrpcCode.UNAVAILABLE,
+        message: `the connection to ${text} is closed`,
+        wasNotSent: true,
+      };
+      process.nextTick(listener.ended, status);
+      return CLOSED_STREAM;
+    }
+    const stream = this.session.request({
+      ":method": "POST",
+      // A proxy chooses the server by this header.
+      ":authority":
+        "path" in target
+          ? "localhost"
+          : `${isIPv6(target.host) ? `[${target.host}]` : target.host}:${target.port}`,
+      ":path": path,
+      "content-type": "application/grpc",
+      te: "trailers",
+      ...headers,
+    });
+    this.#openStreams += 1;
     const reader = new MessageReader("", Infinity); // no request accepts a compression
     let status: GrpcStatus | undefined;
-    const place = {
-      ":scheme": this.address.isTls ? "https" : "http",
-      ":authority": "localhost",
-      ":path": path,
+    let failure = "";
+    const readHeaders = (received: IncomingHttpHeaders): void => {
+      this.#probe.heard();
+      status ??= statusIn(received);
     };
-    const stream = this.session.request(
-      { ":method": "POST", ...place, "content-type": "application/grpc", te: "trailers", ...headers },
-      {
-        headers: (received) => void (status ??= statusIn(received)),
-        data(chunk) {
-          reader.push(chunk);
-          for (let next = reader.next(); next !== undefined; next = reader.next()) {
-            if (!(next instanceof Uint8Array)) return stream.cancel(new Error(next.detail));
-            listener.message(next);
-          }
-        },
-        closed: (failure) => {
-          const why = failure === undefined ? "" : `: ${messageOf(failure)}`;
-          const message = `the connection to ${this.address.text} broke before the answer came${why}`;
-          listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message });
-        },
-      },
-    );
-    return stream;
+    stream.on("response", readHeaders).on("trailers", readHeaders);
+    stream.on("data", (chunk: Buffer) => {
+      this.#probe.heard();
+      reader.push(chunk);
+      for (let next = reader.next(); next !== undefined; next = reader.next()) {
+        if (!(next instanceof Uint8Array)) return void stream.destroy(new Error(next.detail));
+        listener.message(next);
+      }
+    });
+    // A server or proxy may end its answer while this side is still open.
+    stream.on("end", () => stream.close());
+    stream.on("error", (error: Error) => (failure = `: ${messageOf(error)}`));
+    stream.on("close", () => {
+      this.#openStreams -= 1;
+      const message = `the connection to ${text} broke before the answer came${failure}`;
+      const wasNotSent = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
+      listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message, wasNotSent });
+    });
+    return {
+      send: (message, isLast) =>
+        void (isLast === true ? stream.end(framed(message)) : stream.write(framed(message))),
+      pause: () => void stream.pause(),
+      resume: () => void stream.resume(),
+      cancel: () => stream.resume().close(constants.NGHTTP2_CANCEL),
+    };
   }
 }
+
+const ignore = (): void => undefined;
+const CLOSED_STREAM: GrpcStream = { send: ignore, pause: ignore, resume: ignore, cancel: ignore };

@@ -14,7 +14,7 @@ describe("headers of gRPC", () => {
     expect(statusIn(trailersOf(status) as IncomingHttpHeaders)).toEqual(status);
     expect(statusIn({ ":status": "200" })).toBeUndefined();
     expect(statusIn({ ":status": "404" })).toEqual({
-      code: 2,
+      code: 12,
       message: "the server answers with HTTP status 404",
     });
   });

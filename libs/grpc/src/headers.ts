@@ -35,6 +35,18 @@ export function encodeStatusMessage(text: string): string {
     );
 }
 
+/** What the answers of proxies mean, by gRPC's specification. */
+const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
+  400: GrpcCode.INTERNAL,
+  401: GrpcCode.UNAUTHENTICATED,
+  403: GrpcCode.PERMISSION_DENIED,
+  404: GrpcCode.UNIMPLEMENTED,
+  429: GrpcCode.UNAVAILABLE,
+  502: GrpcCode.UNAVAILABLE,
+  503: GrpcCode.UNAVAILABLE,
+  504: GrpcCode.UNAVAILABLE,
+};
+
 /** Reads the status in the headers or trailers of an answer. `undefined`: it comes later. */
 export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
@@ -42,7 +54,8 @@ export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
     return { code: Number(code), message: decodeStatusMessage(String(headers["grpc-message"] ?? "")) };
   const http = headers[":status"];
   if (http === undefined || Number(http) === 200) return undefined;
-  return { code: GrpcCode.UNKNOWN, message: `the server answers with HTTP status ${String(http)}` };
+  const message = `the server answers with HTTP status ${String(http)}`;
+  return { code: CODE_OF_HTTP_STATUS[Number(http)] ?? GrpcCode.UNKNOWN, message };
 }
 
 function decodeStatusMessage(text: string): string {

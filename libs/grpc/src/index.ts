@@ -9,7 +9,13 @@ export { HeaderDecoder } from "./http2/header-decoder";
 export { encodeHeaders } from "./http2/header-encoder";
 export { refuseConnection } from "./http2/frames";
 export { Http2Stream } from "./http2/stream";
-export { GrpcConnection, type CallOptions, type GrpcAddress, type GrpcStream } from "./client-connection";
+export {
+  GrpcConnection,
+  TOO_LATE,
+  type CallOptions,
+  type GrpcAddress,
+  type GrpcStream,
+} from "./client-connection";
 export { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
 export { MessageWriter } from "./message-writer";
 export {

@@ -24,6 +24,8 @@ export interface GrpcStatus {
   readonly message: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
+  /** True if the server has certainly not begun the call, so that even a write may be repeated. */
+  readonly wasNotSent?: boolean;
 }
 
 /** Go's names of the codes, by number. Metrics and error texts use them. */

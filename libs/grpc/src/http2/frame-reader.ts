@@ -8,8 +8,6 @@ export interface FrameHandler {
   /** @param block The whole field block, also if it came in several frames. */
   headers(stream: number, block: Buffer, isEnd: boolean): void;
   reset(stream: number, code: number): void;
-  /** Only a client needs it. @param lastStream The last one that may still be answered. */
-  goaway?(lastStream: number): void;
   settings(payload: Buffer): void;
   ping(payload: Buffer, isAnswer: boolean): void;
   windowUpdate(stream: number, increment: number): void;
@@ -48,23 +46,17 @@ interface FieldBlock {
   bytes: number;
 }
 
-/** Splits what the other side sends into frames, checks their format and joins field blocks. */
+/** Splits what a client sends into frames, checks their format and joins field blocks. */
 export class FrameReader {
   #received: Buffer = EMPTY;
-  #hasPreface: boolean;
+  #hasPreface = false;
   #hasSettings = false;
   #block: FieldBlock | undefined;
   #isStopped = false;
   /** Frames that are complete, with all continuations. */
   #completed = 0;
 
-  /** @param options `expectsPreface`: false for the frames of a server. */
-  constructor(
-    private readonly handler: FrameHandler,
-    { expectsPreface = true } = {},
-  ) {
-    this.#hasPreface = !expectsPreface;
-  }
+  constructor(private readonly handler: FrameHandler) {}
 
   /** The number of frames that have arrived. Headers in several frames count as one. */
   get completed(): number {
@@ -131,15 +123,13 @@ export class FrameReader {
         return this.#continue(this.#block!, flags, payload);
       case FrameType.RST_STREAM:
         return handler.reset(stream, payload.readUInt32BE(0));
-      case FrameType.GOAWAY:
-        return handler.goaway?.(payload.length < 4 ? 0 : payload.readUInt32BE(0) & STREAM_MAX);
       case FrameType.SETTINGS:
         return (flags & Flag.ACK) === 0 ? handler.settings(payload) : undefined;
       case FrameType.PING:
         return handler.ping(payload, (flags & Flag.ACK) !== 0);
       case FrameType.WINDOW_UPDATE:
         return handler.windowUpdate(stream, payload.readUInt32BE(0) & STREAM_MAX);
-      default: // PRIORITY and unknown types are ignored
+      default: // PRIORITY, GOAWAY and unknown types are ignored
         return;
     }
   }

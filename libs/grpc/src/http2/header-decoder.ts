@@ -27,12 +27,6 @@ export class HeaderDecoder {
   #at = 0;
   /** The {@link Role}s of all fields in the last block. */
   roles = 0;
-  readonly #faults: number;
-
-  /** @param options `isChecked`: false for responses, whose fields have other rules than those of requests. */
-  constructor({ isChecked = true } = {}) {
-    this.#faults = isChecked ? Role.MALFORMED : 0;
-  }
 
   /** Joins repeated fields: cookies by semicolons (RFC 9113, section 8.2.3), others by commas. */
   decode(block: Uint8Array): IncomingHttpHeaders | HeaderFault {
@@ -64,7 +58,7 @@ export class HeaderDecoder {
     }
     this.roles = roles;
     if (bytes > LIST_BYTES_MAX) return "too-large";
-    return (roles & this.#faults) === 0 ? headers : "malformed";
+    return (roles & Role.MALFORMED) === 0 ? headers : "malformed";
   }
 
   #indexed(): HeaderField | undefined {

@@ -6,6 +6,8 @@ import type { EndpointSettings } from "./endpoint-settings";
 /** Keeps a connection to one of the client addresses, and opens one to another address when it is lost. */
 export class EndpointPool implements Disposable {
   #current: Promise<GrpcConnection> | undefined;
+  /** A connection that was left stays open for its running calls and watches. */
+  readonly #opened = new Set<GrpcConnection>();
   #isClosed = false;
 
   constructor(private readonly settings: EndpointSettings) {}
@@ -43,10 +45,7 @@ export class EndpointPool implements Disposable {
 
   [Symbol.dispose](): void {
     this.#isClosed = true;
-    void this.#current?.then(
-      (current) => current[Symbol.dispose](),
-      () => undefined,
-    );
+    for (const connection of this.#opened) connection[Symbol.dispose]();
   }
 
   #connect(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
@@ -68,6 +67,9 @@ export class EndpointPool implements Disposable {
           () => undefined,
         );
       }
+      for (const connection of this.#opened) if (!connection.isOpen) this.#opened.delete(connection);
+      this.#opened.add(first);
+      if (this.#isClosed) first[Symbol.dispose]();
       return first;
     } catch (error) {
       const { errors } = error as AggregateError;

@@ -7,7 +7,7 @@ import { BATCHED, METHODS } from "./endpoint-operations";
 import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch } from "./endpoint-watch";
 
-/** After these a write may have taken effect. */
+/** After these codes, a write may have taken effect. */
 const UNSURE: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.UNKNOWN,
@@ -15,6 +15,8 @@ const UNSURE: ReadonlySet<number> = new Set([
   GrpcCode.INTERNAL,
   GrpcCode.UNAVAILABLE,
 ]);
+/** After these codes, the next call goes to another address. */
+const TRY_ELSEWHERE: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcCode.DEADLINE_EXCEEDED]);
 /** etcd tells these errors apart only by their texts. */
 const REASONS: ReadonlyMap<string, Answer["reason"]> = new Map([
   ["etcdserver: no leader", "no-leader"],
@@ -69,7 +71,7 @@ export class EndpointTransport implements EndpointConnection {
       return failed(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
     const answer = await callAt(connection, path, request, options);
-    if (!answer.ok && answer.code === GrpcCode.UNAVAILABLE) this.pool.leave(connection);
+    if (!answer.ok && TRY_ELSEWHERE.has(answer.code)) this.pool.leave(connection);
     return answer;
   }
 
@@ -98,11 +100,11 @@ function callAt(
   });
 }
 
-function answerOf({ code, message }: GrpcStatus, bytes: Uint8Array | undefined): Answer {
+function answerOf({ code, message, wasNotSent = false }: GrpcStatus, bytes: Uint8Array | undefined): Answer {
   // A stream that ends without an answer is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   const reason = REASONS.get(message);
-  return { ...failed(code, message, UNSURE.has(code) && reason !== "no-leader"), reason };
+  return { ...failed(code, message, UNSURE.has(code) && !wasNotSent && reason !== "no-leader"), reason };
 }
 
 function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer {

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, messageOf, startTimer } from "@quorate/base";
+import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import type { Credentials } from "@quorate/client";
 import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb } from "@quorate/wire";
@@ -28,10 +28,6 @@ export class EndpointError extends Error {
   }
 }
 
-export const TOO_LATE: GrpcStatus = {
-  code: GrpcCode.DEADLINE_EXCEEDED,
-  message: "context deadline exceeded",
-};
 const NO_USERS = "etcdserver: authentication is not enabled";
 
 /** @throws {CommandError} A flag or a variable has an invalid value. */
@@ -71,10 +67,7 @@ export class SingleEndpoint implements Disposable {
   call(path: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array> {
     const { timeoutMs } = this;
     return new Promise((resolve, reject) => {
-      // A member that hangs doesn't keep the deadline itself.
-      const timer = startTimer(timeoutMs, () => reject(new EndpointError(TOO_LATE)));
       this.connection.call(path, request, { timeoutMs, token: this.#token }, (status, answer) => {
-        timer.cancel();
         if (status.code === 0) resolve(answer ?? EMPTY_BYTES);
         else reject(new EndpointError(status));
       });

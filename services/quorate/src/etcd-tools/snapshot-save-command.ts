@@ -1,6 +1,6 @@
 import { messageOf, startTimer } from "@quorate/base";
 import { hasSnapshotDigest } from "@quorate/etcd-data";
-import type { GrpcAddress } from "@quorate/grpc";
+import { TOO_LATE, type GrpcAddress } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb } from "@quorate/wire";
 import { Command } from "commander";
 import { OutputFile } from "../admin/export/output-file";
@@ -8,7 +8,7 @@ import { textLine } from "../output/output-format";
 import { CommandError } from "../terminal/command-error";
 import { interruptible } from "../terminal/interruption";
 import type { EtcdctlFlags } from "./etcdctl-flags";
-import { accessOf, SingleEndpoint, TOO_LATE, type EndpointAccess } from "./single-endpoint";
+import { accessOf, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 
 /** etcdctl's exit code for a snapshot that was not saved. */
 const NOT_SAVED = 5;
