@@ -43,8 +43,12 @@ const buildMaxMs = 180_000;
  * Runs a program that must succeed, such as a compiler, git or docker. @returns Its output. @throws {Error} The
  * message contains its output.
  */
-export async function succeed(program: string, args: readonly string[]): Promise<string> {
-  const { exitCode, stdout, stderr } = await run(program, args, { timeoutMs: buildMaxMs });
+export async function succeed(
+  program: string,
+  args: readonly string[],
+  environment: Readonly<Record<string, string>> = {},
+): Promise<string> {
+  const { exitCode, stdout, stderr } = await run(program, args, { timeoutMs: buildMaxMs, environment });
   if (exitCode !== 0)
     throw new Error(`${program} ${args.join(" ")} failed (${exitCode})\n${stdout}${stderr}`);
   return stdout;
