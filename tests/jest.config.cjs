@@ -11,9 +11,6 @@ const { QUORATE_TIER: tier } = process.env;
 
 // Suites start some thousand processes, each of which would compile the same code: what V8 made of it is kept.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules/.cache/node-compile");
-const preload = `--require ${JSON.stringify(join(__dirname, "cheap-processes.cjs"))}`;
-const { NODE_OPTIONS: nodeOptions = "" } = process.env;
-if (!nodeOptions.includes(preload)) process.env.NODE_OPTIONS = `${nodeOptions} ${preload}`;
 // Without credentials, the AWS SDK would ask the metadata service of the machine.
 process.env.AWS_EC2_METADATA_DISABLED = "true";
 

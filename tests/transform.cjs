@@ -1,18 +1,23 @@
 "use strict";
-// A jest transformer: @swc/jest, with direct imports, and with one cache for all projects.
+// A jest transformer: @swc/jest, with one cache for all projects.
 const swcJest = require("@swc/jest");
-const { withDirectImports } = require("../infra/scripts/direct-imports.cjs");
 
-const swc = swcJest.createTransformer({
-  jsc: { parser: { syntax: "typescript" }, target: "es2024" },
-  module: { type: "commonjs" },
-  sourceMaps: "inline",
-});
+const transformer = (lazy) =>
+  swcJest.createTransformer({
+    jsc: { parser: { syntax: "typescript" }, target: "es2024" },
+    module: { type: "commonjs", lazy },
+    sourceMaps: "inline",
+  });
+
+const usual = transformer(false);
+// Each spec loads its modules anew. The `index.ts` of a project therefore loads a file only when one of its names is used.
+const forIndex = transformer({ patterns: ["."] });
+const transformerOf = (path) => (path.endsWith("/src/index.ts") ? forIndex : usual);
 
 module.exports = {
-  canInstrument: swc.canInstrument,
-  process: (source, path, options) => swc.process(withDirectImports(source), path, options),
+  canInstrument: usual.canInstrument,
+  process: (source, path, options) => transformerOf(path).process(source, path, options),
   // The configurations of the projects differ only in their specs, which don't change the result.
   getCacheKey: (source, path, options) =>
-    swc.getCacheKey(withDirectImports(source), path, { ...options, configString: "" }),
+    transformerOf(path).getCacheKey(source, path, { ...options, configString: "" }),
 };

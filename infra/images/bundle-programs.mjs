@@ -5,7 +5,8 @@ import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
-import { bundleWithParts, PROGRAMS, root, THREADS } from "../scripts/bundle-programs.mjs";
+import { bundleProgram, PARTS, PROGRAMS, THREADS } from "../scripts/bundle-programs.mjs";
+import { root } from "../scripts/projects.mjs";
 
 /** Their folder in the image. */
 const PROGRAMS_FOLDER = "opt/quorate";
@@ -49,19 +50,14 @@ export async function bundlePrograms(folder) {
     ...PROGRAMS.map((name) => [name, `services/${name}/src/main.ts`]),
     ["quorate-health", "infra/images/health.mjs"],
   ]);
-  const packages = await bundleWithParts(
-    { programs: entryPoints, threads: THREADS },
-    programs,
-    { parts: programs, seenFromProgram: "." },
-    {
-      banner: { js: "#!/usr/local/bin/node" },
-      loader: { ".node": "copy" },
-      assetNames: "[name]",
-      // Its module for `import` can't be part of a bundle of this format.
-      alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
-      plugins: [rocksdbBinding, koffiBinding],
-    },
-  );
+  const packages = await bundleProgram({ ...entryPoints, ...PARTS, ...THREADS }, programs, {
+    banner: { js: "#!/usr/local/bin/node" },
+    loader: { ".node": "copy" },
+    assetNames: "[name]",
+    // Its module for `import` can't be part of a bundle of this format.
+    alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
+    plugins: [rocksdbBinding, koffiBinding],
+  });
   copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
   writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences());
   const commands = join(folder, "programs/usr/local/bin");

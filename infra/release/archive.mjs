@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { root } from "../scripts/bundle-programs.mjs";
+import { root } from "../scripts/projects.mjs";
 import { ensureNatsServer } from "../scripts/nats-server.mjs";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "./licences.mjs";
 import { manualPages } from "./manual-pages.mjs";

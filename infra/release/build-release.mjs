@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { root } from "../scripts/bundle-programs.mjs";
+import { root } from "../scripts/projects.mjs";
 import { ensureNatsServer } from "../scripts/nats-server.mjs";
 import { archive, layOutProgram } from "./archive.mjs";
 import { debianPackage } from "./debian.mjs";

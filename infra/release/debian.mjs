@@ -1,7 +1,7 @@
 // The Debian package: the program in /usr/lib/quorate, a unit with a user and a data folder of its own, completions and manual pages.
 import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { root } from "../scripts/bundle-programs.mjs";
+import { root } from "../scripts/projects.mjs";
 import { LICENCES_FILE } from "./licences.mjs";
 import { run, tell } from "./run.mjs";
 import { SHIPPED_TEXT } from "./shipped-programs.mjs";

@@ -1,6 +1,6 @@
 // The container images as files for `docker load`.
 import { join } from "node:path";
-import { root } from "../scripts/bundle-programs.mjs";
+import { root } from "../scripts/projects.mjs";
 import { run, tell } from "./run.mjs";
 import { VERSION } from "./version.mjs";
 

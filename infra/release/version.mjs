@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../scripts/bundle-programs.mjs";
+import { root } from "../scripts/projects.mjs";
 
 export const { version: VERSION } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));

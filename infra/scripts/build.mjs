@@ -3,7 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import "./generate-protos.mjs";
-import { bundleAll, root } from "./bundle-programs.mjs";
+import { bundleAll } from "./bundle-programs.mjs";
+import { root } from "./projects.mjs";
 
 if (process.argv.includes("--compile")) {
   await import("./generate-references.mjs");

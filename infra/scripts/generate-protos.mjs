@@ -33,9 +33,7 @@ const ofProtocol = all.filter((name) => !ofFiles.includes(name));
 const UNUSED = ["create", "verify", "convert", "delimited", "typeurl", "service"];
 
 generate("libs/wire/gen", ofProtocol, (run, out) => {
-  const module = join(out, "protocol.js");
-  run(staticModule(module, "quorate", UNUSED));
-  writeFileSync(module, withFastOneOfs(readFileSync(module, "utf8")));
+  run(staticModule(join(out, "protocol.js"), "quorate", UNUSED));
   // The JSON names are the names in the protos; the static module's are camel case.
   run(["--target", "json", "--keep-case", "--out", join(out, "protocol.json")]);
 });
@@ -67,21 +65,6 @@ function generate(folder, protos, make) {
 function staticModule(file, rootName, without) {
   const kind = ["--target", "static-module", "--wrap", "commonjs", "--root", rootName];
   return [...kind, ...without.map((part) => `--no-${part}`), "--dts", "--out", file];
-}
-
-/**
- * After each field of a `oneof` that it decodes, protobufjs deletes all others. They are hardly ever there, and each `delete` is a slow
- * call into V8. The setter here deletes only those that the message has.
- */
-function withFastOneOfs(code) {
-  const setter = `
-function $oneOfSetter(fields) {
-    return function(name) {
-        for (var key of Object.keys(this)) if (key !== name && fields.includes(key)) delete this[key];
-    };
-}
-`;
-  return code.replaceAll("$util.oneOfSetter(", () => "$oneOfSetter(") + setter;
 }
 
 /**

@@ -3,6 +3,7 @@
 //   broker     nats-server
 //   programs   the bundled programs, without a check of types
 //   build      the programs and all else that the compiler makes; includes `tools`
+// After this script, package.json calls `env node`. The shell remembers where it found `node` before the checkout had its own.
 import { ensureEverythingBuilt, ensureProgramsBuilt } from "./ensure-build.mjs";
 import { ensureDependencies } from "./ensure-deps.mjs";
 import { ensureNatsServer } from "./nats-server.mjs";

@@ -7,7 +7,7 @@ export async function quorate(name: string, ...args: readonly string[]): Promise
   jest.spyOn(process.stdout, "write").mockImplementation((chunk) => printed.push(Buffer.from(chunk)) > 0);
   jest.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
-    await (await quorateProgram(name)).parseAsync([name, ...args], { from: "user" });
+    await quorateProgram().parseAsync([name, ...args], { from: "user" });
     return Buffer.concat(printed).toString();
   } finally {
     jest.restoreAllMocks();

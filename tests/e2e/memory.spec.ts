@@ -6,7 +6,6 @@ import { etcdMethods, type CallError, type UnaryMethod } from "../harness/etcd-c
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { MemoryLoad, takeTreeMemory } from "../harness/memory-load";
-import { MEMORY_AS_FOR_USERS } from "../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { SmallRequests } from "../harness/small-requests";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
@@ -36,7 +35,7 @@ describe("a member with a memory limit", () => {
     writePair(own, authority.issue());
     writePair((ca = files("ca")), authority.pair);
     const flags = ["--cert-file", own.cert, "--key-file", own.key, "--peer-auto-tls", "--bcrypt-cost=4"];
-    const environment = { ...MEMORY_AS_FOR_USERS, QUORATE_MEMORY_LIMIT: `${LIMIT_MIB}MiB` };
+    const environment = { QUORATE_MEMORY_LIMIT: `${LIMIT_MIB}MiB` };
     cluster = await MemberCluster.plan({ members: 1, isEncrypted: true, flags, environment });
     cluster.startFounders();
     await eventually("the member to serve", { withinMs: WITHIN_MS }, () =>

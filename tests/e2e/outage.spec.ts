@@ -127,7 +127,7 @@ describe("the command line without a majority", () => {
     process.setMaxListeners(100);
     cluster.signal(left, "SIGSTOP");
 
-    const runs = leavesOf(await quorateProgram("every command")).flatMap(({ names, command }) =>
+    const runs = leavesOf(quorateProgram()).flatMap(({ names, command }) =>
       Object.entries(ways)
         .filter(([flag]) => command.options.some(({ long }) => long === flag))
         .filter(() => command.options.some(({ long }) => long === "--timeout"))
@@ -141,10 +141,12 @@ describe("the command line without a majority", () => {
             "--timeout",
             "0.3",
           ];
-          const ended = (await quorateProgram(names[0])).parseAsync(words, { from: "user" }).then(
-            () => "succeeded",
-            (error: Error & { exitCode?: number }) => (error.exitCode === 2 ? error.message : "gave up"),
-          );
+          const ended = quorateProgram()
+            .parseAsync(words, { from: "user" })
+            .then(
+              () => "succeeded",
+              (error: Error & { exitCode?: number }) => (error.exitCode === 2 ? error.message : "gave up"),
+            );
           const late = new Promise((resolve) => setTimeout(resolve, END_MS, "hangs").unref());
           return `${names.join(" ")} ${flag}: ${String(await Promise.race([ended, late]))}`;
         }),

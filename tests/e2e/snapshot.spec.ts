@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 
 import { eventually } from "../harness/eventually";
-import { MEMORY_AS_FOR_USERS, peakMemoryMib } from "../harness/process-memory";
+import { peakMemoryMib } from "../harness/process-memory";
 import type { QuorateCluster } from "../harness/quorate-cluster";
 import { LoadedCluster } from "./loaded-cluster";
 
@@ -19,7 +19,7 @@ describe("a cluster that keeps little of its log", () => {
 
   beforeAll(async () => {
     const flags = ["--log-keep-entries", `${keptEntries}`];
-    scene = await LoadedCluster.start({ members: 3, flags, environment: MEMORY_AS_FOR_USERS }, recoveryMaxMs);
+    scene = await LoadedCluster.start({ members: 3, flags }, recoveryMaxMs);
     cluster = scene.cluster;
   }, 60_000);
 

@@ -4,7 +4,6 @@ import { encodeWatchOpen, etcdserverpb } from "@quorate/wire";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
-import { MEMORY_AS_FOR_USERS } from "../harness/process-memory";
 import { QuorateCluster, type ClusterProcess } from "../harness/quorate-cluster";
 import { bodyOf, UNARY, watchMessages } from "./hostile/hostile-requests";
 import { Http2Attacker, type CallEnd } from "./hostile/http2-attacker";
@@ -25,7 +24,7 @@ describe(`a cluster whose clients are out of their minds (FUZZ_SEED=${seed})`, (
   let client: EtcdClient;
 
   beforeAll(async () => {
-    cluster = await QuorateCluster.start({ members: 1, environment: MEMORY_AS_FOR_USERS });
+    cluster = await QuorateCluster.start({ members: 1 });
     client = new EtcdClient({ address: cluster.address() });
   }, 60_000);
 

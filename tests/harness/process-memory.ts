@@ -1,8 +1,5 @@
 import { readFileSync, writeFileSync } from "node:fs";
 
-/** The environment for processes whose memory is measured. It leaves out `cheap-processes.cjs`, which changes how they free it. */
-export const MEMORY_AS_FOR_USERS = { NODE_OPTIONS: "" };
-
 /**
  * The peak resident memory of a running process in MiB, since its start or the last `forgetPeakMemory`. Linux only.
  */

@@ -9,7 +9,6 @@ import { etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { keyOf, MemoryLoad } from "../harness/memory-load";
-import { MEMORY_AS_FOR_USERS } from "../harness/process-memory";
 import { serviceMain } from "../harness/repository";
 import { ControlGroup } from "./control-group";
 import { drawRequest, METHODS, type Target } from "./costly-requests";
@@ -42,9 +41,7 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
     cleanUp = new AsyncDisposableStack();
     group = cleanUp.use(new ControlGroup(LIMIT_MIB));
     const program = serviceMain("quorate", process.env["QUORATE_PROGRAM"]);
-    cluster = cleanUp.use(
-      await MemberCluster.plan({ members: 1, program, environment: MEMORY_AS_FOR_USERS }),
-    );
+    cluster = cleanUp.use(await MemberCluster.plan({ members: 1, program }));
     await start();
   });
 

@@ -64,6 +64,9 @@ export class SimulatedGateway {
         drawLeaseId: () => BigInt(prng.next() + 1) as LeaseId,
         drawId: () => BigInt(prng.next() + 1),
         drawTokenKey: () => "ab".repeat(32),
+        startPasswordThread: () => {
+          throw new Error("This gateway has no thread for passwords.");
+        },
         wallClock: () => time.now(),
       },
     );

@@ -1,5 +1,6 @@
 import { Reader, util } from "protobufjs/minimal";
 import { DecodeError } from "./errors";
+import "./one-of-setter";
 import { recycleWriters } from "./recycled-writer";
 
 export { authpb, etcdserverpb, grpc, mvccpb, quorate, v3electionpb, v3lockpb } from "../gen/protocol";

@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import type { Worker } from "node:worker_threads";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
@@ -111,6 +111,7 @@ export interface GatewayDependencies {
   readonly drawTokenKey: () => string;
   /** Wall-clock time in milliseconds. */
   readonly wallClock: () => number;
+  readonly startPasswordThread: () => Worker;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
   /** Default: memory is never short. */
@@ -202,7 +203,7 @@ export class Gateway {
       cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
     }));
     const passwords = (this.#passwords = new Passwords({
-      thread: join(__dirname, "threads", "password-thread.js"),
+      startThread: dependencies.startPasswordThread,
       cost: options.bcryptCost,
     }));
     this.login = new Login(view, tokens, tracker, wallClock);

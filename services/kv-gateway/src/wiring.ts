@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
 import type { GatewaySecurity } from "@quorate/inspection";
 import { parseHexId, pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import {
@@ -32,6 +31,7 @@ import { Gateway } from "./gateway";
 import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";
 import { httpApi } from "./front/http/http-api";
+import { loadThread } from "./threads/load-thread";
 import { bundledPage } from "./front/http/page-code";
 import type { CertificateFiles } from "./monitoring/certificates";
 import { startInspection } from "./monitoring/start-inspection";
@@ -172,6 +172,7 @@ async function startAudited(
       scheduler: systemScheduler,
       prng: seededPrng(randomBytes(6).readUIntBE(0, 6)),
       tracer,
+      startPasswordThread: loadThread("password", logger),
       drawLeaseId,
       drawId,
       drawTokenKey,
@@ -309,8 +310,14 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     throw error;
   });
 
-  const thread = join(__dirname, "threads", "audit-thread.js");
-  audit?.serve({ gateway, homeMember, transport, subjects, registry, thread });
+  audit?.serve({
+    gateway,
+    homeMember,
+    transport,
+    subjects,
+    registry,
+    startThread: loadThread("audit", logger),
+  });
 
   const inspection = starting.move();
   const stop = async (): Promise<void> => {

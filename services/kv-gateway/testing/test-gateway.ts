@@ -73,6 +73,9 @@ export function testGateway(
       drawLeaseId: () => DRAWN_LEASE,
       drawId: () => (drawn += 1n),
       drawTokenKey: () => "ab".repeat(32),
+      startPasswordThread: () => {
+        throw new Error("This gateway has no thread for passwords.");
+      },
       wallClock: () => Date.now(),
       ...time,
     },

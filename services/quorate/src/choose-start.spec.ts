@@ -17,7 +17,7 @@ describe("chooseStart", () => {
     ["--endpoints a:1 member list", "etcdctl"],
     ["member --name a --help", "etcdctl"],
     ["member --name \ufffd", "etcdctl"],
-    ["", "etcdctl"],
+    ["", "any"],
     ["help dev", "any"],
     ["gett", "any"],
     ["doctor", "any"],

@@ -36,11 +36,5 @@ export function chooseStart(given: readonly string[], called: CalledName = "quor
     !rest.some((word) => FOR_THE_PARSER.test(word))
   )
     return { kind: "member", flags: next === "run" ? rest.slice(1) : rest };
-  const isSmall = asksForHelp(name) ? rest.length === 0 : OF_SMALL_PART.some((one) => one === name);
-  return { kind: isSmall ? "etcdctl" : "any" };
-}
-
-/** Whether the first word of a command line asks for a help text. */
-export function asksForHelp(name: string | undefined): boolean {
-  return name === undefined || ["--help", "-h", "help"].includes(name);
+  return { kind: OF_SMALL_PART.some((one) => one === name) ? "etcdctl" : "any" };
 }

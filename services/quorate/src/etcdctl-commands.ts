@@ -39,6 +39,6 @@ const MAKERS: Readonly<Record<EtcdctlCommand, () => Command>> = {
 };
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
-export function kvCommands(isWanted: (name: string) => boolean = () => true): Command[] {
-  return ETCDCTL_COMMANDS.filter(isWanted).map((name) => MAKERS[name]());
+export function kvCommands(): Command[] {
+  return ETCDCTL_COMMANDS.map((name) => MAKERS[name]());
 }

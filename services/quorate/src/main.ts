@@ -1,17 +1,31 @@
-// Each of these three is a part of the bundle, which is loaded only when it is called.
-import { runMember } from "@quorate/member";
-import { reportAnyFailure, runCommandLine as runAnyCommand, runEtcdTool } from "./run-any-command";
-import { runCommandLine as runEtcdctlCommand } from "./run-etcdctl-command";
+import { enableCompileCache } from "node:module";
+import { join } from "node:path";
 import { calledName } from "./called-name";
 import { chooseStart } from "./choose-start";
-import { etcdVersionText } from "./etcd-version";
 import { limitYoungGeneration } from "./young-generation";
 
-const start = chooseStart(process.argv.slice(2), calledName());
-if (start.kind === "etcd-version") console.log(etcdVersionText());
-else if (start.kind === "member") {
-  limitYoungGeneration();
-  runMember(start.flags, process.env).catch((error: unknown) => reportAnyFailure(error));
-} else if (start.kind === "etcdctl") runEtcdctlCommand();
-else if (start.kind === "etcd-tool") runEtcdTool(start.name);
-else runAnyCommand();
+// The build makes a bundle of its own from each `*.part.ts`, with all that the file imports. A process loads one part, whole and at
+// its start, so it needs no installed file later. Each part has its own copy of every class: pass only plain values to a part.
+
+async function main(): Promise<void> {
+  const start = chooseStart(process.argv.slice(2), calledName());
+  if (start.kind === "member") {
+    limitYoungGeneration();
+    return (await import("./member.part.js")).startMember(start.flags);
+  }
+  cacheCompiledCode();
+  if (start.kind === "etcdctl") return (await import("./etcdctl-commands.part.js")).runCommandLine();
+  const commands = await import("./all-commands.part.js");
+  if (start.kind === "etcd-version") console.log(commands.etcdVersionText());
+  else if (start.kind === "etcd-tool") commands.runEtcdTool(start.name);
+  else commands.runCommandLine();
+}
+
+/** Node's default folder is in /tmp, where another user could plant code. Without a writable home, commands are only slower. */
+function cacheCompiledCode(): void {
+  const { XDG_CACHE_HOME, HOME } = process.env;
+  const caches = XDG_CACHE_HOME || (HOME && join(HOME, ".cache"));
+  if (caches) enableCompileCache(join(caches, "quorate/compiled"));
+}
+
+void main();

@@ -5,6 +5,8 @@ import { calledName, quorateWords } from "./called-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
+import { adviceOn, needsLook } from "./connection/error-advice";
+import { reasonForNoAnswer } from "./connection/no-answer";
 import { explained, systemReason } from "@quorate/service";
 import { exitCodeOf } from "./terminal/interruption";
 import { givenWords } from "./terminal/word-bytes";
@@ -14,8 +16,7 @@ const LINGER_MS = 500;
 /** The flags of the command that runs. */
 let flags: ConnectionFlags = {};
 
-/** Takes the name of the command that is called. */
-type ProgramMaker = (name: string | undefined) => Command | Promise<Command>;
+type ProgramMaker = () => Command;
 
 /** How the program behaves under the name by which it was called. */
 interface Conventions {
@@ -52,7 +53,7 @@ async function parseAndRun(makeProgram: ProgramMaker, arrange: Conventions["arra
   // Other users of the machine can see the arguments of every process.
   if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
   const words = given[0] === "version" ? ["--version"] : given;
-  const program = await makeProgram(words[0]);
+  const program = makeProgram();
   program.hook("preAction", (_program, command) => {
     flags = command.opts<ConnectionFlags>();
   });
@@ -86,15 +87,11 @@ async function describe(error: Error): Promise<string> {
   if (error instanceof QuorateError) {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${error.code}: ${printable(error.message)}${hint}`;
-    // Loaded only after a failure.
-    const { adviceOn, needsLook } = await import("./connection/error-advice.js");
-    const { reasonForNoAnswer } = await import("./connection/no-answer.js");
     const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
   if (error instanceof CommandError) {
     if (!(error instanceof RelayedError)) return `Error: ${error.message}`;
-    const { adviceOn } = await import("./connection/error-advice.js");
     return [`Error: ${error.message}`, adviceOn(error) ?? []].flat().join("\n");
   }
   const { code, syscall, path } = error as NodeJS.ErrnoException;

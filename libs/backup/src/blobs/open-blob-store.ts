@@ -36,7 +36,7 @@ export async function locateBlobStore(
   if (url?.protocol === "file:" && url.host === "") return directory(fileURLToPath(url));
   if (url?.protocol !== "s3:")
     throw new BlobStoreError(address, "it is none of a path, file:///path and s3://bucket/prefix");
-  // eslint-disable-next-line @typescript-eslint/no-require-imports -- only those who use S3 wait for the SDK to load
-  const { S3BlobStore } = require("./s3-blob-store") as typeof import("./s3-blob-store");
+  // Only those who use S3 wait for the SDK to load.
+  const { S3BlobStore } = await import("./s3-blob-store.js");
   return await S3BlobStore.locate(url, {}, warn);
 }

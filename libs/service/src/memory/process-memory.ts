@@ -27,7 +27,6 @@ export interface MemoryUses {
 
 /** A measurement follows after so many bytes of requests and answers. */
 const TAKEN_BYTES_MAX = 1024 * 1024;
-const STARTED_MS = 5000;
 const BROKER_MS = 100;
 /** Free memory is returned when this thread has cleaned up, and again when the other threads and the merges of RocksDB may have. */
 const TRIM_DELAYS_MS = [0, 2500, 10_000, 60_000];
@@ -63,8 +62,6 @@ export class ProcessMemory implements MemoryPressure {
     // Otherwise V8 frees buffers some time after a collection, and counts them until the next one. A large budget can wait.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     this.#looked(false);
-    // Half of the code that the start has touched never runs again.
-    BACKGROUND_CLOCK.setTimer(STARTED_MS, () => allocator.releaseCode());
     shareBudget(budget, this.#cells);
     this.#keeper = keepHeap("main", (hasCleanedUp) => this.#looked(hasCleanedUp));
   }

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import type { Worker } from "node:worker_threads";
 import type { Server } from "node:net";
 import { resolve } from "node:path";
 import { hexId, utf8, type Clock, messageOf } from "@quorate/base";
@@ -42,8 +43,8 @@ export interface AuditedGateway {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly registry: MetricRegistry;
-  /** The file of the thread that searches. */
-  readonly thread: string;
+  /** Starts the thread that searches. */
+  readonly startThread: () => Worker;
 }
 
 /** The audit log of a gateway: its file, what is written there, and the answers to those who search it. */
@@ -97,7 +98,7 @@ export class GatewayAudit {
   }
 
   /** Begins to answer searches, and to record what happens without a request. */
-  serve({ gateway, homeMember, transport, subjects, registry, thread }: AuditedGateway): void {
+  serve({ gateway, homeMember, transport, subjects, registry, startThread }: AuditedGateway): void {
     const { name, auditLogSubject } = this.options;
     if (auditLogSubject === "on")
       this.#publish = (line) => void transport.publish(subjects.auditEntry, utf8(line));
@@ -109,7 +110,7 @@ export class GatewayAudit {
       },
       transport,
       subjects,
-      new AuditSearches(thread, this.#path),
+      new AuditSearches(startThread, this.#path),
       () => gateway.directory.all.map(hexId),
     );
     this.#expiries = new LeaseExpiries(

@@ -1,4 +1,5 @@
 import { dirname, resolve } from "node:path";
+import { cronFault } from "@quorate/backup-agent";
 import { maxOf, messageOf } from "@quorate/base";
 import { CommandError, usageError } from "../terminal/command-error";
 import { readClusterFile } from "../connection/cluster-file";
@@ -33,7 +34,7 @@ const REPEATED_SIGNAL_MS = 1000;
 /** Runs a development cluster until it is stopped. With `--detach` it returns as soon as the cluster works. @throws {CommandError} */
 export async function devCommand(flags: DevFlags): Promise<void> {
   const options = parseDevOptions(flags);
-  await checkSchedule(options.backups?.schedule);
+  checkSchedule(options.backups?.schedule);
   if (await isSupervisorRunning(controlPath(options.dataDir))) {
     throw new CommandError(
       `A development cluster already runs in ${options.dataDir}. Stop it with \`${commandFor(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
@@ -64,10 +65,8 @@ async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Pr
 }
 
 /** Checks the schedule before the start, because the agent would only end again and again. @throws {CommandError} It is invalid. */
-async function checkSchedule(schedule: string | undefined): Promise<void> {
+function checkSchedule(schedule: string | undefined): void {
   if (schedule === undefined) return;
-  // Loaded only when needed: most development clusters have no agent.
-  const { cronFault } = await import("@quorate/backup-agent");
   const fault = cronFault(schedule, "UTC");
   if (fault !== undefined) throw usageError(`--backup-schedule "${schedule}" is no schedule: ${fault}`);
 }

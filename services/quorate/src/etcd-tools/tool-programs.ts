@@ -52,6 +52,6 @@ function clusterCommands(): Command[] {
     member.addCommand(command);
   return [
     ...[endpointCommand(), defragCommand(), member, alarmCommand(renderEtcdctlAlarms)],
-    ...kvCommands((name) => SHARED.includes(name)),
+    ...kvCommands().filter((command) => SHARED.includes(command.name())),
   ];
 }

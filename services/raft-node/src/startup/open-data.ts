@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
+import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
 import type { EntryId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { LogFoundation, LogStart } from "@quorate/storage";
@@ -26,7 +26,6 @@ import { LOG_DIRECTORY } from "../log/log-end";
 import { decideStart, type StartDecision } from "./start-up";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import type { ThreadPulse } from "../threads/thread-watch";
-import type { ReaderMessage } from "../answers/reader-actor";
 
 export interface OpenDataDependencies {
   /** Folder of the compiled thread files. */
@@ -178,18 +177,8 @@ function openState(
     },
   );
   stack.defer(() => applier.close());
-  // The thread takes 10 MiB, and a member with little work never needs it.
-  let thread: ReturnType<typeof startReader> | undefined;
-  let isClosed = false;
-  const reader: ActorRef<ReaderMessage> = {
-    tell: (message) => {
-      if (!isClosed) (thread ??= startReader(threadFolder, options, share, { report, logger })).tell(message);
-    },
-  };
-  stack.defer(async () => {
-    isClosed = true;
-    await thread?.close();
-  });
+  const reader = startReader(threadFolder, options, share, { report, logger });
+  stack.defer(() => reader.close());
   const lateReads = new LateReads({ applier, reader, clock: systemClock, scheduler: systemScheduler });
   return { thread: applier, applier: lateReads };
 }

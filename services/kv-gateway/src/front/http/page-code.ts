@@ -8,7 +8,7 @@ export interface PageCode {
 declare const PAGE_SCRIPT: string | undefined;
 declare const PAGE_STYLE: string;
 
-/** Returns `undefined` if this code runs without a bundle, as in specs. In a bundle, the first call loads this file. */
+/** Returns `undefined` if this code runs without a bundle, as in specs. */
 export function bundledPage(): PageCode | undefined {
   return typeof PAGE_SCRIPT === "undefined" ? undefined : { script: PAGE_SCRIPT, style: PAGE_STYLE };
 }

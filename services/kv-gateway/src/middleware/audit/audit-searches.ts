@@ -1,4 +1,4 @@
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { messageOf } from "@quorate/base";
 import type { AuditQuery } from "./audit-query";
 import type { AuditSearchResult } from "./audit-search";
@@ -22,9 +22,9 @@ export class AuditSearches {
   readonly #waiting = new Map<number, (answer: AuditSearchResult | string) => void>();
   #nextId = 0;
 
-  /** @param thread The file of the thread. @param path The current file of the audit log. */
+  /** @param path The current file of the audit log. */
   constructor(
-    private readonly thread: string,
+    private readonly startThread: () => Worker,
     private readonly path: string,
   ) {}
 
@@ -43,8 +43,7 @@ export class AuditSearches {
   }
 
   #start(): Worker {
-    const worker = new Worker(this.thread, { name: "audit" });
-    worker.unref();
+    const worker = this.startThread();
     worker.on("message", (answer: AuditSearchAnswer) => {
       const done = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);

@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import type { User } from "@quorate/auth";
 import { FairQueue } from "@quorate/fair";
 
@@ -11,8 +11,7 @@ export interface PasswordTask {
 }
 
 export interface PasswordsOptions {
-  /** The file of the thread. */
-  readonly thread: string;
+  readonly startThread: () => Worker;
   /** bcrypt's cost of new hashes: one more doubles the time. */
   readonly cost: number;
 }
@@ -113,8 +112,7 @@ export class Passwords {
   }
 
   #start(): Worker {
-    const worker = new Worker(this.options.thread, { name: "passwords" });
-    worker.unref();
+    const worker = this.options.startThread();
     worker.on("message", (result: string | boolean) => {
       const task = this.#running.get(worker);
       this.#running.delete(worker);

@@ -153,9 +153,7 @@ function memberRunCommand(): Command {
     .allowExcessArguments()
     .argument("[flags...]")
     .action(async (argv: readonly string[]) => {
-      // Loaded only here, because the other commands don't need the services.
-      const { runMember } = await import("./server.js");
-      await runMember(argv, process.env);
+      await (await import("../../member.part.js")).startMember(argv);
     });
 }
 

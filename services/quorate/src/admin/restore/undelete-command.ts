@@ -18,6 +18,7 @@ import {
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
 import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
 import { bringBack, endedLeases, needsLease } from "./undelete-writes";
+import { missingKeys } from "./missing-keys";
 
 interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
   readonly rev?: string;
@@ -104,8 +105,6 @@ async function inHistory(range: KeyRange, after: number | undefined, client: Quo
 }
 
 async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateClient): Promise<Found> {
-  // It loads RocksDB and the client for S3, which would slow down the start of every other command.
-  const { missingKeys } = await import("./missing-keys.js");
   const { revision, keyValues, more } = await missingKeys(choice, { range, keysMax: KEYS_MAX }, client);
   return {
     keys: keyValues.map((previous) => ({ key: previous.key, revision, previous })),

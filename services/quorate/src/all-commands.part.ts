@@ -1,9 +1,10 @@
 import type { EtcdTool } from "./called-name";
-import { writeCommandList } from "./command-list";
 import { BAD_ARGUMENTS, toolProgram } from "./etcd-tools/tool-programs";
 import { toolWords } from "./etcd-tools/tool-words";
 import { quorateProgram } from "./program";
-import { reportFailure, runProgram } from "./run-program";
+import { runProgram } from "./run-program";
+
+export { etcdVersionText } from "./etcd-version";
 
 export function runCommandLine(): void {
   runProgram(quorateProgram);
@@ -12,13 +13,4 @@ export function runCommandLine(): void {
 export function runEtcdTool(name: EtcdTool): void {
   const program = toolProgram(name);
   runProgram(() => program, { arrange: (words) => toolWords(words, program), usageExitCode: BAD_ARGUMENTS });
-}
-
-/** Only the build calls it. */
-export async function saveCommandList(): Promise<void> {
-  writeCommandList(await quorateProgram());
-}
-
-export function reportAnyFailure(error: unknown): Promise<void> {
-  return reportFailure(error);
 }
