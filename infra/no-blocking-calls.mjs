@@ -1,6 +1,9 @@
 const MODULES = /^(?:node:)?(?:fs|child_process)$/;
 /** Functions of this repository that block, by the package that exports them. */
-const OWN = { "@quorate/storage": ["replaceFile"], "@quorate/tls": ["replaceFile"] };
+const OWN = {
+  "@quorate/base": ["replaceFile"],
+  "@quorate/storage": ["readJsonFile", "readJsonFileIfWhole", "writeJsonFile"],
+};
 
 /**
  * A rule for the linter: services don't wait for files or programs on their main thread. A disk that hangs would stop heartbeats, votes and

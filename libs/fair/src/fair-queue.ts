@@ -1,5 +1,4 @@
-import { invariant } from "@quorate/base";
-import { TurnHeap, type Turn } from "./turn-heap";
+import { invariant, Heap, type HeapItem } from "@quorate/base";
 
 /** The names of a share and of the shares above it, such as user, connection and prefix. All paths of one queue have the same length. */
 export type SharePath = readonly (string | number)[];
@@ -22,7 +21,7 @@ interface Entry<T> extends Ticket<T> {
 const NEW_SHARES_MAX = 8192;
 
 /** A client or a part of one. It has members or items, never both. Its times are virtual: they count cost. */
-class Share<T> implements Turn {
+class Share<T> implements HeapItem {
   /** When its next item begins and ends, on the clock of its group. */
   start = 0;
   finish = 0;
@@ -36,14 +35,14 @@ class Share<T> implements Turn {
   /** The clock of its members: what each would have got so far, if it had always waited. */
   now = 0;
   members: Map<string | number, Share<T>> | undefined;
-  busy: TurnHeap<Share<T>> | undefined;
+  busy: Heap<Share<T>> | undefined;
 
   constructor(readonly group: Share<T> | undefined) {}
 
   add(name: string | number): Share<T> {
     const member = new Share(this);
     (this.members ??= new Map<string | number, Share<T>>()).set(name, member);
-    this.busy ??= new TurnHeap();
+    this.busy ??= new Heap<Share<T>>(finishesFirst);
     return member;
   }
 
@@ -186,8 +185,12 @@ function update<T>(changed: Share<T>, waiting: number, paid: number): void {
       share.finish = share.start + first.cost;
       share.arrival = first.arrival;
       busy.set(share);
-    } else if (share.place >= 0) busy.delete(share);
+    } else busy.delete(share);
     group.first = busy.items[0]?.first;
     share = group;
   }
+}
+
+function finishesFirst<T>(a: Share<T>, b: Share<T>): boolean {
+  return a.finish < b.finish || (a.finish === b.finish && a.arrival < b.arrival);
 }

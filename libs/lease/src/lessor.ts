@@ -1,5 +1,4 @@
-import { invariant } from "@quorate/base";
-import { DeadlineHeap } from "./deadline-heap";
+import { invariant, Heap, type HeapItem } from "@quorate/base";
 import { spreadDeadlines } from "./spread";
 import type { LeaseCheckpoint, LeaseId, LeaseRecord } from "./types";
 
@@ -31,13 +30,15 @@ interface Lease extends LeaseView {
   checkpointed: boolean;
   /** The time of the next checkpoint. */
   checkpointAt: number;
-  awaitsDeadline: boolean;
-  awaitsCheckpoint: boolean;
-  ended: boolean;
+  readonly expiry: Appointment;
+  readonly checkpoint: Appointment;
 }
 
-/** Up to this many ended leases may stay in a heap. */
-const ENDED_KEPT_MAX = 1000;
+/** The time at which the lessor looks at a lease again. A renewal doesn't move it, so the most frequent operation costs O(1). */
+interface Appointment extends HeapItem {
+  readonly id: LeaseId;
+  at: number;
+}
 
 /**
  * The deadlines of leases. Only the leader has them, in memory. Every call passes the time of a monotonic clock in milliseconds.
@@ -48,8 +49,8 @@ const ENDED_KEPT_MAX = 1000;
  */
 export class Lessor {
   readonly #leases = new Map<LeaseId, Lease>();
-  readonly #deadlines = new DeadlineHeap<Lease>();
-  readonly #checkpoints = new DeadlineHeap<Lease>();
+  #deadlines = new Heap(isEarlier);
+  #checkpoints = new Heap(isEarlier);
   #primary = false;
 
   constructor(private readonly options: LessorOptions) {}
@@ -86,8 +87,8 @@ export class Lessor {
   demote(): void {
     this.#primary = false;
     this.#leases.clear();
-    this.#deadlines.clear();
-    this.#checkpoints.clear();
+    this.#deadlines = new Heap(isEarlier);
+    this.#checkpoints = new Heap(isEarlier);
   }
 
   find(id: LeaseId): LeaseView | undefined {
@@ -105,12 +106,9 @@ export class Lessor {
   end(id: LeaseId): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
-    lease.ended = true;
     this.#leases.delete(id);
-    for (const heap of [this.#deadlines, this.#checkpoints]) {
-      // Ended leases stay in a heap until their deadline, which may be years away.
-      if (heap.size > 2 * this.#leases.size + ENDED_KEPT_MAX) heap.retain((item) => !item.ended);
-    }
+    this.#deadlines.delete(lease.expiry);
+    this.#checkpoints.delete(lease.checkpoint);
   }
 
   /** Starts the TTL again. @returns False if there is no such lease. O(1). */
@@ -134,13 +132,10 @@ export class Lessor {
   takeExpired(now: number, countMax: number): LeaseView[] {
     const expired: LeaseView[] = [];
     while (expired.length < countMax) {
-      const due = this.#deadlines.popDue(now);
-      if (due === undefined) break;
-      const lease = due.item;
-      lease.awaitsDeadline = false;
-      if (lease.ended) continue;
+      const lease = this.#takeDue(this.#deadlines, now);
+      if (lease === undefined) break;
       // The lease was renewed after it was added to the heap.
-      if (lease.deadline > due.at) this.#awaitDeadline(lease);
+      if (lease.deadline > lease.expiry.at) this.#awaitDeadline(lease);
       else expired.push(lease);
     }
     return expired;
@@ -157,10 +152,8 @@ export class Lessor {
     const { checkpointEveryMs } = this.options;
     const due: LeaseCheckpoint[] = [];
     while (due.length < countMax) {
-      const lease = this.#checkpoints.popDue(now)?.item;
+      const lease = this.#takeDue(this.#checkpoints, now);
       if (lease === undefined) break;
-      lease.awaitsCheckpoint = false;
-      if (lease.ended) continue;
       const remainingMs = lease.deadline - now;
       if (lease.checkpointAt <= now) {
         // The call came late and too little time is left. If the lease were added again, it would be due at once, for ever.
@@ -175,6 +168,13 @@ export class Lessor {
     return due;
   }
 
+  #takeDue(heap: Heap<Appointment>, now: number): Lease | undefined {
+    const first = heap.items[0];
+    if (first === undefined || first.at > now) return undefined;
+    heap.delete(first);
+    return this.#leases.get(first.id);
+  }
+
   #add(record: LeaseRecord, deadline: number, now: number): void {
     const { id, ttlSeconds, sequence, remainingSeconds } = record;
     invariant(!this.#leases.has(id), "a lease is added once", { id });
@@ -185,9 +185,8 @@ export class Lessor {
       deadline,
       checkpointed: remainingSeconds > 0,
       checkpointAt: 0,
-      awaitsDeadline: false,
-      awaitsCheckpoint: false,
-      ended: false,
+      expiry: { id, at: 0, place: -1 },
+      checkpoint: { id, at: 0, place: -1 },
     };
     this.#leases.set(id, lease);
     this.#awaitDeadline(lease);
@@ -195,9 +194,7 @@ export class Lessor {
   }
 
   #awaitDeadline(lease: Lease): void {
-    if (lease.awaitsDeadline) return;
-    lease.awaitsDeadline = true;
-    this.#deadlines.push(lease.deadline, lease);
+    schedule(this.#deadlines, lease.expiry, lease.deadline);
   }
 
   #scheduleCheckpoint(lease: Lease, now: number): void {
@@ -207,9 +204,18 @@ export class Lessor {
 
   /** Leases with little time left get no checkpoints until a renewal. */
   #awaitCheckpoint(lease: Lease): void {
-    if (lease.awaitsCheckpoint || lease.deadline - lease.checkpointAt <= this.options.checkpointEveryMs)
-      return;
-    lease.awaitsCheckpoint = true;
-    this.#checkpoints.push(lease.checkpointAt, lease);
+    if (lease.deadline - lease.checkpointAt > this.options.checkpointEveryMs)
+      schedule(this.#checkpoints, lease.checkpoint, lease.checkpointAt);
   }
+}
+
+/** An appointment that is in the heap already keeps its time. */
+function schedule(heap: Heap<Appointment>, appointment: Appointment, at: number): void {
+  if (appointment.place >= 0) return;
+  appointment.at = at;
+  heap.set(appointment);
+}
+
+function isEarlier(a: Appointment, b: Appointment): boolean {
+  return a.at < b.at || (a.at === b.at && a.id < b.id);
 }

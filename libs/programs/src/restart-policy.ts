@@ -1,10 +1,11 @@
+import { backOffMs } from "@quorate/base";
+
 export type RestartDecision =
   { readonly kind: "restart"; readonly delayMs: number } | { readonly kind: "give-up" };
 
 const WINDOW_MS = 60_000;
 const EXITS_MAX = 5;
-const DELAY_MIN_MS = 250;
-const DELAY_MAX_MS = 4_000;
+const BACK_OFF = { firstMs: 250, maxMs: 4000 };
 
 /** Decides when to restart a process that ended by itself. The delay grows, and after five exits within a minute it gives up. */
 export class RestartPolicy {
@@ -14,7 +15,7 @@ export class RestartPolicy {
   exited(now: number): RestartDecision {
     this.#exits = [...this.#exits.filter((at) => at > now - WINDOW_MS), now];
     if (this.#exits.length >= EXITS_MAX) return { kind: "give-up" };
-    return { kind: "restart", delayMs: Math.min(DELAY_MAX_MS, DELAY_MIN_MS * 2 ** (this.#exits.length - 1)) };
+    return { kind: "restart", delayMs: backOffMs(BACK_OFF, this.#exits.length) };
   }
 
   /** Forgets earlier exits, after a start by the user. */

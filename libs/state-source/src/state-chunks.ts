@@ -1,4 +1,4 @@
-import { type Clock, EMPTY_BYTES, equalBytes, pause, type Timer } from "@quorate/base";
+import { type Clock, EMPTY_BYTES, equalBytes, pause, type Timer, BytePacer } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
@@ -89,8 +89,8 @@ export class StateChunks implements Disposable {
    */
   async *chunks(): AsyncGenerator<StateChunk> {
     const { windowChunks, giveUpMs } = this.options;
-    const startedAt = this.dependencies.clock.now();
-    let bytes = 0;
+    const { clock } = this.dependencies;
+    const pacer = new BytePacer(this.options.bytesPerSecondMax, clock.now());
     const asked = [this.#first ?? this.#ask(0, giveUpMs)];
     let chain = EMPTY_BYTES;
     let rows = 0;
@@ -110,20 +110,14 @@ export class StateChunks implements Disposable {
       try {
         yield { encoded: chunk.rows, columns }; // the reader may take any time
         if (chunk.summary !== undefined) return;
-        bytes += chunk.rows.length;
-        await this.#pause(startedAt + (bytes / this.options.bytesPerSecondMax) * 1000);
+        pacer.count(chunk.rows.length, clock.now());
+        // The next chunks are requested only after the pause.
+        const waitMs = pacer.waitMs(clock.now());
+        if (waitMs >= PAUSE_MS_MIN) await pause(waitMs, clock);
       } finally {
         keeping.cancel();
       }
     }
-  }
-
-  /** Limits the rate: the next chunks are requested only after the pause. */
-  #pause(until: number): Promise<void> | undefined {
-    const { clock } = this.dependencies;
-    const waitMs = until - clock.now();
-    if (waitMs < PAUSE_MS_MIN) return undefined;
-    return pause(waitMs, clock);
   }
 
   /** Keeps the member's view open while no chunk is requested. */

@@ -1,11 +1,10 @@
-import { compareBytes, invariant } from "@quorate/base";
+import { compareBytes, invariant, makeDirectory } from "@quorate/base";
 import {
   type KeyValueIterator,
   type KeyValueScanOptions,
   type NamedRows,
   type NamedScan,
   StorageClosedError,
-  makeDirectory,
 } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
 import type { DatabaseShare } from "./database-share";

@@ -3,13 +3,8 @@ import { existsSync } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { LogIndex } from "@quorate/raft";
-import {
-  type KeyValueStore,
-  type SnapshotStorage,
-  syncDirectoryAsync,
-  makeDirectory,
-} from "@quorate/storage";
-import { invariant } from "@quorate/base";
+import { type KeyValueStore, type SnapshotStorage } from "@quorate/storage";
+import { invariant, syncDirectoryAsync, makeDirectory } from "@quorate/base";
 import type { DatabaseShare } from "./database-share";
 import { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 

@@ -15,7 +15,6 @@ export {
   type CertificatePair,
   type CertificateRequest,
 } from "./issue-certificate";
-export { replaceFile } from "./replace-file";
 export { readRevocations } from "./revocations";
 export { secureContextOf } from "./secure-context";
 export { hasSelfSignedFiles, selfSignedFiles } from "./self-signed-files";

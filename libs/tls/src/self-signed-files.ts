@@ -2,9 +2,8 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "@quorate/base";
+import { messageOf, replaceFile } from "@quorate/base";
 import { TlsFilesError } from "./certificate-files";
-import { replaceFile } from "./replace-file";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 
 /**

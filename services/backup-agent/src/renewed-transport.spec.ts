@@ -6,7 +6,7 @@ import { NotConnectedError, type RequestResult, type Transport } from "@quorate/
 import { RenewedTransport } from "./renewed-transport";
 
 const RECONNECT_MS = 3000;
-const PAUSE_MS = { first: 500, max: 10_000 };
+const BACK_OFF = { firstMs: 500, maxMs: 10_000 };
 
 /** A broker that can refuse new connections, and the transport under test. */
 class TestBed {
@@ -19,7 +19,7 @@ class TestBed {
   readonly transport: RenewedTransport;
 
   constructor() {
-    const options = { reconnectMs: RECONNECT_MS, pauseMs: PAUSE_MS };
+    const options = { reconnectMs: RECONNECT_MS, backOff: BACK_OFF };
     const connect = (): Promise<Transport> => {
       this.connects.push(this.time.now());
       if (this.isRefusing) return Promise.reject(new Error("Authorization Violation"));
@@ -111,7 +111,7 @@ describe("RenewedTransport", () => {
     );
     expect(result.kind).toBe("not-sent");
     bed.isRefusing = false;
-    await bed.pass(PAUSE_MS.max + 200);
+    await bed.pass(BACK_OFF.maxMs + 200);
     expect(transport.status).toBe("connected");
     await transport[Symbol.asyncDispose]();
     expect(() => transport.subscribe("x", () => undefined)).toThrow("the transport is closed");

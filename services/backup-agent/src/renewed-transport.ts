@@ -1,4 +1,4 @@
-import { type Clock, type Timer, messageOf } from "@quorate/base";
+import { type Clock, type Timer, messageOf, backOffMs, type BackOffOptions } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import {
   NotConnectedError,
@@ -19,8 +19,8 @@ import {
 export interface RenewedTransportOptions {
   /** Time for a broken connection to reconnect by itself, in milliseconds. After it, a new connection replaces it. */
   readonly reconnectMs: number;
-  /** Time between two attempts to make a new connection, in milliseconds. It doubles from `first` to `max`. */
-  readonly pauseMs: { readonly first: number; readonly max: number };
+  /** The time between two attempts to make a new connection. */
+  readonly backOff: BackOffOptions;
 }
 
 export interface RenewedTransportDependencies {
@@ -186,8 +186,8 @@ export class RenewedTransport implements Transport {
     } catch (error) {
       logger.warn("a broken connection cannot be closed", { error });
     }
-    const { first, max } = this.options.pauseMs;
-    for (let pauseMs = first; this.#status !== "closed"; pauseMs = Math.min(2 * pauseMs, max)) {
+    for (let attempt = 1; this.#status !== "closed"; attempt += 1) {
+      const pauseMs = backOffMs(this.options.backOff, attempt);
       try {
         const transport = await connect();
         if (this.status === "closed") return await transport[Symbol.asyncDispose]();

@@ -27,7 +27,7 @@ import { systemWallClock } from "./wall-clock";
 const TRANSFERS = 2 ** 47;
 /** Time between attempts to reconnect, in milliseconds. A backup can wait, and frequent attempts would load the broker. */
 const RECONNECT_MS = 1000;
-const RENEWAL = { reconnectMs: 5000, pauseMs: { first: 500, max: 10_000 } };
+const RENEWAL = { reconnectMs: 5000, backOff: { firstMs: 500, maxMs: 10_000 } };
 
 /**
  * Starts an agent, connected to a broker and to the store for backups.

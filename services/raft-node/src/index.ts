@@ -5,7 +5,6 @@ export {
   RECORD_FILE,
   directoryIdOf,
   hasBegun,
-  jsonWithIds,
   readRecord,
   writeRecord,
 } from "./log/record-file";

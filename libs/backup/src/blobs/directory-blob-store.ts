@@ -2,7 +2,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { messageOf } from "@quorate/base";
+import { messageOf, syncDirectoryAsync } from "@quorate/base";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 
@@ -244,8 +244,7 @@ async function removeIfEmpty(place: string, folder: string): Promise<boolean> {
 /** Syncs `folder` and its parents up to `top`: a new file is safe only after all new names are. */
 async function syncDirectories(top: string, folder: string): Promise<void> {
   for (let at = folder; ; at = dirname(at)) {
-    await using directory = await open(at, constants.O_RDONLY);
-    await directory.sync().catch((error: unknown) => {
+    await syncDirectoryAsync(at).catch((error: unknown) => {
       if (!NO_DIRECTORY_SYNC.includes(codeOf(error))) throw error;
     });
     if (at === top || at === dirname(at)) return;

@@ -22,7 +22,7 @@ import {
   type ServiceInputTypes,
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
-import { messageOf, startTimer } from "@quorate/base";
+import { messageOf, startTimer, backOffMs } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import {
   checkBlobName,
@@ -340,7 +340,7 @@ export class S3BlobStore implements BlobStore {
   ): Promise<void> {
     const { signal } = this.#closed;
     if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
-      const longest = Math.min(PAUSE_MS_MAX, this.limits.firstPauseMs * 2 ** (attempt - 1));
+      const longest = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: PAUSE_MS_MAX }, attempt);
       // Random, so that clients that failed together don't come back together.
       await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), signal);
       if (!signal.aborted) return;

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, backOffMs } from "@quorate/base";
 import type { QuorateError, QuorateErrorCode } from "../errors";
 import { callError, needsLogin } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
@@ -44,12 +44,11 @@ export interface PendingCallDependencies {
   readonly login?: RequestLogin | undefined;
 }
 
-const RETRY_DELAY_MIN_MS = 25;
-const RETRY_DELAY_MAX_MS = 500;
+const BACK_OFF = { firstMs: 25, maxMs: 500 };
 
 /** Returns the delay after the given number of failed attempts. */
 export function retryDelayMs(attempts: number): number {
-  return Math.min(RETRY_DELAY_MAX_MS, RETRY_DELAY_MIN_MS * 2 ** (attempts - 1));
+  return backOffMs(BACK_OFF, attempts);
 }
 
 /**
@@ -175,7 +174,7 @@ export class PendingCall<T> {
 
   #mayRetry({ code, isUnsent = false }: Extract<AttemptResult, { kind: "failed" }>): boolean {
     const isHarmless = isUnsent || !this.#options.writes;
-    return code === "UNAVAILABLE" && isHarmless && this.remainingMs > RETRY_DELAY_MIN_MS;
+    return code === "UNAVAILABLE" && isHarmless && this.remainingMs > BACK_OFF.firstMs;
   }
 
   #timedOut(): void {
@@ -188,7 +187,7 @@ export class PendingCall<T> {
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
       // A write that leaves at its deadline could only end with an unknown outcome.
-      if (!this.#options.writes || this.remainingMs > RETRY_DELAY_MIN_MS) this.#attempt();
+      if (!this.#options.writes || this.remainingMs > BACK_OFF.firstMs) this.#attempt();
     });
   }
 

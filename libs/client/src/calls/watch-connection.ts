@@ -1,4 +1,4 @@
-import { Deque, type Clock, type Scheduler, type Timer } from "@quorate/base";
+import { Deque, type Clock, type Scheduler, type Timer, backOffMs } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type {
   Headers,
@@ -91,7 +91,7 @@ export interface WatchConnectionDependencies {
   readonly interrupted?: (() => void) | undefined;
 }
 
-const BACK_OFF_MS = { first: 25, max: 1000 };
+const BACK_OFF = { firstMs: 50, maxMs: 1000 };
 /** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
 const OVER_QUOTA_ATTEMPTS = 15;
 /** They take 2 s if no fan-out runs, and 10 s if it hangs. */
@@ -347,8 +347,7 @@ export class WatchConnection {
     if (this.#isReopening) return;
     this.#isReopening = true;
     this.#closeStream();
-    const { first, max } = BACK_OFF_MS;
-    const delay = this.#attempts === 0 ? 0 : Math.min(max, first * 2 ** this.#attempts);
+    const delay = this.#attempts === 0 ? 0 : backOffMs(BACK_OFF, this.#attempts);
     this.#attempts += 1;
     if (this.#attempts === 1) this.dependencies.lost?.();
     if (this.#attempts === INTERRUPTED_ATTEMPTS) this.dependencies.interrupted?.();

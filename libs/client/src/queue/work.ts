@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { messageOf, type Timer } from "@quorate/base";
+import { messageOf, type Timer, backOffMs } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import { inTraceOf } from "../calls/traces";
@@ -25,8 +25,8 @@ export interface WorkOptions {
 }
 
 /** With the default of five attempts, a job outlasts an outage of 85 s. */
-const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, msMax: 900_000 };
-const GIVEN_BACK_OFF = { factor: 2, msMax: 60_000 };
+const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };
+const GIVEN_DELAY_MS_MAX = 60_000;
 /** Failed jobs that a worker may hold until their retry while it works on others. It does so only if a quota has no room for the delay. */
 const DELAYED_MAX = 100;
 
@@ -38,8 +38,8 @@ export async function work(
   { clock, keys }: QueueContext,
 ): Promise<void> {
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  const { firstMs, factor, msMax } =
-    retryDelayMs === undefined ? DEFAULT_BACK_OFF : { ...GIVEN_BACK_OFF, firstMs: retryDelayMs };
+  const backOff =
+    retryDelayMs === undefined ? DEFAULT_BACK_OFF : { firstMs: retryDelayMs, maxMs: GIVEN_DELAY_MS_MAX };
   const failed = new AbortController();
   using stop = new FirstAbort(signal === undefined ? [failed.signal] : [failed.signal, signal]);
   setMaxListeners(0, stop.signal);
@@ -50,7 +50,7 @@ export async function work(
   }
 
   async function retryLater(job: Job, error: unknown): Promise<void> {
-    const delayMs = Math.min(firstMs * factor ** (job.attempt - 1), Math.max(firstMs, msMax));
+    const delayMs = backOffMs(backOff, job.attempt);
     if (await job.fail(messageOf(error), delayMs)) return;
     using over = new FirstAbort([stop.signal, job.lost]);
     await delay(clock, delayMs, over.signal).catch(() => undefined);

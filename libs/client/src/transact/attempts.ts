@@ -1,4 +1,4 @@
-import { binaryString, type Timer } from "@quorate/base";
+import { binaryString, type Timer, backOffMs, BackOff } from "@quorate/base";
 import { QuorateError } from "../errors";
 import type { KeyRange } from "../values/key-range";
 import type { RangeResult, ResponseHeader } from "../values/results";
@@ -8,13 +8,7 @@ import { repeat } from "../calls/repeat";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
 import type { TransactionPlan } from "../kv/transaction";
-import {
-  decidedCommit,
-  growingTimeout,
-  type CommitClient,
-  type CommitDependencies,
-  type Decision,
-} from "./decided-commit";
+import { decidedCommit, type CommitClient, type CommitDependencies, type Decision } from "./decided-commit";
 import type { KeyTurns, Turn } from "./key-turns";
 import type { Marker } from "./markers";
 import { Reservation, type ReservationKeys } from "./reservation";
@@ -45,9 +39,8 @@ interface AttemptOptions {
 
 const ANSWER_MS = 1000;
 const ANSWER_MS_MAX = 5000;
-/** The first pause after a failure. Each next one is twice as long. */
-const PAUSE_MS = 8;
-const PAUSE_MS_MAX = 500;
+/** The pauses after failures. */
+const BACK_OFF = { firstMs: 8, maxMs: 500 };
 /** The pause after each loss to another client. It is counted in commits, so it is short on an idle machine and long on a busy one. */
 const PAUSE_COMMITS = [16, 48, 64];
 const LOSS_PAUSE_MS_MAX = 2000;
@@ -56,7 +49,7 @@ const TURN_MS = 1000;
 
 /** The attempts of one call of `transact`. */
 export class Attempts<T> {
-  readonly #nextAnswerMs = growingTimeout(ANSWER_MS, ANSWER_MS_MAX);
+  readonly #answerTimeouts = new BackOff({ firstMs: ANSWER_MS, maxMs: ANSWER_MS_MAX });
   readonly #aborted: { readonly signal?: AbortSignal };
   /** `undefined` if the transaction is too large for the steps of a reservation. */
   #reservation: Reservation | undefined = new Reservation();
@@ -82,7 +75,7 @@ export class Attempts<T> {
   /** @param isLast The last attempt ignores reservations: it fails only if something has changed. */
   async next(isLast: boolean): Promise<AttemptResult<T>> {
     this.#count += 1;
-    this.#answerMs = this.#nextAnswerMs();
+    this.#answerMs = this.#answerTimeouts.next();
     const scope = new TransactionScope({ read: (...what) => this.#readInTurn(...what) });
     let value: T;
     this.#compacted = undefined;
@@ -136,9 +129,9 @@ export class Attempts<T> {
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
     const { client, clock } = this.dependencies;
     const { signal, turn } = this.options;
-    const timeout = growingTimeout(this.#answerMs, ANSWER_MS_MAX);
+    const timeouts = new BackOff({ firstMs: this.#answerMs, maxMs: ANSWER_MS_MAX });
     const attempt = (): Promise<RangeResult> =>
-      client.range(range, { revision, limit, timeoutMs: timeout(), ...this.#aborted });
+      client.range(range, { revision, limit, timeoutMs: timeouts.next(), ...this.#aborted });
     try {
       return await repeat(attempt, { clock, signal, forMs: turn.end - clock.now() });
     } catch (error) {
@@ -199,7 +192,7 @@ export class Attempts<T> {
   }
 
   #failurePauseMs(): number {
-    return Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** (this.#count - 1)) * this.#fraction();
+    return backOffMs(BACK_OFF, this.#count) * this.#fraction();
   }
 
   /** Returns a number from 0.25 to 1. Pauses differ, so that those who disturbed each other don't meet again. */

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/base";
+import { type Clock, BackOff } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
 import { QuorateError } from "../errors";
 import type { KeyValue } from "../values/key-value";
@@ -134,10 +134,12 @@ async function decide(
   const never = `not ${attempt}`;
   const exclude = client.txn().if(isUnchanged).then(put(never)).else(get);
   const aborted = signal === undefined ? {} : { signal };
-  const timeout = growingTimeout(ANSWER_MS, ANSWER_MS_MAX);
+  // The timeout begins short, because an answer may be lost, and grows, because the cluster may be slow.
+  const timeouts = new BackOff({ firstMs: ANSWER_MS, maxMs: ANSWER_MS_MAX });
   let answer: TransactionResult;
   try {
-    const commit = (): Promise<TransactionResult> => exclude.commit({ timeoutMs: timeout(), ...aborted });
+    const commit = (): Promise<TransactionResult> =>
+      exclude.commit({ timeoutMs: timeouts.next(), ...aborted });
     answer = await repeat(commit, { clock, signal, forMs: decideMs });
   } catch {
     throw cause;
@@ -202,17 +204,4 @@ function markerSteps({ key, lease, revision }: Marker): {
 function keyOf({ results }: TransactionResult): KeyValue | undefined {
   const last: OperationResult | undefined = results.at(-1);
   return last?.kind === "range" ? last.keyValues[0] : undefined;
-}
-
-/**
- * Returns a function that gives the timeout of each next attempt. It begins short, because an answer may be lost, and doubles
- * up to `maxMs`, because the cluster may be slow.
- */
-export function growingTimeout(firstMs: number, maxMs: number): () => number {
-  let nextMs = firstMs;
-  return () => {
-    const timeoutMs = nextMs;
-    nextMs = Math.min(maxMs, nextMs * 2);
-    return timeoutMs;
-  };
 }

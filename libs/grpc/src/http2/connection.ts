@@ -2,6 +2,7 @@ import { EventEmitter } from "node:events";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
 import type { ChunkPool, Clock, Instant, Timer } from "@quorate/base";
+import { RateLimit, type RateLimitOptions } from "@quorate/fair";
 import { EndedEarly } from "./ended-early";
 import { ConnectionError, type Http2Limit } from "./errors";
 import { FrameReader, type FrameHandler } from "./frame-reader";
@@ -22,7 +23,6 @@ import { HeaderDecoder, LIST_BYTES_MAX, type HeaderFault, BAD_REQUEST, refusalOf
 import { encodeHeaders, NO_TABLE } from "./header-encoder";
 import { PSEUDO, Role } from "./header-field";
 import { Output } from "./output";
-import { RateLimit, type RateLimitOptions } from "./rate-limit";
 import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream";
 
 export interface Http2ConnectionOptions {
@@ -356,7 +356,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   /** @throws {ConnectionError} The client sends too many of them, or doesn't read the answers. */
   #countCostlyFrame(): void {
     this.#checkReading();
-    if (!this.#limit.take(this.dependencies.clock.now()))
+    if (this.#limit.take("", this.dependencies.clock.now()) > 0)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many costly frames", "control-frames");
   }
 

@@ -56,7 +56,12 @@ export function fileSystemOf(dataDir: string): FileSystem {
 }
 
 /** What a kill leaves of the first file that a member or a development cluster writes. The next start replaces it. */
-const UNFINISHED_FIRST_FILES = ["lifecycle.json.new", "founding.json.new", "topology.json.tmp"];
+const UNFINISHED_FIRST_FILES = [
+  "lifecycle.json.new",
+  "founding.json.new",
+  "topology.json.new",
+  "topology.json.tmp",
+];
 
 /** Returns the names in a directory. A new volume with its `lost+found` counts as empty, and so does one with an unfinished first file. */
 export function namesIn(directory: string): string[] {

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- read at the start, and written before a damaged member does anything else */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "./durable-files";
+import * as z from "zod";
+import { parseStoredJson, writeJsonFile } from "../json-file";
 
 /** "state" can be fetched from other members. "log" can't: it holds what this member has acknowledged. */
 export type DamagedPart = "state" | "log";
@@ -20,7 +21,17 @@ export interface FenceMark {
   readonly isOnlyCopy: boolean;
 }
 
-const FORMAT = 1;
+const FENCE_JSON = {
+  format: 1,
+  schema: z.object({
+    part: z.enum(["state", "log"]),
+    why: z.string(),
+    at: z.string(),
+    memberName: z.string(),
+    memberId: z.string(),
+    isOnlyCopy: z.boolean(),
+  }),
+};
 export const FENCE_FILE = "fenced.json";
 
 /** @returns `undefined` if the member in `dataDir` is not fenced. */
@@ -34,7 +45,7 @@ export function fenceOf(dataDir: string): FenceMark | undefined {
 export function putFence(dataDir: string, mark: FenceMark): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
-  replaceFile(path, `${JSON.stringify({ format: FORMAT, ...mark }, undefined, 2)}\n`);
+  writeJsonFile(path, FENCE_JSON, mark);
 }
 
 /** A text for the operator: what happened and what to do. */
@@ -66,27 +77,15 @@ export function explainFence(dataDir: string, mark: FenceMark): string {
 /** An unreadable mark counts as a damaged log, which is the worse of the two cases. */
 export function markOf(text: string): FenceMark {
   try {
-    const { format, ...mark } = JSON.parse(text) as FenceMark & { readonly format: number };
-    if (format === FORMAT && isComplete(mark)) return mark;
+    return parseStoredJson(text, FENCE_JSON, FENCE_FILE);
   } catch {
-    // the text below says it
+    return {
+      part: "log",
+      why: `${FENCE_FILE} cannot be read by this version`,
+      at: "an unknown time",
+      memberName: "this member",
+      memberId: "ID",
+      isOnlyCopy: false,
+    };
   }
-  return {
-    part: "log",
-    why: `${FENCE_FILE} cannot be read by this version`,
-    at: "an unknown time",
-    memberName: "this member",
-    memberId: "ID",
-    isOnlyCopy: false,
-  };
-}
-
-/** Without `part` the advice would be for the less severe damage. */
-function isComplete({ part, why, at, memberName, memberId, isOnlyCopy }: Partial<FenceMark>): boolean {
-  const texts = [why, at, memberName, memberId];
-  return (
-    (part === "state" || part === "log") &&
-    texts.every((text) => typeof text === "string") &&
-    typeof isOnlyCopy === "boolean"
-  );
 }

@@ -1,8 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import { freeAsideName } from "./aside";
-import { syncDirectory } from "./durable-files";
 import { explainFence, FENCE_FILE, fenceOf } from "./fence-mark";
 
 /** The member can't be recovered. Nothing was changed, and the text says what else to do. */

@@ -1,9 +1,6 @@
+import { BackOff } from "@quorate/base";
 import type { DirectSession } from "./direct-session";
 import type { Greeting } from "./greeting";
-
-/** The pause after the first unsuccessful greeting. It doubles with each further one. */
-const RETRY_MS = 1000;
-const RETRY_MS_MAX = 60_000;
 
 /** An offer that this client has accepted, and that the other side has yet to confirm. */
 export interface Wanted {
@@ -18,7 +15,7 @@ export class Way {
   greeting: Greeting | undefined;
   wanted: Wanted | undefined;
   #greetAt = -Infinity;
-  #pauseMs = RETRY_MS;
+  readonly #backOff = new BackOff({ firstMs: 1000, maxMs: 60_000 });
 
   constructor(readonly subject: string) {}
 
@@ -28,13 +25,12 @@ export class Way {
 
   greeted(greeting: Greeting, now: number): void {
     this.greeting = greeting;
-    this.#greetAt = now + this.#pauseMs;
-    this.#pauseMs = Math.min(RETRY_MS_MAX, this.#pauseMs * 2);
+    this.#greetAt = now + this.#backOff.next();
   }
 
   opened(session: DirectSession): void {
     this.session = session;
     this.wanted = undefined;
-    this.#pauseMs = RETRY_MS;
+    this.#backOff.reset();
   }
 }

@@ -6,7 +6,7 @@ import type { RoutedCall, Attempt } from "../call/routed-call";
 import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { NewestRevision } from "./newest-revision";
 import { CallQueue, type CallQueueOptions, type QueueLimit } from "./call-queue";
-import { DeadlineTimer } from "./timers";
+import { DeadlineTimer } from "./deadline-timer";
 
 /** What the proposer and the readers work with. */
 export interface BatchDependencies {

@@ -1,4 +1,4 @@
-import { assertNever, EMPTY_BYTES, type Instant } from "@quorate/base";
+import { assertNever, EMPTY_BYTES, type Instant, BackOff, type BackOffOptions } from "@quorate/base";
 import type { RequestResult, Subscription } from "@quorate/transport";
 import {
   backlogHeaders,
@@ -11,7 +11,7 @@ import {
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import { AnswerParts } from "../call/answer-parts";
 import type { WriteCall } from "../call/routed-call";
-import { DeadlineTimer, BackOff, type BackOffOptions } from "./timers";
+import { DeadlineTimer } from "./deadline-timer";
 import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
 import type { LeaderAt, MemberId } from "./leader-view";

@@ -1,4 +1,4 @@
-import { keepMemory, type Timer } from "@quorate/base";
+import { keepMemory, type Timer, BackOff, type BackOffOptions } from "@quorate/base";
 import type { RequestResult } from "@quorate/transport";
 import {
   decodeNodeAnswer,
@@ -14,7 +14,6 @@ import {
 import { definite, type RequestFailure } from "../call/request-failure";
 import { AnswerParts } from "../call/answer-parts";
 import type { LeaseQueryCall, RoutedCall, ReadCall } from "../call/routed-call";
-import { BackOff, type BackOffOptions } from "./timers";
 import type { CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
 import { readableAnswer, settleFromResult } from "./node-result";

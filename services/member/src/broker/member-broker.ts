@@ -1,7 +1,7 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { replaceFileAsync } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
-import { replaceFileAsync } from "@quorate/storage";
 import {
   isEncryptedUrl,
   type Logger,

@@ -1,9 +1,10 @@
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import type { Identity, MemberRecord } from "@quorate/lifecycle";
 import { FOUNDING_FILE, hasBegun, RECORD_FILE, restoreMembers } from "@quorate/raft-node";
 import { namesIn, type Logger } from "@quorate/service";
-import { moveInto, syncDirectory } from "@quorate/storage";
+import { moveInto } from "@quorate/storage";
 import { foundedClusterId } from "../folder/member-ids";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf } from "../settings/service-options";

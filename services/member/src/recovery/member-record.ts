@@ -3,23 +3,28 @@ import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
 import { NO_RECORD, type Identity, type Lineage, type MemberRecord } from "@quorate/lifecycle";
-import { jsonWithIds, readRecord, writeRecord } from "@quorate/raft-node";
+import { readRecord, writeRecord, FORMATS } from "@quorate/raft-node";
+import { jsonWithIds, HEX_ID, writeJsonFile } from "@quorate/storage";
+import * as z from "zod";
 import { ownDirectoryIn } from "../folder/member-directory";
 import { readMember, writeMember } from "../folder/member-file";
 import { isSeparated } from "../joining/broker-names";
-import { readRecoveryFile, writeRecoveryFile } from "./recovery-file";
+import { readRecoveryFile } from "./recovery-file";
 
 /*
  * `quorate member` repeats parts of its record in `member.json` and `recovered.json`. These files stay when its data are set aside, and
  * earlier builds know only them. So they win over `lifecycle.json`.
  */
 
-interface Succession {
-  /** The clusters that this member's cluster replaces, the newest first, in hexadecimal. */
-  readonly formerIds: readonly string[];
-  readonly rejoin?: readonly string[] | undefined;
-  readonly rival?: string | undefined;
-}
+const SUCCESSION_JSON = {
+  format: FORMATS.recovery,
+  schema: z.object({
+    /** The clusters that this member's cluster replaces, the newest first. */
+    formerIds: z.array(HEX_ID),
+    rejoin: z.array(z.string()).optional(),
+    rival: HEX_ID.optional(),
+  }),
+};
 
 const FILE = "recovered.json";
 
@@ -28,7 +33,7 @@ export function readMemberRecord(folder: string): MemberRecord {
   const dataDir = ownDirectoryIn(folder);
   const record = readRecord(join(dataDir, "member"));
   const identity = readMember(dataDir) ?? (record.hasBegun ? record.identity : undefined);
-  const { formerIds = [], rejoin, rival } = readRecoveryFile<Succession>(join(folder, FILE)) ?? {};
+  const { formerIds = [], rejoin, rival } = readRecoveryFile(join(folder, FILE), SUCCESSION_JSON) ?? {};
   const isCurrent = [identity?.clusterId, identity?.forced?.clusterId].includes(
     record.lineage?.clusterId ?? 0n,
   );
@@ -52,11 +57,11 @@ export async function writeMemberRecord(folder: string, record: MemberRecord): P
   // This file comes first, because a member that gives way must know where to go.
   if (formerIds.length === 0 && rejoin === undefined && rivalId === undefined) rmSync(path, { force: true });
   else
-    writeRecoveryFile(path, {
+    writeJsonFile(path, SUCCESSION_JSON, {
       formerIds,
       rejoin,
-      rival: rivalId === undefined ? undefined : hexId(rivalId),
-    } satisfies Succession);
+      rival: rivalId,
+    });
   writeRecord(join(dataDir, "member"), record);
   if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMember(dataDir) ?? NO_RECORD))
     await writeMember(dataDir, identity);

@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { access } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
+import { hexId, messageOf, parseHexId, pause, syncDirectory } from "@quorate/base";
 import { ancestorsOf, ANY_MARK, lineageOf, type Fork, type Lineage } from "@quorate/lifecycle";
 import {
   isLogInUse,
@@ -10,37 +10,43 @@ import {
   readRecord,
   restoreMembers,
   type RestoreMembersRequest,
+  FORMATS,
 } from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
-import { moveInto, StorageLockedError, syncDirectory } from "@quorate/storage";
+import { moveInto, StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
+import * as z from "zod";
 import { tryLock } from "../folder/file-lock";
 import { ownDirectoryIn } from "../folder/member-directory";
 import { MEMBER_FILE } from "../folder/member-file";
-import { readRecoveryFile, writeRecoveryFile } from "./recovery-file";
+import { readRecoveryFile } from "./recovery-file";
 import { readMemberRecord, writeMemberRecord } from "./member-record";
+
+const TEXTS = z.array(z.string()).readonly();
+const ORDER = z.object({
+  name: z.string(),
+  peerUrls: TEXTS,
+  cluster: z.string(),
+  /** All ids are in hexadecimal. */
+  memberId: HEX_ID,
+  clusterId: HEX_ID,
+  /** The clusters whose members shall join the new one. */
+  formerIds: z.array(HEX_ID).readonly(),
+  /** The peer URLs of the other members. Missing from earlier builds. */
+  formerPeers: TEXTS.optional(),
+  /** The new revision, which counts as compacted. */
+  revision: z.int(),
+  /** The directory for the former data. */
+  aside: z.string(),
+  /** True once the new data are whole. Until then they are made of the folder's own. */
+  isStaged: z.boolean(),
+});
+const ORDER_JSON = { format: FORMATS.recovery, schema: ORDER };
 
 /**
  * What the operator has confirmed in `quorate recover`: this folder becomes the only member of a new cluster. It is a file in the folder,
  * so only the folder's owner can give it, and a run that was interrupted is finished by the next run or by the member's next start.
  */
-export interface RecoveryOrder {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly cluster: string;
-  /** All ids are in hexadecimal. */
-  readonly memberId: string;
-  readonly clusterId: string;
-  /** The clusters whose members shall join the new one. */
-  readonly formerIds: readonly string[];
-  /** The peer URLs of the other members. Missing from earlier builds. */
-  readonly formerPeers?: readonly string[];
-  /** The new revision, which counts as compacted. */
-  readonly revision: number;
-  /** The directory for the former data. */
-  readonly aside: string;
-  /** True once the new data are whole. Until then they are made of the folder's own. */
-  readonly isStaged: boolean;
-}
+export type RecoveryOrder = Readonly<z.infer<typeof ORDER>>;
 
 const ORDER_FILE = "recovery.json";
 const LOCK_FILE = "recovery.lock";
@@ -61,11 +67,11 @@ export function hasOrderSoon(folder: string): Promise<boolean> {
 }
 
 export function readOrder(folder: string): RecoveryOrder | undefined {
-  return readRecoveryFile<RecoveryOrder>(join(folder, ORDER_FILE));
+  return readRecoveryFile(join(folder, ORDER_FILE), ORDER_JSON);
 }
 
 export function writeOrder(folder: string, order: RecoveryOrder): void {
-  writeRecoveryFile(join(folder, ORDER_FILE), order);
+  writeJsonFile(join(folder, ORDER_FILE), ORDER_JSON, order);
 }
 
 export function removeOrder(folder: string): void {

@@ -1,3 +1,4 @@
+import { jsonWithIds } from "@quorate/storage";
 import fc from "fast-check";
 import {
   answerBallot,
@@ -9,7 +10,7 @@ import {
   type BallotQuestion,
   type Report,
 } from "./ballot";
-import { decodeBallotQuestion, encodeBallotQuestion, reportOf, reportText } from "./ballot-text";
+import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
 
 function report(
   id: number,
@@ -153,6 +154,22 @@ describe("messages about the source", () => {
   it("hold the whole report", () => {
     const acceptor = { promised: ballot, accepted: { ballot, choice }, chosen: choice };
     const whole = { ...report(1, [2, 9], [[1, 2]]), acceptor };
-    expect(reportOf(JSON.parse(JSON.stringify(reportText(whole))))).toEqual(whole);
+    expect(REPORT.parse(JSON.parse(jsonWithIds(reportFields(whole))))).toEqual(whole);
+  });
+
+  it("have the fields that members of earlier builds read and write", () => {
+    const question = {
+      kind: "accept",
+      ballot: { round: 2, proposer: 0xan },
+      choice: { source: 0xbn, directories: new Map([[0xcn, "d"]]), cluster: "prod" },
+    } as const;
+    const choice = { cluster: "prod", source: "b", directories: { c: "d" } };
+    const earlier = {
+      asker: "1",
+      hasBegun: true,
+      takeover: { cluster: "1f", kind: "accept", ballot: { round: 2, proposer: "a" }, choice },
+    };
+    expect(JSON.parse(Buffer.from(encodeBallotQuestion(1n, 0x1fn, question)).toString())).toEqual(earlier);
+    expect(decodeBallotQuestion(Buffer.from(JSON.stringify(earlier)), 0x1fn)).toEqual(question);
   });
 });

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import { crc32, hexId, pause, utf8 } from "@quorate/base";
+import { crc32, hexId, pause, utf8, syncDirectory } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import type {
   AppliedPosition,
@@ -11,7 +11,6 @@ import type {
   LoadedState,
   Membership,
 } from "@quorate/state-machine";
-import { syncDirectory } from "@quorate/storage";
 import { drawTokenKey } from "@quorate/tokens";
 import { tryLock } from "../folder/file-lock";
 import type { EtcdFolder } from "./etcd-folder";

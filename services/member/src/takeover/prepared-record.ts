@@ -1,10 +1,11 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { crc32, hexId, messageOf, utf8 } from "@quorate/base";
 import type { LogBookmark } from "@quorate/etcd-data";
 import { FORMATS } from "@quorate/raft-node";
-import { replaceFile, StorageCorruptionError } from "@quorate/storage";
+import { StorageCorruptionError, readJsonFile, StorageFormatError, writeJsonFile } from "@quorate/storage";
+import * as z from "zod";
 import { INSIDE_ETCD } from "../folder/member-directory";
 import type { EtcdFolder } from "./etcd-folder";
 import { OTHER_HISTORY, relationOf, type CopyProgress } from "./history-copy";
@@ -26,6 +27,14 @@ export type PreparedVerdict =
   | { readonly kind: "unusable"; readonly why: string }
   /** `prepare` can go on with a half-made copy. */
   | { readonly kind: "usable" | "half-made"; readonly record: PreparedRecord };
+
+/** The checksum covers the text of the record, so it also vouches for the record's fields. */
+const PREPARED_JSON = {
+  format: FORMATS.prepared,
+  schema: z
+    .object({ checksum: z.number(), record: z.custom<PreparedRecord>() })
+    .refine(({ checksum, record }) => checksum === checksumOf(record)),
+};
 
 export const RECORD_FILE = "prepared.json";
 export const HALF_MADE = "they are half made";
@@ -58,27 +67,19 @@ export function writePrepared(folder: string, given: Omit<PreparedRecord, "files
       return mark === undefined ? [] : [[name, mark] as const];
     });
   const record: PreparedRecord = { ...given, files: Object.fromEntries(files) };
-  const text = { format: FORMATS.prepared, checksum: checksumOf(record), record };
-  replaceFile(join(directory, RECORD_FILE), `${JSON.stringify(text)}\n`);
+  writeJsonFile(join(directory, RECORD_FILE), PREPARED_JSON, { checksum: checksumOf(record), record });
 }
 
 /** @returns Why there is no usable record, as a text. */
 export function readPrepared(folder: string): PreparedRecord | string {
   const path = join(preparedDirectory(folder), RECORD_FILE);
-  if (!existsSync(path)) return HALF_MADE;
   try {
-    const { format, checksum, record } = JSON.parse(readFileSync(path, "utf8")) as {
-      readonly format: number;
-      readonly checksum: number;
-      readonly record: PreparedRecord;
-    };
-    if (format !== FORMATS.prepared)
-      return `they have format ${format}, and this build reads ${FORMATS.prepared}`;
-    if (checksum === checksumOf(record)) return record;
+    return readJsonFile(path, PREPARED_JSON)?.record ?? HALF_MADE;
   } catch (error) {
+    if (error instanceof StorageFormatError) return error.message;
     if ((error as NodeJS.ErrnoException).code === "EACCES") return `this user may not read ${path}`;
+    return `they are damaged: ${RECORD_FILE} has changed`;
   }
-  return `they are damaged: ${RECORD_FILE} has changed`;
 }
 
 /** From where etcd's log can be read, if the folder was prepared. */

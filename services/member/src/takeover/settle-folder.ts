@@ -1,10 +1,11 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import type { Identity } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";
-import { asideNames, freeAsideName, moveInto, StorageLockedError, syncDirectory } from "@quorate/storage";
+import { asideNames, freeAsideName, moveInto, StorageLockedError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
 import { MEMBER_FILE, readMember, writeMember, StoredMemberError } from "../folder/member-file";
 import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";

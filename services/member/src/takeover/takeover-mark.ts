@@ -2,8 +2,8 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import { readRecord } from "@quorate/raft-node";
-import { syncDirectory } from "@quorate/storage";
 
 /*
  * A mark is an empty directory with the same name in etcd's `member` and in Quorate's directory. It says that the two belong together.

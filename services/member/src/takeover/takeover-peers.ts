@@ -1,14 +1,10 @@
-import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
+import { hexId, textOf, utf8 } from "@quorate/base";
+import { ID, jsonWithIds, TEXTS_BY_ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
+import * as z from "zod";
 import type { BallotQuestion, Report } from "./ballot";
-import {
-  decodeBallotQuestion,
-  encodeBallotQuestion,
-  reportOf,
-  reportText,
-  type ReportText,
-} from "./ballot-text";
+import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
 import { isHandoverQuestion } from "./handover";
 
 /** The answer of another member. */
@@ -32,13 +28,13 @@ export interface TakeoverPeersOptions {
   readonly answer: (question: BallotQuestion) => { readonly report: Report; readonly agrees: boolean };
 }
 
-interface AnswerText {
-  readonly state: "empty" | "begun";
-  readonly takeover?: { readonly report: ReportText; readonly agrees: boolean };
-  readonly clusterId?: string;
-  readonly directories?: Readonly<Record<string, string>>;
-  readonly copy?: { readonly clusterId: string };
-}
+const ANSWER = z.object({
+  state: z.string().optional(),
+  takeover: z.object({ report: REPORT, agrees: z.boolean() }).optional(),
+  copy: z.object({ clusterId: ID.optional() }).optional(),
+  clusterId: ID.optional(),
+  directories: TEXTS_BY_ID.prefault({}),
+});
 
 const ANSWER_MS = 500;
 
@@ -67,8 +63,8 @@ export class TakeoverPeers implements Disposable {
         appliedIndex: report.last.index,
         hasLeader: false,
       };
-      const takeover = question && { report: reportText(report), agrees };
-      transport.publish(reply, utf8(JSON.stringify({ state: "begun", copy, takeover })));
+      const takeover = question && { report: reportFields(report), agrees };
+      transport.publish(reply, utf8(jsonWithIds({ state: "begun", copy, takeover })));
     });
   }
 
@@ -97,16 +93,10 @@ export class TakeoverPeers implements Disposable {
 /** Any client may publish here, so a malformed answer counts as none. */
 function decodeAnswer(payload: Uint8Array): PeerAnswer {
   try {
-    const { state, takeover, copy, clusterId, directories = {} } = JSON.parse(textOf(payload)) as AnswerText;
+    const { state, takeover, copy, clusterId, directories } = ANSWER.parse(JSON.parse(textOf(payload)));
     if (state === "empty") return { kind: "empty" };
-    if (takeover !== undefined)
-      return { kind: "report", report: reportOf(takeover.report), agrees: takeover.agrees };
-    const cluster = copy?.clusterId ?? clusterId;
-    return {
-      kind: "running",
-      clusterId: cluster === undefined ? undefined : parseHexId(cluster),
-      directories: new Map(Object.entries(directories).map(([id, directory]) => [parseHexId(id), directory])),
-    };
+    if (takeover !== undefined) return { kind: "report", ...takeover };
+    return { kind: "running", clusterId: copy?.clusterId ?? clusterId, directories };
   } catch {
     return { kind: "none" };
   }

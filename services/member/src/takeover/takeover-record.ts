@@ -1,12 +1,13 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { EtcdEntryId } from "@quorate/etcd-data";
-import { replaceFile } from "@quorate/storage";
+import { readJsonFile, writeJsonFile } from "@quorate/storage";
+import * as z from "zod";
 import { TAKEOVER_FILE } from "../folder/member-directory";
 import { StoredMemberError } from "../folder/member-file";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
-import { acceptorOf, acceptorText, type AcceptorText } from "./ballot-text";
+import { ACCEPTOR } from "./ballot-text";
 
 /** Notes of a member that takes data of etcd over, in `takeover.json` beside its own data. */
 export interface TakeoverRecord {
@@ -15,22 +16,16 @@ export interface TakeoverRecord {
   readonly acceptor: Acceptor;
 }
 
-const FORMAT = 1;
-
-interface RecordText {
-  readonly format: number;
-  readonly etcd: EtcdEntryId;
-  readonly acceptor: AcceptorText;
-}
+const TAKEOVER_JSON = {
+  format: 1,
+  schema: z.object({ etcd: z.object({ term: z.number(), index: z.number() }), acceptor: ACCEPTOR }),
+};
 
 /** @returns `undefined` before the first start. @throws {StoredMemberError} The file is damaged, or a newer build wrote it. */
 export function readTakeover(dataDir: string): TakeoverRecord | undefined {
   const path = join(dataDir, TAKEOVER_FILE);
-  if (!existsSync(path)) return undefined;
   try {
-    const { format, etcd, acceptor } = JSON.parse(readFileSync(path, "utf8")) as RecordText;
-    if (format > FORMAT) throw new Error(`it has format ${format}, and this build reads ${FORMAT}`);
-    return { etcd: { term: etcd.term, index: etcd.index }, acceptor: acceptorOf(acceptor) };
+    return readJsonFile(path, TAKEOVER_JSON);
   } catch (error) {
     // Another choice than before could lose data, so the member must not begin anew by itself.
     throw new StoredMemberError(
@@ -42,8 +37,7 @@ export function readTakeover(dataDir: string): TakeoverRecord | undefined {
 /** Writes the file and syncs it. */
 export function writeTakeover(dataDir: string, { etcd, acceptor }: TakeoverRecord): void {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  const text: RecordText = { format: FORMAT, etcd, acceptor: acceptorText(acceptor) };
-  replaceFile(join(dataDir, TAKEOVER_FILE), `${JSON.stringify(text, null, 2)}\n`);
+  writeJsonFile(join(dataDir, TAKEOVER_FILE), TAKEOVER_JSON, { etcd, acceptor });
 }
 
 export function beginTakeover(dataDir: string, etcd: EtcdEntryId): TakeoverRecord {

@@ -1,3 +1,5 @@
+import { BytePacer } from "@quorate/base";
+
 const DEFAULT_BYTES_PER_SECOND = 32 * 1024 * 1024;
 /** Of all processors. A busy etcd then keeps more than nine tenths of what it had. */
 const PROCESSOR_SHARE = 0.06;
@@ -14,8 +16,7 @@ export interface ThrottleOptions {
 
 /** Decides how long a preparation pauses after each step. */
 export class Throttle {
-  /** When the next step may begin. */
-  #due: number;
+  readonly #pacer: BytePacer;
   #processorMs: number;
   #index: number | undefined;
   #busyUntil = 0;
@@ -24,7 +25,7 @@ export class Throttle {
     private readonly options: ThrottleOptions,
     private readonly dependencies: { readonly now: () => number; readonly processorMs: () => number },
   ) {
-    this.#due = dependencies.now();
+    this.#pacer = new BytePacer(options.bytesPerSecond ?? DEFAULT_BYTES_PER_SECOND, dependencies.now());
     this.#processorMs = dependencies.processorMs();
   }
 
@@ -35,14 +36,9 @@ export class Throttle {
     if (step.index !== (this.#index ?? step.index)) this.#busyUntil = now + IDLE_MS;
     const usedMs = Math.min(processorMs - this.#processorMs, STEP_PROCESSOR_MS_MAX);
     const isShared = bytesPerSecond === undefined && now < this.#busyUntil && !step.isUrgent;
-    const stepMs = Math.max(
-      (1000 * step.bytes) / (bytesPerSecond ?? DEFAULT_BYTES_PER_SECOND),
-      isShared ? usedMs / (PROCESSOR_SHARE * processors) : 0,
-    );
+    this.#pacer.count(step.bytes, now, isShared ? usedMs / (PROCESSOR_SHARE * processors) : 0);
     this.#index = step.index;
     this.#processorMs = processorMs;
-    // Time that a slow step has lost is not made up by a burst.
-    this.#due = Math.max(this.#due + stepMs, now);
-    return this.#due - now;
+    return this.#pacer.waitMs(now);
   }
 }

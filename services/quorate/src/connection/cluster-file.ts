@@ -1,6 +1,7 @@
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessStatus } from "@quorate/programs";
+import { readJsonFileIfWhole, writeJsonFile, type JsonFormat } from "@quorate/storage";
+import * as z from "zod";
 
 /** Default data directory of a development cluster. */
 export const DATA_DIR_DEFAULT = ".quorate/dev";
@@ -8,7 +9,8 @@ export const DATA_DIR_DEFAULT = ".quorate/dev";
 /** The cluster of `quorate dev`, and of commands that are not told any. */
 export const CLUSTER_DEFAULT = "dev";
 
-export type ServiceName = "nats-server" | "raft-node" | "watch-fanout" | "kv-gateway" | "backup-agent";
+const SERVICES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;
+export type ServiceName = (typeof SERVICES)[number];
 
 /** The processes of a development cluster. `cluster.json` in the data directory has them for other commands, scripts and tests. */
 export interface ClusterFile {
@@ -32,20 +34,31 @@ export interface ClusterProcess {
   readonly command: readonly string[];
 }
 
-/** Replaces the file in one step, so that readers never see half of it. */
+const CLUSTER_JSON: JsonFormat<ClusterFile> = {
+  format: 1,
+  schema: z.object({
+    cluster: z.string(),
+    natsUrl: z.string(),
+    processes: z.array(
+      z.looseObject({
+        service: z.enum(SERVICES),
+        name: z.string(),
+        status: z.custom<ProcessStatus>(),
+        command: z.array(z.string()),
+        pid: z.int().positive().exactOptional(),
+      }),
+    ),
+    supervisor: z.object({ pid: z.int().positive(), control: z.string() }).exactOptional(),
+  }),
+};
+
 export function writeClusterFile(dataDir: string, file: ClusterFile): void {
-  const path = clusterFilePath(dataDir);
-  writeFileSync(`${path}.tmp`, `${JSON.stringify(file, null, 2)}\n`);
-  renameSync(`${path}.tmp`, path);
+  writeJsonFile(clusterFilePath(dataDir), CLUSTER_JSON, file, 0o644);
 }
 
 /** Returns `undefined` if the file is missing or damaged. */
 export function readClusterFile(dataDir: string): ClusterFile | undefined {
-  try {
-    return JSON.parse(readFileSync(clusterFilePath(dataDir), "utf8")) as ClusterFile;
-  } catch {
-    return undefined;
-  }
+  return readJsonFileIfWhole(clusterFilePath(dataDir), CLUSTER_JSON);
 }
 
 export function brokerConfigPath(dataDir: string): string {

@@ -1,14 +1,15 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { namesIn, systemReason } from "@quorate/service";
+import { writeJsonFile } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {
   checkChanges,
   newTopology,
   parseTopology,
-  topologyText,
   type Topology,
   type RequestedTopology,
+  TOPOLOGY_JSON,
 } from "./topology";
 
 export interface DataDirectoryOptions extends RequestedTopology {
@@ -58,9 +59,7 @@ export function markInitialized(dataDir: string): void {
 }
 
 export function writeTopology(dataDir: string, topology: Topology): void {
-  const path = topologyPath(dataDir);
-  writeFileSync(`${path}.tmp`, topologyText(topology));
-  renameSync(`${path}.tmp`, path);
+  writeJsonFile(topologyPath(dataDir), TOPOLOGY_JSON, topology, 0o644);
 }
 
 /** Empties the directory. Refuses one that `quorate dev` did not make, because a typing error must not delete other files. */

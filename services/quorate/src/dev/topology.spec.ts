@@ -1,3 +1,4 @@
+import { storedJson } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {
   checkChanges,
@@ -6,9 +7,9 @@ import {
   nextName,
   parseTopology,
   presentMembers,
-  topologyText,
   withMember,
   withoutMember,
+  TOPOLOGY_JSON,
 } from "./topology";
 
 const anything = { cluster: undefined, members: undefined };
@@ -38,7 +39,7 @@ describe("newTopology", () => {
 describe("parseTopology", () => {
   it("reads its own output", () => {
     const topology = { ...newTopology({ cluster: "blue", members: 5 }, counter()), initialized: true };
-    expect(parseTopology(topologyText(topology), "topology.json")).toEqual(topology);
+    expect(parseTopology(storedJson(TOPOLOGY_JSON, topology), "topology.json")).toEqual(topology);
   });
 
   it.each([
@@ -68,7 +69,7 @@ describe("a topology after changes of its members", () => {
   });
 
   it("can be written and read", () => {
-    expect(parseTopology(topologyText(topology), "topology.json")).toEqual(topology);
+    expect(parseTopology(storedJson(TOPOLOGY_JSON, topology), "topology.json")).toEqual(topology);
   });
 });
 

@@ -1,5 +1,7 @@
-import { hexId, parseHexId } from "@quorate/base";
+import { hexId } from "@quorate/base";
 import { randomBytes } from "node:crypto";
+import { HEX_ID, parseStoredJson, StorageFormatError, type JsonFormat } from "@quorate/storage";
+import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
@@ -61,29 +63,37 @@ export function checkChanges(topology: Topology, requested: RequestedTopology, d
   }
 }
 
-/** @throws {CommandError} The file is damaged. */
+export const TOPOLOGY_JSON: JsonFormat<Topology> = {
+  format: 1,
+  schema: z.object({
+    cluster: z.string(),
+    clusterId: HEX_ID,
+    members: z
+      .array(
+        z.object({
+          name: z.string(),
+          memberId: HEX_ID,
+          joined: z.literal(true).exactOptional(),
+          removed: z.literal(true).exactOptional(),
+        }),
+      )
+      .min(1),
+    initialized: z.boolean().default(false),
+  }),
+};
+
+/** @throws {CommandError} The file is damaged, or a newer build wrote it. */
 export function parseTopology(text: string, path: string): Topology {
   try {
-    const parsed = JSON.parse(text) as Topology;
-    parseHexId(parsed.clusterId);
-    const members = parsed.members.map(({ name, memberId, joined, removed }): TopologyMember => {
-      parseHexId(memberId);
-      return { name, memberId, ...(joined === true && { joined }), ...(removed === true && { removed }) };
-    });
-    if (typeof parsed.cluster !== "string" || members.length === 0) throw new TypeError("a field is missing");
-    const { cluster, clusterId } = parsed;
-    return { cluster, clusterId, members, initialized: parsed.initialized === true };
+    return parseStoredJson(text, TOPOLOGY_JSON, path);
   } catch (cause) {
+    if (cause instanceof StorageFormatError) throw new CommandError(`${cause.message}.`);
     throw new CommandError(
       `${path} is damaged. Restore it, or start over with --fresh, which deletes all data of this cluster.`,
       1,
       { cause },
     );
   }
-}
-
-export function topologyText(topology: Topology): string {
-  return `${JSON.stringify(topology, null, 2)}\n`;
 }
 
 /** Returns the current members. */

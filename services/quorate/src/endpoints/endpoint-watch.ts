@@ -1,4 +1,4 @@
-import { startTimer, type Timer } from "@quorate/base";
+import { startTimer, type Timer, BackOff } from "@quorate/base";
 import {
   AccessError,
   accessReasonOf,
@@ -26,7 +26,6 @@ interface Watcher {
   next: Revision;
 }
 
-const RETRY_MS = { first: 50, max: 1000 };
 /** A pause of the stream lets the server wait while this many bytes are not consumed. */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 
@@ -37,7 +36,7 @@ export class EndpointWatch implements WatchStream {
   #created = 0;
   #delivery = 0;
   #unconsumed: { readonly delivery: number; readonly bytes: number }[] = [];
-  #failures = 0;
+  readonly #backOff = new BackOff({ firstMs: 50, maxMs: 1000 });
   #timer: Timer | undefined;
   #isClosed = false;
   #session: LoginSession | undefined;
@@ -111,9 +110,7 @@ export class EndpointWatch implements WatchStream {
 
   #openLater(): void {
     if (this.#isClosed) return;
-    const delay = Math.min(RETRY_MS.max, RETRY_MS.first * 2 ** this.#failures);
-    this.#failures += 1;
-    this.#timer = startTimer(delay, () => void this.#open());
+    this.#timer = startTimer(this.#backOff.next(), () => void this.#open());
   }
 
   #ended(connection: GrpcConnection, { code, message }: GrpcStatus): void {
@@ -154,7 +151,7 @@ export class EndpointWatch implements WatchStream {
     if (canceled === true && !(saturatingNumber(compactRevision ?? 0) > 0)) {
       return this.#fail(cancelReason || "the server gives no reason");
     }
-    this.#failures = 0;
+    this.#backOff.reset();
     this.#hasRenewed = false;
     this.#delivery += 1;
     this.#unconsumed.push({ delivery: this.#delivery, bytes: message.length });

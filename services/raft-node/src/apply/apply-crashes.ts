@@ -1,6 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
+import * as z from "zod";
 
 /**
  * Detects an entry that ends the whole process, for example because it takes all memory. There is no exception to catch
@@ -29,15 +31,17 @@ const DEATHS_MAX = 2;
 /** After this many entries a process counts as healthy. */
 const CAREFUL_ENTRIES = 1000;
 
-interface Notes {
+const NOTES = z.object({
   /** The index at which the last process started, and the number of starts there. */
-  readonly applied: number;
-  readonly starts: number;
+  applied: z.int(),
+  starts: z.int(),
   /** The entry that was tried last in careful mode, and the number of processes that had ended at it before. */
-  readonly trying: number;
-  readonly deaths: number;
-}
+  trying: z.int(),
+  deaths: z.int(),
+});
+type Notes = z.infer<typeof NOTES>;
 
+const NOTES_JSON = { format: 1, schema: NOTES };
 const NO_NOTES: Notes = { applied: -1, starts: 0, trying: -1, deaths: 0 };
 
 /** Keeps its notes in a file of the data directory. The file needs no sync, because written data outlives the process. */
@@ -50,7 +54,7 @@ export class FileApplyDeaths implements ApplyCrashes {
   constructor(directory: string, applied: number) {
     this.#path = join(directory, DEATHS_FILE);
     this.#applied = applied;
-    const last = notesIn(this.#path);
+    const last = readJsonFileIfWhole(this.#path, NOTES_JSON) ?? NO_NOTES;
     const diedAgain = last.trying === applied + 1;
     this.#notes = {
       applied,
@@ -81,17 +85,6 @@ export class FileApplyDeaths implements ApplyCrashes {
   }
 
   #write(): void {
-    writeFileSync(this.#path, JSON.stringify(this.#notes));
-  }
-}
-
-function notesIn(path: string): Notes {
-  try {
-    const notes = JSON.parse(readFileSync(path, "utf8")) as Notes;
-    return Object.values({ ...NO_NOTES, ...notes }).every(Number.isSafeInteger)
-      ? { ...NO_NOTES, ...notes }
-      : NO_NOTES;
-  } catch {
-    return NO_NOTES; // the file does not exist yet, or a crash has cut it
+    writeFileSync(this.#path, storedJson(NOTES_JSON, this.#notes));
   }
 }

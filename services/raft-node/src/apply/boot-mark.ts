@@ -1,13 +1,10 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { BOOT_FILE, replaceFile } from "@quorate/storage";
+import { BOOT_FILE, readJsonFileIfWhole, writeJsonFile } from "@quorate/storage";
+import * as z from "zod";
 import { bootId } from "../disk/boot-id";
 
-interface BootMark {
-  readonly boot: string;
-  readonly mayHaveAppliedUpTo: number;
-}
+const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppliedUpTo: z.int() }) };
 
 /**
  * Returns the index up to which this member may have applied entries that its state doesn't show. The state isn't
@@ -18,18 +15,8 @@ interface BootMark {
 export function mayHaveAppliedUpTo(directory: string, logEnd: number): number {
   const path = join(directory, BOOT_FILE);
   const boot = bootId() ?? "";
-  const mark = markIn(path);
+  const mark = readJsonFileIfWhole(path, BOOT_JSON);
   if (boot !== "" && mark?.boot === boot) return mark.mayHaveAppliedUpTo;
-  replaceFile(path, `${JSON.stringify({ boot, mayHaveAppliedUpTo: logEnd })}\n`);
+  writeJsonFile(path, BOOT_JSON, { boot, mayHaveAppliedUpTo: logEnd });
   return logEnd;
-}
-
-/** Returns `undefined` if the file is missing or can't be read. */
-function markIn(path: string): BootMark | undefined {
-  try {
-    const { boot, mayHaveAppliedUpTo } = JSON.parse(readFileSync(path, "utf8")) as BootMark;
-    return Number.isSafeInteger(mayHaveAppliedUpTo) ? { boot, mayHaveAppliedUpTo } : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "@quorate/storage";
+import { DamagedJsonError, readJsonFile, writeJsonFile } from "@quorate/storage";
+import * as z from "zod";
 
 /** The entry that this member has reported as one that it can't apply, and the number of its last report on it. */
 export interface HoldMark {
@@ -39,7 +40,10 @@ export class MemoryHoldMarks implements HoldMarks {
 }
 
 export const HOLD_FILE = "held-entry.json";
-const FORMAT = 1;
+const HOLD_JSON = {
+  format: 1,
+  schema: z.object({ index: z.int(), attempt: z.int(), mayHaveApplied: z.boolean() }),
+};
 
 /** A file in the data directory, beside the databases. */
 export class FileHoldMarks implements HoldMarks {
@@ -49,17 +53,19 @@ export class FileHoldMarks implements HoldMarks {
     this.#path = join(directory, HOLD_FILE);
   }
 
-  /** @throws {SyntaxError} the file is damaged. Ignoring it could apply requests that the other members have voided. */
+  /** @throws {SyntaxError} The file is damaged. Ignoring it could apply requests that the other members have voided. */
   read(): HoldMark | undefined {
-    if (!existsSync(this.#path)) return undefined;
-    const { index, attempt, mayHaveApplied } = JSON.parse(readFileSync(this.#path, "utf8")) as HoldMark;
-    if (Number.isSafeInteger(index) && Number.isSafeInteger(attempt))
-      return { index, attempt, mayHaveApplied };
-    throw new SyntaxError(`${this.#path} does not hold an index and an attempt`);
+    try {
+      return readJsonFile(this.#path, HOLD_JSON);
+    } catch (error) {
+      throw error instanceof DamagedJsonError
+        ? new SyntaxError(`${this.#path} is damaged: ${error.message}`)
+        : error;
+    }
   }
 
   write(mark: HoldMark): void {
-    replaceFile(this.#path, `${JSON.stringify({ format: FORMAT, ...mark })}\n`);
+    writeJsonFile(this.#path, HOLD_JSON, mark);
   }
 
   clear(): void {

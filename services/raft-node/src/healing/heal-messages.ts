@@ -1,6 +1,7 @@
-import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
+import { parseHexId, textOf, utf8 } from "@quorate/base";
 import type { History, LogEnd, Verdict, Wish } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
+import { jsonWithIds } from "@quorate/storage";
 
 /*
  * Requests about healing are JSON on `Subjects.founding` of the receiver. Only raft-nodes may publish there, so whoever can't be a
@@ -68,9 +69,7 @@ const ID_LISTS = ["about", "answering"];
 const WISHES: readonly Wish[] = ["return", "voter", "spare"];
 
 export function encodeHealMessage(message: HealMessage): Uint8Array {
-  return utf8(
-    JSON.stringify(message, (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value)),
-  );
+  return utf8(jsonWithIds(message));
 }
 
 /** @returns `undefined` if it is malformed, or a question of a founder. */

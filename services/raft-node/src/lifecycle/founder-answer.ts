@@ -1,7 +1,8 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { FounderAnswer } from "@quorate/lifecycle";
+import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
-import { AGREEMENT, ID, jsonWithIds } from "../log/record-file";
+import { AGREEMENT } from "../log/record-file";
 
 export interface FounderQuestion {
   readonly requester: bigint;

@@ -1,12 +1,12 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start */
 import { existsSync, lstatSync, readdirSync, renameSync, statfsSync } from "node:fs";
 import { join } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import {
   asideNames,
   DAMAGED_STATE_PREFIX as STATE_PREFIX,
   freeAsideName,
   moveInto,
-  syncDirectory,
   type DamagedPart,
 } from "@quorate/storage";
 

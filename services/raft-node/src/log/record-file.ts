@@ -1,10 +1,16 @@
 /* eslint-disable quorate/no-blocking-calls -- small files, which change only at the start or in a command */
 import { randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { hexId, parseHexId } from "@quorate/base";
-import type { Agreement, MemberRecord } from "@quorate/lifecycle";
-import { replaceFile, StorageFormatError } from "@quorate/storage";
+import type { MemberRecord } from "@quorate/lifecycle";
+import {
+  DamagedJsonError,
+  ID,
+  readJsonFile,
+  TEXTS_BY_ID,
+  writeJsonFile,
+  type JsonFormat,
+} from "@quorate/storage";
 import * as z from "zod";
 import { anchorOf, LOG_DIRECTORY } from "./log-end";
 
@@ -22,10 +28,6 @@ export const ADMISSION_FORMAT = 1;
 export const FOUNDING_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
 
-export const ID = z
-  .string()
-  .regex(/^[0-9a-f]{1,16}$/)
-  .transform((text) => parseHexId(text));
 const COUNT = z.number().optional();
 const URLS = z.array(z.string());
 const HISTORY = z.object({ clusterId: ID, mark: COUNT });
@@ -36,10 +38,7 @@ const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 export const AGREEMENT = z.object({
   clusterId: ID,
   hasInitialBackup: z.boolean().optional(),
-  directories: z
-    .record(z.string().regex(/^[0-9a-f]{1,16}$/), z.string())
-    .default({})
-    .transform((byId) => new Map(Object.entries(byId).map(([id, directory]) => [parseHexId(id), directory]))),
+  directories: TEXTS_BY_ID.prefault({}),
 });
 const FOUNDING = AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() });
 const RECORD = z.object({
@@ -68,18 +67,22 @@ const RECORD = z.object({
   formerPeers: URLS.optional(),
 });
 
+const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
+const FOUNDING_JSON = { format: FOUNDING_FORMAT, schema: FOUNDING };
+const ADMISSION_JSON = { format: ADMISSION_FORMAT, schema: ADMISSION };
+
 /**
  * A damaged file counts as missing. Then the other files count, or else the log alone.
  *
  * @throws {StorageFormatError} A newer build wrote a file.
  */
 export function readRecord(dataDir: string): MemberRecord {
-  const founding = readJson(join(dataDir, FOUNDING_FILE), FOUNDING, FOUNDING_FORMAT);
-  const found = readJson(join(dataDir, RECORD_FILE), RECORD, RECORD_FORMAT);
+  const founding = readUnlessDamaged(join(dataDir, FOUNDING_FILE), FOUNDING_JSON);
+  const found = readUnlessDamaged(join(dataDir, RECORD_FILE), RECORD_JSON);
   const stored = founding === undefined || founding.directoryId === found?.directoryId ? found : undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));
   const admission = existsSync(join(dataDir, ADMISSION_FILE))
-    ? (readJson(join(dataDir, ADMISSION_FILE), ADMISSION, ADMISSION_FORMAT) ??
+    ? (readUnlessDamaged(join(dataDir, ADMISSION_FILE), ADMISSION_JSON) ??
       stored?.admission ??
       admissionInAnchor(dataDir))
     : stored?.hasBegun === true
@@ -102,11 +105,11 @@ export function writeRecord(dataDir: string, record: MemberRecord): void {
   const { directoryId, hasBegun, agreement, admission } = record;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   // The own file comes first. If a kill follows, the older files say that the step is still to be done.
-  writeJson(join(dataDir, RECORD_FILE), { format: RECORD_FORMAT, ...record });
+  writeJsonFile(join(dataDir, RECORD_FILE), RECORD_JSON, record);
   if (directoryId !== undefined)
-    writeJson(join(dataDir, FOUNDING_FILE), { format: FOUNDING_FORMAT, directoryId, hasBegun, ...agreement });
+    writeJsonFile(join(dataDir, FOUNDING_FILE), FOUNDING_JSON, { directoryId, hasBegun, ...agreement });
   if (admission === undefined) rmSync(join(dataDir, ADMISSION_FILE), { force: true });
-  else writeJson(join(dataDir, ADMISSION_FILE), { format: ADMISSION_FORMAT, ...admission });
+  else writeJsonFile(join(dataDir, ADMISSION_FILE), ADMISSION_JSON, admission);
 }
 
 export function changeRecord(dataDir: string, changes: Partial<MemberRecord>): void {
@@ -125,39 +128,16 @@ export function hasBegun(dataDir: string): boolean {
   return existsSync(join(dataDir, LOG_DIRECTORY)) && readRecord(dataDir).hasBegun;
 }
 
-/** Writes ids in hexadecimal, also as the keys of `Agreement.directories`. */
-export function jsonWithIds(content: object, indent?: number): string {
-  const replacer = (_key: string, value: unknown): unknown => {
-    if (!(value instanceof Map)) return typeof value === "bigint" ? hexId(value) : value;
-    return Object.fromEntries(
-      [...(value as Agreement["directories"])].map(([id, text]) => [hexId(id), text]),
-    );
-  };
-  return JSON.stringify(content, replacer, indent);
-}
-
 function admissionInAnchor(dataDir: string): MemberRecord["admission"] {
   const anchor = anchorOf(dataDir);
   return anchor && { memberId: anchor.memberId, isGranted: true };
 }
 
-function readJson<T>(path: string, schema: z.ZodType<T>, formatMax: number): T | undefined {
-  let content: { readonly format?: number } | null;
+function readUnlessDamaged<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
-    content = JSON.parse(textIn(path) ?? "null") as typeof content;
-  } catch {
-    return undefined;
+    return readJsonFile(path, kind);
+  } catch (error) {
+    if (error instanceof DamagedJsonError) return undefined;
+    throw error;
   }
-  if ((content?.format ?? 0) > formatMax)
-    throw new StorageFormatError(`${path} has format ${content?.format}, and this build reads ${formatMax}`);
-  return schema.safeParse(content).data;
-}
-
-function writeJson(path: string, content: object): void {
-  const text = `${jsonWithIds(content, 2)}\n`;
-  if (text !== textIn(path)) replaceFile(path, text);
-}
-
-function textIn(path: string): string | undefined {
-  return existsSync(path) ? readFileSync(path, "utf8") : undefined;
 }

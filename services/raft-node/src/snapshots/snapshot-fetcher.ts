@@ -1,4 +1,4 @@
-import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
+import { type ActorRef, type Clock, hexId, type Timer, BytePacer } from "@quorate/base";
 import type { MemberId, RaftEffect } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { RequestResult, Transport } from "@quorate/transport";
@@ -36,8 +36,7 @@ interface Transfer {
   readonly early: Map<number, Uint8Array>;
   bytes: number;
   progressAt: number;
-  /** No chunk is requested before this time. */
-  notBefore: number;
+  readonly pacer: BytePacer;
   /** The size of the last chunk. The next one is expected to have as much. */
   chunkBytes: number;
   timer: Timer | undefined;
@@ -80,7 +79,7 @@ export class SnapshotFetcher {
       early: new Map(),
       bytes: 0,
       progressAt: now,
-      notBefore: now,
+      pacer: new BytePacer(this.options.bytesPerSecondMax, now),
       chunkBytes: 0,
       timer: undefined,
     };
@@ -126,8 +125,9 @@ export class SnapshotFetcher {
     const { windowChunks } = this.options;
     const now = this.dependencies.clock.now();
     while (transfer.asked < Math.min(transfer.written + windowChunks, transfer.total)) {
-      if (transfer.notBefore > now) {
-        transfer.timer ??= this.dependencies.clock.setTimer(transfer.notBefore - now, () => {
+      const waitMs = transfer.pacer.waitMs(now);
+      if (waitMs > 0) {
+        transfer.timer ??= this.dependencies.clock.setTimer(waitMs, () => {
           transfer.timer = undefined;
           if (transfer === this.#transfer) this.#ask(transfer);
         });
@@ -136,13 +136,9 @@ export class SnapshotFetcher {
       const sequence = transfer.asked;
       transfer.asked += 1;
       // A request counts at once. Otherwise a whole window would be asked for together, and hold up the sender's writes.
-      transfer.notBefore = now + this.#msFor(transfer.chunkBytes);
+      transfer.pacer.count(transfer.chunkBytes, now);
       this.#request(transfer, sequence, transfer.chunkBytes);
     }
-  }
-
-  #msFor(bytes: number): number {
-    return (bytes * 1000) / this.options.bytesPerSecondMax;
   }
 
   #request(transfer: Transfer, sequence: number, expectedBytes: number): void {
@@ -154,7 +150,7 @@ export class SnapshotFetcher {
     transport.request(subjects.snapshot(memberId, from), request, { timeoutMs: answerMs }, (result) => {
       if (transfer !== this.#transfer || sequence >= transfer.total) return;
       if (result.kind === "answer") {
-        transfer.notBefore += this.#msFor(result.payload.length - expectedBytes);
+        transfer.pacer.count(result.payload.length - expectedBytes, clock.now());
         return this.#answered(transfer, sequence, result);
       }
       if (clock.now() - transfer.progressAt >= this.options.giveUpMs)

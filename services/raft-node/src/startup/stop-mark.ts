@@ -1,26 +1,23 @@
-import { readFileSync, rmSync } from "node:fs";
+/* eslint-disable quorate/no-blocking-calls -- the mark is read at the start */
+import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
+import * as z from "zod";
 import { bootId } from "../disk/boot-id";
 
 /** Written when a member has stopped in order, and removed by its next start. */
 const STOP_FILE = "stopped.json";
 
-interface StopMark {
-  readonly boot: string;
-  /** Milliseconds since the boot, by a clock that never goes back. */
-  readonly at: number;
-}
+/** `at`: milliseconds since the boot, by a clock that never goes back. */
+const STOP_JSON = { format: 1, schema: z.object({ boot: z.string(), at: z.number() }) };
 
 /** Notes that this member hears no leader from now on. Without the note it only starts a little later. */
 export async function markStop(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
   try {
-    await writeFile(
-      join(directory, STOP_FILE),
-      JSON.stringify({ boot, at: sinceBootMs() } satisfies StopMark),
-    );
+    await writeFile(join(directory, STOP_FILE), storedJson(STOP_JSON, { boot, at: sinceBootMs() }));
   } catch {
     // The disk is full, or the directory is gone.
   }
@@ -32,18 +29,10 @@ export async function markStop(directory: string): Promise<void> {
  */
 export function takeSilentMs(directory: string): number {
   const path = join(directory, STOP_FILE);
-  try {
-    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    const { boot, at } = JSON.parse(readFileSync(path, "utf8")) as StopMark;
-    const silentMs = boot === bootId() ? sinceBootMs() - at : 0;
-    return Number.isFinite(silentMs) ? Math.max(0, silentMs) : 0;
-  } catch {
-    return 0;
-  } finally {
-    // If it can't be removed, the next start must not believe it, so this one fails.
-    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    rmSync(path, { force: true });
-  }
+  const mark = readJsonFileIfWhole(path, STOP_JSON);
+  // If the file can't be removed, the next start would believe it. So this start fails.
+  rmSync(path, { force: true });
+  return mark !== undefined && mark.boot === bootId() ? Math.max(0, sinceBootMs() - mark.at) : 0;
 }
 
 function sinceBootMs(): number {

@@ -1,7 +1,8 @@
-import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, type Clock, type Timer } from "@quorate/base";
+import { type Clock, type Timer, replaceFileAsync } from "@quorate/base";
+import type { EventRecord, RevisionSpan } from "@quorate/inspection";
+import { ID, jsonWithIds, readJsonFileIfWhole } from "@quorate/storage";
+import * as z from "zod";
 import { spansUpTo } from "./revision-spans";
 import type { TimelineContents } from "./timeline-store";
 
@@ -10,11 +11,16 @@ export const TIMELINE_FORMAT = 1;
 /** A new event is saved soon. The times of revisions and the sums change all the time, so they wait longer. */
 const SAVE_MS = { soon: 100, later: 3000 };
 
-interface Contents extends TimelineContents {
-  readonly format: number;
-  readonly directoryId: string;
-  readonly clusterId: string;
-}
+const TIMELINE_JSON = {
+  format: TIMELINE_FORMAT,
+  // The store checks each event and span, and skips only the malformed ones.
+  schema: z.object({
+    directoryId: z.string(),
+    clusterId: ID,
+    events: z.array(z.custom<EventRecord>()).default([]),
+    spans: z.array(z.custom<RevisionSpan>(Array.isArray)).default([]),
+  }),
+};
 
 /** Keeps the timeline over a restart. A member starts without the file too, and gets the timeline from the others. */
 export class TimelineFile implements AsyncDisposable {
@@ -36,19 +42,12 @@ export class TimelineFile implements AsyncDisposable {
 
   /** @param revision That of the member's state. */
   read(revision: number): TimelineContents {
-    try {
-      // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-      const text = readFileSync(this.#path, "utf8");
-      const { format, directoryId, clusterId, events, spans = [] } = JSON.parse(text) as Contents;
-      // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
-      if (format !== TIMELINE_FORMAT || directoryId !== this.options.directoryId) return {};
-      return {
-        events,
-        spans: clusterId === hexId(this.options.clusterId) ? spans : spansUpTo(spans, revision),
-      };
-    } catch {
-      return {};
-    }
+    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
+    const stored = readJsonFileIfWhole(this.#path, TIMELINE_JSON);
+    // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
+    if (stored?.directoryId !== this.options.directoryId) return {};
+    const { events, spans, clusterId } = stored;
+    return { events, spans: clusterId === this.options.clusterId ? spans : spansUpTo(spans, revision) };
   }
 
   changed(contents: () => TimelineContents, isUrgent: boolean): void {
@@ -75,16 +74,11 @@ export class TimelineFile implements AsyncDisposable {
 
   async #save({ events, spans }: TimelineContents): Promise<void> {
     const { directoryId, clusterId } = this.options;
-    const contents: Contents = {
-      format: TIMELINE_FORMAT,
-      directoryId,
-      clusterId: hexId(clusterId),
-      events,
-      spans,
-    };
     try {
-      await writeFile(`${this.#path}.new`, JSON.stringify(contents), { flush: true });
-      await rename(`${this.#path}.new`, this.#path);
+      await replaceFileAsync(
+        this.#path,
+        jsonWithIds({ format: TIMELINE_FORMAT, directoryId, clusterId, events, spans }),
+      );
     } catch {
       // The disk is full, or the directory is gone. The next change tries again.
     }

@@ -1,10 +1,10 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { replaceFile } from "@quorate/base";
 import {
   issueCertificate,
   issueRevocations,
-  replaceFile,
   type CertificatePair,
   type CertificateRequest,
 } from "@quorate/tls";

@@ -2,7 +2,8 @@ import { X509Certificate } from "node:crypto";
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { readRevocations, replaceFile, type CertificateRequest } from "@quorate/tls";
+import { replaceFile } from "@quorate/base";
+import { readRevocations, type CertificateRequest } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
 import { CertificateAuthority } from "./certificate-authority";
 

@@ -1,6 +1,7 @@
 import { open, rename, rm, type FileHandle } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { syncDirectoryAsync } from "@quorate/base";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason } from "@quorate/service";
 
@@ -46,9 +47,7 @@ export class OutputFile implements Output, AsyncDisposable {
     await this.handle.sync();
     await rename(this.partial, this.path);
     this.#isWhole = true;
-    const directory = await open(dirname(this.path), "r");
-    await directory.sync();
-    await directory.close();
+    await syncDirectoryAsync(dirname(this.path));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

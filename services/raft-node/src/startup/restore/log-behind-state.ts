@@ -1,7 +1,8 @@
 import { join } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import { markOf, type Agreement } from "@quorate/lifecycle";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
-import { SlottedAnchor, type LogIdentity, syncDirectory } from "@quorate/storage";
+import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { AnchorFile } from "../../log/anchor-file";
 import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";

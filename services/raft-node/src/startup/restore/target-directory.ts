@@ -2,8 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { syncDirectory } from "@quorate/base";
 import { namesIn } from "@quorate/service";
-import { syncDirectory } from "@quorate/storage";
 
 const MARK = "restoring";
 

@@ -1,21 +1,26 @@
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
-import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
-import { open, rename, writeFile, mkdir } from "node:fs/promises";
+import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { open, rename, rm, writeFile, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
  * Replaces a text file atomically: a crash or power loss leaves the old file or the new one. The new file is durable when this
- * returns.
+ * returns. Only one process at a time may write a path.
+ *
+ * @param mode By default, only the owner can read the file.
  */
-export function replaceFile(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
+export function replaceFile(path: string, text: string, mode = 0o600): void {
+  // A file that a crash has left would keep its mode.
+  rmSync(`${path}.new`, { force: true });
+  writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
   renameSync(`${path}.new`, path);
   syncDirectory(dirname(path));
 }
 
 /** Like {@link replaceFile}, but a hanging disk doesn't block the thread. The caller must not begin a second write before the end. */
 export async function replaceFileAsync(path: string, text: string): Promise<void> {
-  await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
+  await rm(`${path}.new`, { force: true });
+  await writeFile(`${path}.new`, text, { mode: 0o600, flag: "wx", flush: true });
   await rename(`${path}.new`, path);
   await syncDirectoryAsync(dirname(path));
 }

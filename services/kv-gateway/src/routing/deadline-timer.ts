@@ -1,30 +1,5 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 
-export interface BackOffOptions {
-  /** The first delay in milliseconds. Each further delay is twice as long. */
-  readonly firstMs: number;
-  readonly maxMs: number;
-}
-
-/** Computes the delay before the next attempt. It doubles up to a maximum, until a success resets it. */
-export class BackOff {
-  #nextMs: number;
-
-  constructor(private readonly options: BackOffOptions) {
-    this.#nextMs = options.firstMs;
-  }
-
-  next(): number {
-    const waitMs = this.#nextMs;
-    this.#nextMs = Math.min(waitMs * 2, this.options.maxMs);
-    return waitMs;
-  }
-
-  reset(): void {
-    this.#nextMs = this.options.firstMs;
-  }
-}
-
 /**
  * One timer for any number of deadlines. It calls back at the earliest of them and forgets the others, so the callback looks
  * for expired items and sets the next deadline.

@@ -1,0 +1,31 @@
+export interface BackOffOptions {
+  /** The delay after the first failure, in milliseconds. */
+  readonly firstMs: number;
+  /** No later delay is longer than this, unless the first one is. */
+  readonly maxMs: number;
+  /** Each delay is this many times as long as the one before. Default: 2. */
+  readonly factor?: number;
+}
+
+/** Returns the delay before the next attempt. @param failures The attempts that have failed in a row, from 1. */
+export function backOffMs({ firstMs, maxMs, factor = 2 }: BackOffOptions, failures: number): number {
+  return firstMs === 0 ? 0 : Math.min(firstMs * factor ** (failures - 1), Math.max(firstMs, maxMs));
+}
+
+/** Counts the failures for {@link backOffMs}. */
+export class BackOff {
+  #failures = 0;
+
+  constructor(private readonly options: BackOffOptions) {}
+
+  /** Counts a failure, and returns the delay before the next attempt. */
+  next(): number {
+    this.#failures += 1;
+    return backOffMs(this.options, this.#failures);
+  }
+
+  /** Called after a success. */
+  reset(): void {
+    this.#failures = 0;
+  }
+}
