@@ -40,10 +40,10 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees(tab.page.getByRole("heading", { level: 1 }), `${name} Needs attention`);
     await tab.isTitled(`Needs attention · ${name} · Quorate`);
     await tab.sees("Members", new RegExp(`m1 \\w+ http://${scene.address()} 0*${id} \\d+ (s|minutes) `));
-    await tab.sees("Services", `gateway m3 http://${scene.address("m3")} 0 watchers`);
+    await tab.sees("Services", `gateway m3 http://${scene.address("m3")} 0 gRPC or HTTP watchers`);
     await tab.sees(
       "Services",
-      /fan-out m2 \S+ \d+ streams? \d+ (s|minutes) .* broker m3 \S+ used by 3 services/,
+      /fan-out m2 \S+ \d+ streams?, 0 NATS watchers \d+ (s|minutes) .* broker m3 \S+ used by 3 services/,
     );
     await tab.go("Timeline");
     await tab.page.getByLabel("Show").selectOption("elections");

@@ -13,6 +13,10 @@ function fanout(name: string, ageMs = 0, startedAt = 0): AgedNote {
   return { sender: `${name} ${startedAt}`, kind: "fanout", json, ageMs };
 }
 
+function note(kind: AgedNote["kind"], contents: object): AgedNote {
+  return { sender: kind, kind, json: JSON.stringify({ name: "m1", watchers: 0, ...contents }), ageMs: 0 };
+}
+
 describe("RollCall", () => {
   it("dates a member's silence from the first overview that it missed", () => {
     const calls = new RollCall();
@@ -68,10 +72,22 @@ describe("RollCall", () => {
     expect([ages(T + 9000, gateway(2)), ages(T + 400_000)]).toEqual([[1, 9], []]);
   });
 
+  it("counts the watchers of NATS clients at their fan-out, and says which watchers a gateway counts", () => {
+    const natsWatchers = [
+      { name: "orders", watchers: 4 },
+      { name: "mailer", watchers: 3 },
+    ];
+    const notes = [note("gateway", { watchers: 0 }), note("fanout", { streams: 2, natsWatchers })];
+    expect(new RollCall().services(notes, [up], T).map(({ work }) => work)).toEqual([
+      "0 gRPC or HTTP watchers",
+      "2 streams, 7 NATS watchers",
+    ]);
+  });
+
   it("lists a gateway of an earlier build", () => {
     const note = { sender: "g", kind: "gateway", json: '{"name":"old","watchers":2}', ageMs: 0 };
     expect(new RollCall().services([note], [up], T)).toEqual([
-      { kind: "gateway", name: "old", work: "2 watchers" },
+      { kind: "gateway", name: "old", work: "2 gRPC or HTTP watchers" },
     ]);
   });
 });

@@ -2,6 +2,7 @@ import {
   KEPT_SECONDS,
   mergeActivity,
   numberText,
+  watcherCountOf,
   type Activity,
   type MemberOverview,
   type ProcessFacts,
@@ -116,12 +117,19 @@ function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
         kind: "gateway",
         name: note.name,
         ...(note.clientUrls?.length && { address: onHost(note.clientUrls, note.process?.host) }),
-        work: counted(note.watchers, "watcher"),
+        work: counted(note.watchers, "gRPC or HTTP watcher"),
       }),
     ),
-    ...fanouts.map((note) =>
-      heard(note, { kind: "fan-out", name: note.name, work: counted(note.streams, "stream") }),
-    ),
+    ...fanouts.map((note) => {
+      const watchers = note.natsWatchers
+        ? `, ${counted(watcherCountOf(note.natsWatchers), "NATS watcher")}`
+        : "";
+      return heard(note, {
+        kind: "fan-out",
+        name: note.name,
+        work: counted(note.streams, "stream") + watchers,
+      });
+    }),
     ...[...Map.groupBy(connected, ({ name }) => name).values()].map((same) => {
       const { name, address, version, ageSeconds } = same[0]!;
       const users = same.filter((each) => 1000 * each.ageSeconds <= SILENT_AFTER_MS.broker).length;
