@@ -43,7 +43,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees("Services", `gateway m3 http://${scene.address("m3")} 0 gRPC or HTTP watchers`);
     await tab.sees(
       "Services",
-      /fan-out m2 \S+ \d+ streams?, 0 NATS watchers \d+ (s|minutes) .* broker m3 \S+ used by 3 services/,
+      /fan-out m2 \S+ \d+ streams?, 0 NATS watchers \d+ (s|minutes) .* broker m3 nats:\/\/\S+ used by 3 services/,
     );
     await tab.go("Timeline");
     await tab.page.getByLabel("Show").selectOption("elections");

@@ -196,7 +196,12 @@ export interface NoteContents {
       readonly absences?: Readonly<Record<string, Absence>>;
     };
   readonly gateway: GatewayFacts &
-    Described & { readonly activity: Activity; readonly clientUrls?: readonly string[] };
+    Described & {
+      readonly activity: Activity;
+      readonly clientUrls?: readonly string[];
+      /** The addresses at which applications reach the broker that this gateway's member runs. Missing from earlier builds. */
+      readonly ownBrokerUrls?: readonly string[] | undefined;
+    };
   readonly fanout: Described & {
     readonly name: string;
     readonly streams: number;

@@ -65,6 +65,8 @@ export interface GatewayEnvironment {
   readonly nearFanout?: bigint | undefined;
   /** Further addresses on which this process lets clients reach the cluster. */
   readonly otherAddresses?: readonly string[];
+  /** The addresses at which applications reach the broker that this process runs. */
+  readonly ownBrokerUrls?: readonly string[] | undefined;
   /** Addresses on which this process lets in members without a certificate. */
   readonly openPeerAddresses?: readonly string[];
   readonly weaknesses?: GatewaySecurity["weaknesses"];

@@ -169,6 +169,7 @@ export class MemberProcess {
       otherCluster: () => node.otherCluster(),
       nearFanout: fanout.source,
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],
+      ownBrokerUrls: natsUrl === undefined ? applicationUrls(this.options) : undefined,
       otherCertificates: {
         "--peer-cert-file": this.options.peerCertFile,
         "--peer-client-cert-file": this.options.peerClientCertFile,

@@ -28,7 +28,10 @@ export class GatewayReporter {
     private readonly options: GatewayReporterOptions,
     private readonly gateway: Pick<Gateway, "activity" | "watch" | "queries" | "directory">,
     private readonly certificates: Certificates,
-    private readonly facts: () => Pick<NoteContents["gateway"], "security" | "process" | "clientUrls">,
+    private readonly facts: () => Pick<
+      NoteContents["gateway"],
+      "security" | "process" | "clientUrls" | "ownBrokerUrls"
+    >,
     private readonly clock: Clock,
   ) {
     this.#report();

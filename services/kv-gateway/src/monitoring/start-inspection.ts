@@ -25,6 +25,7 @@ export interface InspectionDependencies {
   readonly transport: Pick<Transport, "status" | "broker">;
   readonly otherCertificates?: CertificateFiles;
   readonly otherAddresses?: readonly string[];
+  readonly ownBrokerUrls?: readonly string[] | undefined;
   readonly openPeerAddresses?: readonly string[];
   readonly weaknesses?: GatewaySecurity["weaknesses"];
 }
@@ -34,7 +35,7 @@ export async function startInspection(
   options: GatewayProcessOptions,
   dependencies: InspectionDependencies,
 ): Promise<RunningInspection> {
-  const { gateway, homeMember, registry, transport, otherCertificates } = dependencies;
+  const { gateway, homeMember, registry, transport, otherCertificates, ownBrokerUrls } = dependencies;
   const openAddresses = openAddressesOf(options, dependencies);
   const security = (): GatewaySecurity => ({
     openAddresses,
@@ -54,7 +55,12 @@ export async function startInspection(
     { name: options.name, id, homeMember },
     gateway,
     certificates,
-    () => ({ security: security(), process: processFacts(transport), clientUrls: options.listenClientUrl }),
+    () => ({
+      security: security(),
+      process: processFacts(transport),
+      clientUrls: options.listenClientUrl,
+      ownBrokerUrls,
+    }),
     clock,
   );
   const sampler = new UsageSampler(options.prefixDepth, gateway.inspection, clock);

@@ -30,7 +30,7 @@ describe("RollCall", () => {
     const calls = new RollCall();
     expect(calls.services([fanout("a")], [up], T)).toEqual([
       { kind: "fan-out", name: "a", address: "north", version: "1.0", startedAt: 0, work: "1 stream" },
-      { kind: "broker", name: "m1", address: "127.0.0.1:4222", version: "2.11", work: "used by 1 service" },
+      { kind: "broker", name: "m1", version: "2.11", work: "used by 1 service" },
     ]);
     const silences = (time: number): unknown[] =>
       calls.services([], [up], time).map((each) => each.silentSince);
@@ -82,6 +82,25 @@ describe("RollCall", () => {
       "0 gRPC or HTTP watchers",
       "2 streams, 7 NATS watchers",
     ]);
+  });
+
+  it.each([
+    [
+      "a member with an entrance",
+      "m1-private",
+      "127.0.0.1:41234",
+      ["tls://0.0.0.0:4222"],
+      "tls://north:4222",
+    ],
+    ["a member that admits no applications", "m1-private", "127.0.0.1:41234", [], undefined],
+    ["a member of an earlier build", "m1-private", "127.0.0.1:41234", undefined, undefined],
+    ["an operator", "hub", "127.0.0.1:4222", undefined, "127.0.0.1:4222"],
+    ["an operator who trusts all clients", "hub-private", "hub:4222", undefined, "hub:4222"],
+  ])("gives the broker of %s only an address for applications", (_, name, address, ownBrokerUrls, shown) => {
+    const process = { host: "north", broker: { name, address } };
+    const notes = [note("machine", { process }), note("gateway", { process, ownBrokerUrls })];
+    const services = new RollCall().services(notes, [up], T);
+    expect(services.filter(({ kind }) => kind === "broker").map((each) => each.address)).toEqual([shown]);
   });
 
   it("lists a gateway of an earlier build", () => {

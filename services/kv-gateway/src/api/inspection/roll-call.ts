@@ -4,11 +4,13 @@ import {
   numberText,
   watcherCountOf,
   type Activity,
+  type BrokerFacts,
   type MemberOverview,
+  type NoteContents,
   type ProcessFacts,
   type ServiceOverview,
 } from "@quorate/inspection";
-import type { AgedNote } from "@quorate/wire";
+import { PRIVATE_BROKER_SUFFIX, type AgedNote } from "@quorate/wire";
 import { contentsOf } from "./note-contents";
 
 /** In the order of the list. An idle gateway reports every ten seconds, and so does its broker through it. */
@@ -131,7 +133,8 @@ function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
       });
     }),
     ...[...Map.groupBy(connected, ({ name }) => name).values()].map((same) => {
-      const { name, address, version, ageSeconds } = same[0]!;
+      const { name, version, ageSeconds } = same[0]!;
+      const address = applicationAddressOf(same[0]!, gateways);
       const users = same.filter((each) => 1000 * each.ageSeconds <= SILENT_AFTER_MS.broker).length;
       const work = `used by ${counted(users, "service")}`;
       // The broker of a member has the member's name, with this ending.
@@ -155,6 +158,19 @@ function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
     ]),
   ];
   return all.filter((each) => !all.some((other) => isSuccessor(other, each)));
+}
+
+/** A member's services reach their broker at an internal port. Only the member's gateway knows the address for applications. */
+function applicationAddressOf(
+  { name, address }: BrokerFacts,
+  gateways: readonly NoteContents["gateway"][],
+): string | undefined {
+  const owner = gateways.find(
+    ({ process, ownBrokerUrls }) => ownBrokerUrls && process?.broker?.name === name,
+  );
+  if (owner?.ownBrokerUrls) return onHost(owner.ownBrokerUrls, owner.process?.host) || undefined;
+  const mayBeInternal = name.endsWith(PRIVATE_BROKER_SUFFIX) && address.startsWith("127.0.0.1:");
+  return mayBeInternal ? undefined : address;
 }
 
 /** A process that has started again has a new id, and its old note is kept for a while. */
