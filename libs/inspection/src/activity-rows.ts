@@ -18,10 +18,10 @@ const TITLES: Readonly<Record<Ranking, string>> = {
 };
 
 export function loadText({ total }: Activity): string {
-  const [requests, writes] = [total.requests, total.writes].map((count) =>
+  const [requests, writes] = [total.requests, total.writes - (total.failedWrites ?? 0)].map((count) =>
     numberText(count / RANKED_SECONDS),
   );
-  return `${requests} requests a second, ${writes} of them writes, in the last ${RANKED_SECONDS} seconds.`;
+  return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKED_SECONDS} seconds.`;
 }
 
 export function rankingTable({ rankings, total }: Activity, ranking: Ranking, rowsMax: number): TextTable {
@@ -30,11 +30,11 @@ export function rankingTable({ rankings, total }: Activity, ranking: Ranking, ro
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
     rows: (rankings[ranking] ?? [])
       .slice(0, rowsMax)
-      .map(({ name, requests, writes, bytes, key = "" }) => [
+      .map(({ name, requests, writes, failedWrites = 0, bytes, key = "" }) => [
         shortened(name),
         shareText(requests, total.requests),
         numberText(requests / RANKED_SECONDS),
-        numberText(writes / RANKED_SECONDS),
+        numberText((writes - failedWrites) / RANKED_SECONDS),
         sizeText(bytes / RANKED_SECONDS),
         ...(hasKeys ? [shortened(key, 60)] : []),
       ]),

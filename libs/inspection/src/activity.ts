@@ -13,7 +13,10 @@ export type Ranking = (typeof RANKINGS)[number];
 /** The requests of the last ten seconds. */
 export interface Load {
   readonly requests: number;
+  /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
+  /** The part of `writes` that failed. Missing from earlier builds. */
+  readonly failedWrites?: number | undefined;
   /** Bytes of requests and answers. */
   readonly bytes: number;
 }
@@ -29,8 +32,11 @@ export interface NamedLoad extends Load {
 export interface Second {
   readonly secondsAgo: number;
   readonly requests: number;
+  /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
   readonly failed: number;
+  /** The part of `writes` that failed. Missing from earlier builds. */
+  readonly failedWrites?: number | undefined;
   /** The sum of their latencies. */
   readonly totalMs: number;
   readonly longestMs: number;
@@ -158,7 +164,23 @@ export function totalSetbacks(all: readonly Setbacks[]): Setbacks {
 }
 
 export function totalOf(loads: readonly Load[]): Load {
-  return { requests: sum(loads, "requests"), writes: sum(loads, "writes"), bytes: sum(loads, "bytes") };
+  return {
+    requests: sum(loads, "requests"),
+    writes: sum(loads, "writes"),
+    failedWrites: sum(loads, "failedWrites"),
+    bytes: sum(loads, "bytes"),
+  };
+}
+
+/** Divides the requests of a second into successful reads, successful writes and failures. */
+export function outcomesOf({
+  requests,
+  writes,
+  failed,
+  failedWrites = 0,
+}: Second): Record<"reads" | "writes" | "failed", number> {
+  const written = writes - failedWrites;
+  return { reads: requests - written - failed, writes: written, failed };
 }
 
 function mergeSeconds(seconds: readonly Second[]): Second[] {
@@ -167,12 +189,20 @@ function mergeSeconds(seconds: readonly Second[]): Second[] {
     requests: sum(same, "requests"),
     writes: sum(same, "writes"),
     failed: sum(same, "failed"),
+    // An earlier build doesn't tell which requests failed. Its failures count as writes first, so no failed write looks successful.
+    failedWrites: same.reduce(
+      (total, each) => total + (each.failedWrites ?? Math.min(each.failed, each.writes)),
+      0,
+    ),
     totalMs: sum(same, "totalMs"),
     longestMs: same.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
     latencies: totalLatencies(same.map(({ latencies }) => latencies)),
   }));
 }
 
-function sum<Field extends string>(items: readonly Readonly<Record<Field, number>>[], field: Field): number {
-  return items.reduce((total, item) => total + item[field], 0);
+function sum<Field extends string>(
+  items: readonly { readonly [key in Field]?: number | undefined }[],
+  field: Field,
+): number {
+  return items.reduce((total, item) => total + (item[field] ?? 0), 0);
 }

@@ -1,4 +1,4 @@
-import { percentileMs, type ClusterEvent, type Second } from "@quorate/inspection";
+import { outcomesOf, percentileMs, type ClusterEvent, type Second } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { logarithmicScale, scaleFor } from "../values/chart-scale";
@@ -33,8 +33,8 @@ export function Charts({
     values: ages.map((age) => (byAge.has(age) ? valueOf(byAge.get(age)!) : idle)),
   });
   const requests = [
-    line("reads", "--blue", 0, (second) => second.requests - second.writes),
-    line("writes", "--violet", 0, ({ writes }) => writes),
+    line("reads", "--blue", 0, (second) => outcomesOf(second).reads),
+    line("writes", "--violet", 0, (second) => outcomesOf(second).writes),
     line("failed", "--error", 0, ({ failed }) => failed),
   ];
   const latencies = [

@@ -1,5 +1,13 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { mergeActivity, percentileMs, totalOf, totalSetbacks } from "@quorate/inspection";
+import {
+  loadText,
+  mergeActivity,
+  outcomesOf,
+  percentileMs,
+  rankingTable,
+  totalOf,
+  totalSetbacks,
+} from "@quorate/inspection";
 import { waitHeaders } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
 import { RoutedCall } from "../../call/routed-call";
@@ -32,7 +40,7 @@ describe("ActivityMeter", () => {
     clock.advance(10_000);
     const { connections, hosts } = meter.report().rankings;
     expect(connections.map(({ name }) => name)).toEqual(["[::1]:2", "[::1]:1"]);
-    expect(hosts).toEqual([{ name: "[::1]", requests: 3, writes: 3, bytes: 15 }]);
+    expect(hosts).toEqual([{ name: "[::1]", requests: 3, writes: 3, failedWrites: 0, bytes: 15 }]);
     clock.advance(1000);
     expect(meter.report()).toMatchObject({
       total: { requests: 0 },
@@ -136,6 +144,27 @@ describe("ActivityMeter", () => {
     call.succeed(utf8(""));
     clock.advance(1000);
     expect(meter.report().seconds).toMatchObject([{ requests: 1, failed: 1 }]);
+  });
+
+  it("shows a failed write as failed, and neither as a write nor as a read", () => {
+    const { clock, meter, begin, put } = build();
+    put("a/b", "host:1");
+    for (let at = 0; at < 7; at += 1) begin("a/b", "host:1").fail(definite("timeout"));
+    Object.assign(begin("a/b", "host:1"), { isWrite: false }).succeed(utf8(""));
+    Object.assign(begin("a/b", "host:1"), { isWrite: false }).fail(definite("timeout"));
+    clock.advance(1000);
+    const activity = mergeActivity([{ activity: meter.report(), ageSeconds: 0 }]);
+    expect(loadText(activity)).toMatch(/^1 requests a second, 0.1 of them successful writes/);
+    expect(rankingTable(activity, "prefixes", 1).rows[0]!.slice(2, 4)).toEqual(["1", "0.1"]);
+    expect(activity.seconds.map(outcomesOf)).toEqual([{ reads: 1, writes: 1, failed: 8 }]);
+    // The metrics count requests by their kind, whatever the outcome.
+    expect(meter.totals("prefixes")[0]).toMatchObject({ requests: 10, writes: 8 });
+  });
+
+  it("takes the failures at a gateway of an earlier build for writes first", () => {
+    const seconds = [{ secondsAgo: 1, requests: 10, writes: 4, failed: 5, totalMs: 5, longestMs: 1 }];
+    const activity = mergeActivity([{ activity: { ...mergeActivity([]), seconds }, ageSeconds: 0 }]);
+    expect(activity.seconds.map(outcomesOf)).toEqual([{ reads: 5, writes: 0, failed: 5 }]);
   });
 
   it("adds up with other gateways, without the rankings of one that has ended", () => {

@@ -47,6 +47,7 @@ class OpenSecond {
   readonly latencies = new Uint32Array(LATENCY_RANGES);
   requests = 0;
   writes = 0;
+  failedWrites = 0;
   bytes = 0;
   failed = 0;
   totalMs = 0;
@@ -89,9 +90,11 @@ export class ActivityMeter implements CallListener {
     const second = this.#secondAt(now);
     const ms = now - startedAt;
     const writes = call.isWrite ? 1 : 0;
+    const failedWrites = outcome?.kind === "ok" ? 0 : writes;
     const bytes = call.bytes.length + call.keptBytes + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
     second.requests += 1;
     second.writes += writes;
+    second.failedWrites += failedWrites;
     second.bytes += bytes;
     second.totalMs += ms;
     second.latencies[latencyRangeOf(ms)]! += 1;
@@ -107,12 +110,12 @@ export class ActivityMeter implements CallListener {
       );
     const { tallies } = second;
     const connection = connectionText(address, service);
-    tallies.connections.add(connection, writes, bytes).key ??= keyOf(call);
-    if (service !== undefined) tallies.services.add(service, writes, bytes);
-    tallies.hosts.add(this.#hostOf(address), writes, bytes);
-    tallies.users.add(userOf(call), writes, bytes);
-    tallies.prefixes.add(this.#prefixes.of(call.key), writes, bytes);
-    tallies.operations.add(operationOf(call), writes, bytes);
+    tallies.connections.add(connection, writes, failedWrites, bytes).key ??= keyOf(call);
+    if (service !== undefined) tallies.services.add(service, writes, failedWrites, bytes);
+    tallies.hosts.add(this.#hostOf(address), writes, failedWrites, bytes);
+    tallies.users.add(userOf(call), writes, failedWrites, bytes);
+    tallies.prefixes.add(this.#prefixes.of(call.key), writes, failedWrites, bytes);
+    tallies.operations.add(operationOf(call), writes, failedWrites, bytes);
     const sentAt = call.attempt?.sentAt ?? now;
     this.waits.queue.observe((sentAt - startedAt) / 1000);
     this.waits.member.observe((now - sentAt) / 1000);
@@ -166,8 +169,8 @@ export class ActivityMeter implements CallListener {
   }
 
   #close(open: OpenSecond): void {
-    const { at, tallies, requests, writes, bytes, failed, totalMs, longestMs, slowest } = open;
-    const total = { requests, writes, bytes };
+    const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } = open;
+    const total = { requests, writes, failedWrites, bytes };
     const sorted = byRanking((ranking) => tallies[ranking].sorted());
     this.#totals.prefixes.add(at, sorted.prefixes, total);
     this.#totals.users.add(at, sorted.users, total);
@@ -178,6 +181,7 @@ export class ActivityMeter implements CallListener {
       requests,
       writes,
       failed,
+      failedWrites,
       totalMs: tenths(totalMs),
       longestMs: tenths(longestMs),
       latencies: latenciesOf(open.latencies),

@@ -21,8 +21,12 @@ export class NamedTotals {
       this.#byName.set(load.name, { load: before ? totalOf([before, load]) : load, second });
       named.push(load);
     }
-    const { requests, writes, bytes } = totalOf(named);
-    this.#other = totalOf([this.#other, total, { requests: -requests, writes: -writes, bytes: -bytes }]);
+    const { requests, writes, failedWrites = 0, bytes } = totalOf(named);
+    this.#other = totalOf([
+      this.#other,
+      total,
+      { requests: -requests, writes: -writes, failedWrites: -failedWrites, bytes: -bytes },
+    ]);
   }
 
   all(): NamedLoad[] {

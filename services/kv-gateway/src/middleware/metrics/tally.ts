@@ -1,6 +1,6 @@
 import type { NamedLoad } from "@quorate/inspection";
 
-type Counted = { -readonly [field in keyof NamedLoad]: NamedLoad[field] };
+type Counted = { -readonly [field in keyof NamedLoad]: NamedLoad[field] } & { failedWrites: number };
 
 const NAMES_MAX = 1000;
 
@@ -8,11 +8,12 @@ const NAMES_MAX = 1000;
 export class Tally {
   readonly #byName = new Map<string, Counted>();
 
-  /** @param writes 1 for a write, else 0. */
-  add(name: string, writes: number, bytes: number): Counted {
+  /** @param writes 1 for a write, else 0. @param failedWrites 1 for a write that failed, else 0. */
+  add(name: string, writes: number, failedWrites: number, bytes: number): Counted {
     const counted = this.#byName.get(name) ?? this.#open(name);
     counted.requests += 1;
     counted.writes += writes;
+    counted.failedWrites += failedWrites;
     counted.bytes += bytes;
     return counted;
   }
@@ -25,7 +26,7 @@ export class Tally {
   #open(name: string): Counted {
     if (this.#byName.size >= NAMES_MAX)
       for (const quiet of this.sorted().slice(NAMES_MAX / 2)) this.#byName.delete(quiet.name);
-    const counted = { name, requests: 0, writes: 0, bytes: 0 };
+    const counted = { name, requests: 0, writes: 0, failedWrites: 0, bytes: 0 };
     this.#byName.set(name, counted);
     return counted;
   }
