@@ -97,16 +97,20 @@ export function alarmProblem(
       };
 }
 
-/** For a member that the cluster itself doesn't hear. */
+/** A restart of a machine can take minutes, and a removed member can't come back with its data. So removal is advised only after this time. */
+const REMOVAL_AFTER_SECONDS = 600;
+
+/** For a member that the cluster itself doesn't hear. @param time The time of the overview. */
 export function silenceProblem(
-  { name, id, isUnstarted, role }: Pick<MemberOverview, "name" | "id" | "isUnstarted" | "role">,
+  { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
   { hasLeader, heals }: Situation,
+  time: number,
 ): Problem {
   const silence = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
   const problem = (...more: readonly (string | false)[]): Problem => ({
     subject: name,
     state: "warning",
-    text: isUnstarted === true ? "it was added, and has never started" : silence,
+    text: isUnstarted ? "it was added, and has never started" : silence,
     ...advised({ kind: "start", members: [name] }, ...more),
   });
   if (!hasLeader)
@@ -114,13 +118,19 @@ export function silenceProblem(
       "Start it with its data: only a majority can replace a member.",
       heals === true && "Healing waits for a majority.",
     );
-  const removal = `If it won't come, remove it: quorate member remove ${id}.`;
-  if (role === "learner") return problem("It has no vote, so the majority doesn't need it.", removal);
-  if (heals !== true || isUnstarted === true)
-    return problem(removal, heals === false && isUnstarted !== true && WITHOUT_PERSON);
+  // A member that has never started has no data to lose.
+  const mayRemove = isUnstarted || time - (silentSince ?? time) >= 1000 * REMOVAL_AFTER_SECONDS;
+  const removal = (condition: string): string =>
+    mayRemove
+      ? `${condition}, remove it: quorate member remove ${id}.`
+      : `If ${name} is only restarting, wait: it catches up by itself.`;
+  if (role === "learner")
+    return problem("It has no vote, so the majority doesn't need it.", removal("If it won't come"));
+  if (heals !== true || isUnstarted)
+    return problem(removal("If it won't come"), heals === false && !isUnstarted && WITHOUT_PERSON);
   return problem(
     "The cluster heals itself if this member starts with an empty disk, or if a --spare or a new machine with --join takes its place.",
-    `If none will come, remove it: quorate member remove ${id}.`,
+    removal("If none will come"),
   );
 }
 
@@ -140,7 +150,7 @@ export function absenceProblem({ name, id, peerUrls = [], absence }: MemberOverv
   return {
     ...problem,
     text: `it runs, but acknowledges no writes: ${why}`,
-    remedy: `Look at its ${suspect} and its log. If that doesn't help, stop it, and move its data directory away. ${remedy}`,
+    remedy: `Look at its ${suspect} and its log. If the member still acknowledges no writes after ${durationText(REMOVAL_AFTER_SECONDS)}, stop it, and move its data directory away. ${remedy}`,
     action,
   };
 }

@@ -53,7 +53,7 @@ export interface MemberOverview {
   readonly absence?: Absence | undefined;
   /** Missing if the member doesn't answer. */
   readonly state?: MemberState | undefined;
-  /** Only without `state`: the first overview of this gateway that it didn't answer. It may be down for longer. */
+  /** Only without `state`: since when the leader, or else this gateway, has not heard the member. It may be down for longer. */
   readonly silentSince?: number | undefined;
 }
 
@@ -194,6 +194,8 @@ export interface NoteContents {
       readonly spares?: readonly string[];
       /** By the members' ids, in hexadecimal. Only a leader knows them. Missing from earlier builds. */
       readonly absences?: Readonly<Record<string, Absence>>;
+      /** How long each silent member has not been heard, by id in hexadecimal. Missing from earlier builds. */
+      readonly silentMs?: Readonly<Record<string, number>>;
     };
   readonly gateway: GatewayFacts &
     Described & {

@@ -9,8 +9,9 @@ import { problemsOf, verdictOf } from "./problems";
 import { historyText } from "./usage";
 
 const GIB = 2 ** 30;
+const TEN_MINUTES = 600_000;
 
-/** @param roles A letter for each member: Leader, follower, down, absent from Raft, unstarted, or s for a learner. */
+/** @param roles A letter for each member: Leader, follower, down for ten minutes, absent from Raft, unstarted, or s for a learner. */
 function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
   const members = roles.split("").map((letter, at): MemberOverview => {
     const machine = { memoryBytes: 1, settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) };
@@ -31,6 +32,7 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
       role,
       isUnstarted: letter === "u",
       absence: letter === "a" ? "unheard" : undefined,
+      silentSince: letter === "d" ? -TEN_MINUTES : undefined,
       state: "du".includes(letter) ? undefined : state,
     };
   });
@@ -78,6 +80,22 @@ describe("problemsOf", () => {
   });
 
   it.each([
+    ["follower", "on", 0],
+    ["follower", "off", 1 - TEN_MINUTES],
+    ["follower", "off", undefined],
+    ["learner", "off", -5000],
+  ] as const)(
+    "advises only to start a %s that may be restarting (healing %s, silent since %s)",
+    (role, healing, silentSince) => {
+      const overview = cluster("Lffd", { settings: { [HEALING_SETTING]: healing } });
+      const members = overview.members.with(3, { ...overview.members[3]!, role, silentSince });
+      const { remedy } = problemsOf({ ...overview, members }).find(({ subject }) => subject === "m4")!;
+      expect(remedy).toMatch(/^Start m4/);
+      expect(remedy).not.toContain("remove");
+    },
+  );
+
+  it.each([
     ["Lfd", "on", /The cluster heals itself if this member starts/],
     ["Lfd", "off", /member remove 2\. With --auto-heal/],
     ["fdd", "on", /Healing waits for a majority/],
@@ -100,7 +118,11 @@ describe("problemsOf", () => {
 
   it("says of a silent learner that the majority doesn't need it, and that no spare replaces it", () => {
     const overview = cluster("Lffs", { settings: { [HEALING_SETTING]: "on" } });
-    const members = overview.members.with(3, { ...overview.members[3]!, state: undefined });
+    const members = overview.members.with(3, {
+      ...overview.members[3]!,
+      state: undefined,
+      silentSince: -TEN_MINUTES,
+    });
     expect(problemsOf({ ...overview, members })).toMatchObject([
       {
         subject: "m4",

@@ -99,7 +99,7 @@ export function problemsOf(overview: Overview): Problem[] {
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
-      .flatMap((member) => memberProblems(member, situation)),
+      .flatMap((member) => memberProblems(member, situation, overview.time)),
     ...machineProblems(overview),
     versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
     ...fullQuotaProblems(details?.quotas ?? []),
@@ -152,9 +152,9 @@ export function machineProblems({ members, details, time, watchFault }: Overview
   ];
 }
 
-export function memberProblems(member: MemberOverview, situation: Situation): Problem[] {
+export function memberProblems(member: MemberOverview, situation: Situation, time: number): Problem[] {
   const { name, state } = member;
-  if (state === undefined) return [silenceProblem(member, situation)];
+  if (state === undefined) return [silenceProblem(member, situation, time)];
   if (state.fault !== undefined)
     return [{ subject: name, state: "error", text: state.fault, remedy: "See the log of this member." }];
   const isForecast = state.machine?.space !== undefined;

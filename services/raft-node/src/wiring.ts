@@ -184,6 +184,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
       otherCluster: life.otherCluster,
       lastEntry: node.raftStatus.last,
       histories,
+      silentMs: timeline.silentMs,
       ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
     }),
     timeline,

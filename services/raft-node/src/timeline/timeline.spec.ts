@@ -173,6 +173,17 @@ describe("Timeline", () => {
     ]);
   });
 
+  it("tells how long the leader has not heard a member, until that member is back", () => {
+    const bench = led();
+    const { timeline } = bench.members.get(1)!;
+    bench.members.delete(2);
+    bench.run(600);
+    expect(timeline.silentMs).toEqual({ 2: 599_500 });
+    bench.start(2);
+    bench.run(1);
+    expect(timeline.silentMs).toEqual({});
+  });
+
   it("gives the story and the times to members that come with an empty disk", () => {
     const bench = led();
     bench.apply({ revision: 2 });

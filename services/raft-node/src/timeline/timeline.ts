@@ -200,6 +200,13 @@ export class Timeline {
     this.#noteRevision();
   }
 
+  /** How long this member has not heard each silent member, by id in hexadecimal. The count restarts with each new leader. */
+  get silentMs(): Record<string, number> {
+    const now = this.dependencies.wallClock();
+    const silent = [...this.#presence].filter(([, { answers }]) => !answers);
+    return Object.fromEntries(silent.map(([member, { since }]) => [hexId(member), now - since]));
+  }
+
   /** Called twice a second. */
   tick(): void {
     const raft = this.dependencies.raft();

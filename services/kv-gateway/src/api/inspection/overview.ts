@@ -18,9 +18,10 @@ export function overviewOf(
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
   const spares = contentsOf("machine", newestOf(statuses)?.notes ?? [])[0]?.spares ?? [];
-  const absences = contentsOf("machine", leader?.notes ?? [])[0]?.absences ?? {};
+  const { absences = {}, silentMs = {} } = contentsOf("machine", leader?.notes ?? [])[0] ?? {};
   const listed = members.map(({ id, name, clientUrls, peerUrls, learner }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
+    const unheardMs = status ? undefined : silentMs[hexId(id)];
     return {
       id: hexId(id),
       name: name || `member ${hexId(id)}`,
@@ -32,6 +33,7 @@ export function overviewOf(
       ...(name === "" && { isUnstarted: true }),
       absence: absences[hexId(id)],
       state: status && stateOf(status, committed),
+      silentSince: unheardMs === undefined ? undefined : time - unheardMs,
     } as const;
   });
   const alarms = newestOf(statuses)?.alarms ?? [];
@@ -55,7 +57,14 @@ function stateOf(status: NodeStatus, committed: number): MemberState {
     quotaBytes,
     fault: faultOf(status),
     machine: contentsOf("machine", notes).map(
-      ({ growingPrefix: _onlyForRoot, spares: _inMembers, absences: _alsoInMembers, process, ...facts }) => ({
+      ({
+        growingPrefix: _onlyForRoot,
+        spares: _inMembers,
+        absences: _alsoInMembers,
+        silentMs: _asSilentSince,
+        process,
+        ...facts
+      }) => ({
         ...facts,
         // The brokers are listed for root alone.
         process: process && { ...process, broker: undefined },

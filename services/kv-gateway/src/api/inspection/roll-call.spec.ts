@@ -1,5 +1,6 @@
 import { mergeActivity, type MemberOverview, type MemberState, type NoteContents } from "@quorate/inspection";
 import type { AgedNote } from "@quorate/wire";
+import { overviewOf } from "./overview";
 import { RollCall } from "./roll-call";
 
 const T = 1_000_000;
@@ -24,6 +25,15 @@ describe("RollCall", () => {
       calls.members([member], time)[0]!.silentSince;
     expect([since(up, 0), since(down, 1000), since(down, 2000)]).toEqual([undefined, 1000, 1000]);
     expect([since(up, 3000), since(down, 4000), since(down, T)]).toEqual([undefined, 4000, T]);
+  });
+
+  it("dates a member's silence as the leader does, also in the first overview", () => {
+    const members = [1n, 2n].map((id) => ({ id, name: `m${id}`, clientUrls: [], peerUrls: [] }));
+    const notes = [note("machine", { silentMs: { 2: 700_000 } })];
+    const leader = { memberId: 1n, leader: 1n, commitIndex: 1, appliedIndex: 1, alarms: [], notes };
+    const overview = overviewOf(members as never, [leader as never], T);
+    const dated = new RollCall().members(overview.members, T);
+    expect(dated.map(({ silentSince }) => silentSince)).toEqual([undefined, T - 700_000]);
   });
 
   it("lists a silent service for ten minutes", () => {

@@ -39,13 +39,16 @@ export class RollCall {
   #reports = new Map<string, { readonly activity: Activity; readonly at: number }>();
   #lastAt = -Infinity;
 
-  /** Adds `silentSince` to the members that haven't answered. */
+  /** Adds `silentSince` to each silent member for which the leader has told no time. */
   members(members: readonly MemberOverview[], time: number): MemberOverview[] {
     const before = time - this.#lastAt <= GAP_MS ? this.#silentSince : undefined;
     const silent = members.filter(({ state }) => state === undefined);
     this.#silentSince = new Map(silent.map(({ id }) => [id, before?.get(id) ?? time]));
     this.#lastAt = time;
-    return members.map((member) => ({ ...member, silentSince: this.#silentSince.get(member.id) }));
+    return members.map((member) => ({
+      ...member,
+      silentSince: member.silentSince ?? this.#silentSince.get(member.id),
+    }));
   }
 
   /** Adds up the activity of the gateways, also of those that have ended. Else a failure would erase the charts that explain it. */

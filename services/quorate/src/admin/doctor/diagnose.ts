@@ -115,7 +115,7 @@ function memberFindings(
   const name = nameOf(member);
   if (isUnasked(one)) return [ok(name, "it has no client address to ask")];
   if (seen?.state !== undefined && (status ?? silence) === undefined) {
-    const problems = memberProblems(seen, situation);
+    const problems = memberProblems(seen, situation, Date.now());
     return problems.length > 0 ? problems : [wellFinding(one, seen.role === "leader", seen.state)];
   }
   if (status === undefined && seen?.state !== undefined)
@@ -124,15 +124,22 @@ function memberFindings(
         text: `it runs, but can't be asked at its client address: ${silence}`,
         remedy: "If clients need TLS, give --endpoints with --cacert, --cert and --key.",
       }),
-      ...memberProblems(seen, situation),
+      ...memberProblems(seen, situation, Date.now()),
     ];
   const isUnstarted = member.name === "";
   // Only the cluster's own overview tells that a member is down.
   if (status === undefined && (seen !== undefined || isUnstarted))
     return [
       silenceProblem(
-        { name, id: hexId(member.id), isUnstarted, role: member.isLearner ? "learner" : "follower" },
+        seen ?? {
+          name,
+          id: hexId(member.id),
+          clientUrls: [],
+          isUnstarted,
+          role: member.isLearner ? "learner" : "follower",
+        },
         situation,
+        Date.now(),
       ),
     ];
   if (status === undefined)
@@ -145,7 +152,7 @@ function memberFindings(
     ];
   // A member that is cut off from the others still answers at its client address.
   if (seen !== undefined && (seen.state === undefined || seen.absence !== undefined))
-    return memberProblems(seen, situation);
+    return memberProblems(seen, situation, Date.now());
   const newest = maxOf(all.map((other) => other.status?.raftIndex ?? 0));
   const lag = newest - status.appliedIndex;
   const { usedBytes = 0, quotaBytes = 0 } = status;
