@@ -1,4 +1,4 @@
-// Rules that the page and `quorate doctor` share. Each returns `undefined` if all is well.
+// The single rules behind `problemsOf`. A rule returns `undefined` if all is well.
 import {
   keptRevisionsText,
   otherClusterText,
@@ -193,6 +193,13 @@ export function keptWritesProblem(name: string, kept: KeptWrites): Problem {
 export function healingProblem(text: string): Problem {
   const remedy = "The cluster heals itself. If this lasts, see docs/operating/healing.md.";
   return { subject: "healing", state: "warning", text: text.replace(/\.$/, ""), remedy };
+}
+
+/** @param text What the gateway's probe of watches has found. */
+export function watchProblem(text: string): Problem {
+  const remedy =
+    "Start or restart a watch-fanout, or the member that it is part of, and see its log. Until then watches get no events, and locks are not handed over.";
+  return { subject: "watches", state: "error", text, remedy };
 }
 
 export function twoClustersProblem(other: OtherCluster): Problem {

@@ -43,6 +43,7 @@ describe("verdictOf", () => {
   it.each([
     ["Lffff", "ok", "survives 2 more failures"],
     ["Lfffd", "warning", "survives 1 more failure."],
+    ["Ls", "ok", "1 of 1 voting members is up. One more failure stops"],
     ["Lfff", "ok", "survives 1 more failure."],
     ["Lfds", "warning", "2 of 3 voting members are up. One more failure stops"],
     ["Ldddd", "error", "start 2 more"],
@@ -183,6 +184,12 @@ describe("problemsOf", () => {
     const overview = cluster("Lff", { otherCluster: { url: "m9", isSuccessor: false, mayBeIdle: true } });
     expect(problemsOf(overview)).toMatchObject([{ state: "warning", action: { kind: "choose-cluster" } }]);
     expect(verdictOf(overview).state).toBe("ok");
+  });
+
+  it("tells what healing waits for", () => {
+    expect(problemsOf({ ...cluster("Lff"), healing: "m3 must catch up." })).toMatchObject([
+      { subject: "healing", text: "m3 must catch up" },
+    ]);
   });
 
   it("names an alarm before a missing member, each with its next step", () => {

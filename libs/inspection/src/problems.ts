@@ -2,6 +2,7 @@ import {
   absenceProblem,
   alarmProblem,
   backupProblem,
+  healingProblem,
   keptWritesProblem,
   lagProblem,
   noLeaderProblem,
@@ -11,6 +12,7 @@ import {
   twoClustersProblem,
   unstartedVoterProblem,
   versionProblem,
+  watchProblem,
   type Problem,
   type Situation,
   OLD_LEADER_REMEDY,
@@ -26,14 +28,14 @@ import {
   type MemoryFacts,
 } from "./overview";
 import { fullQuotaProblems } from "./quota-problems";
-import { watchProblems } from "./watch-problems";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;
 const FREE_PART_MIN = 0.1;
 /** More free space is enough on a disk of any size. */
 const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
-const CERTIFICATE_SECONDS_MIN = 30 * 86_400;
+/** A certificate that expires within this many days gets a warning. */
+export const CERTIFICATE_DAYS_MIN = 30;
 const WATCH_LAG_MAX = 10_000;
 
 export interface Verdict {
@@ -50,22 +52,29 @@ export interface Reserve {
   readonly voters: number;
   /** The voters that would acknowledge a write now. */
   readonly up: number;
-  /** How many more of them may fail. Below 0, that many are missing. */
+  /** How many more voters may fail. A negative number tells how many voters the majority lacks. */
   readonly spare: number;
+  readonly state: Verdict["state"];
 }
 
-/** Counts the voters that answer, can serve, and take part in the leader's Raft. Every "survives the loss of" comes from here. */
+/** True if the member answers, can serve, and takes part in the leader's Raft. */
+export function isUp({ state, absence }: Participant): boolean {
+  return state !== undefined && (state.fault ?? absence) === undefined;
+}
+
+/** Counts the voters that are up. Every "survives the loss of" comes from here. */
 export function reserveOf(members: readonly Participant[]): Reserve {
   const voters = members.filter(({ role }) => role !== "learner");
-  const up = voters.filter(
-    ({ state, absence }) => state !== undefined && (state.fault ?? absence) === undefined,
-  ).length;
-  return { voters: voters.length, up, spare: up - (Math.floor(voters.length / 2) + 1) };
+  const up = voters.filter(isUp).length;
+  const spare = up - (Math.floor(voters.length / 2) + 1);
+  // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
+  const isAtRisk = up < voters.length || (spare === 0 && voters.length > 1);
+  return { voters: voters.length, up, spare, state: spare < 0 ? "error" : isAtRisk ? "warning" : "ok" };
 }
 
 /** Says whether the cluster works, and how many more members may fail. */
 export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
-  const { voters, up, spare } = reserveOf(members);
+  const { voters, up, spare, state } = reserveOf(members);
   const count = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
   if (voters === 0) return { state: "error", text: "No member answers." };
   if (spare < 0)
@@ -80,22 +89,26 @@ export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
   if (alarms.some(({ type }) => type === "NOSPACE"))
     return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
   if (watchFault !== undefined) return { state: "error", text: `${count} Watches get no events.` };
-  if (spare === 0) return { state: "warning", text: `${count} One more failure stops the cluster.` };
+  if (spare === 0) return { state, text: `${count} One more failure stops the cluster.` };
   return {
-    state: up === voters ? "ok" : "warning",
+    state,
     text: `${count} The cluster survives ${spare} more ${spare === 1 ? "failure" : "failures"}.`,
   };
 }
 
-/** Returns everything that is wrong, errors first. */
-export function problemsOf(overview: Overview): Problem[] {
-  const { members, alarms, details } = overview;
-  const blocked = majorityProblem(overview);
-  const situation = situationOf(overview);
+/**
+ * Returns everything that is wrong, errors first. The page, `quorate top` and `quorate doctor` all show this list.
+ *
+ * @param situation Needed if the overview lists only some of the members.
+ */
+export function problemsOf(overview: Overview, situation = situationOf(overview)): Problem[] {
+  const { members, alarms, healing, details } = overview;
+  const blocked = situation.hasLeader ? undefined : majorityProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !situation.hasLeader && members.some(({ state }) => state !== undefined);
   return [
     blocked ?? (isLeaderless ? noLeaderProblem() : undefined),
+    healing === undefined ? undefined : healingProblem(healing),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
@@ -143,7 +156,7 @@ export function machineProblems({ members, details, time, watchFault }: Overview
     ...members.flatMap(({ name, state }) =>
       (state?.machine?.keptWrites ?? []).map((kept) => keptWritesProblem(name, kept)),
     ),
-    ...watchProblems({ watchFault }),
+    ...(watchFault === undefined ? [] : [watchProblem(watchFault)]),
     ...spaceProblems(members, details?.growingPrefix),
     ...members.flatMap(diskProblems),
     ...members.flatMap(memoryProblems),
@@ -152,11 +165,12 @@ export function machineProblems({ members, details, time, watchFault }: Overview
   ];
 }
 
-export function memberProblems(member: MemberOverview, situation: Situation, time: number): Problem[] {
+function memberProblems(member: MemberOverview, situation: Situation, time: number): Problem[] {
   const { name, state } = member;
   if (state === undefined) return [silenceProblem(member, situation, time)];
+  // Like a member that is down, a faulty member stops no writes by itself. `reserveOf` judges the majority.
   if (state.fault !== undefined)
-    return [{ subject: name, state: "error", text: state.fault, remedy: "See the log of this member." }];
+    return [{ subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." }];
   const isForecast = state.machine?.space !== undefined;
   return [
     absenceProblem(member) ?? lagProblem(name, state.lagEntries),
@@ -238,7 +252,7 @@ function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: n
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
     const seconds = (expiresAt - time) / 1000;
-    if (seconds > CERTIFICATE_SECONDS_MIN) continue;
+    if (seconds >= CERTIFICATE_DAYS_MIN * 86_400) continue;
     problems.push({
       subject: name,
       state: seconds < 0 ? "error" : "warning",

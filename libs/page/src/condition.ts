@@ -15,8 +15,8 @@ export function conditionOf({ value, error }: Loaded<Overview | undefined>): Con
   const { state } = verdictOf(value);
   const [worst] = problemsOf(value);
   if (state === "error") return { tone: "error", title: "Failing" };
-  // A lone member is meant to be one, and a warning that never ends hides the others.
-  const isAtRisk = state === "warning" && value.members.length > 1;
-  const tone = worst?.state ?? (isAtRisk ? "warning" : "ok");
-  return { tone, title: isAtRisk ? "At risk" : worst ? "Needs attention" : "Healthy" };
+  return {
+    tone: worst?.state ?? state,
+    title: state === "warning" ? "At risk" : worst ? "Needs attention" : "Healthy",
+  };
 }

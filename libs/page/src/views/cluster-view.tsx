@@ -39,7 +39,7 @@ export function ClusterView({
   readonly overview: Overview;
   readonly events: readonly ClusterEvent[];
 }): VNode {
-  const { members, details, time, healing } = overview;
+  const { members, details, time } = overview;
   const problems = problemsOf(overview);
   return (
     <>
@@ -67,11 +67,6 @@ export function ClusterView({
           rows={members.map((member) => memberCells(member, overview, events))}
           empty="No member has answered yet."
         />
-        {healing !== undefined && (
-          <p class="healing">
-            <b>Healing:</b> <Advice text={`${healing.replace(/\.$/, "")}.`} />
-          </p>
-        )}
       </Card>
       {details && <Charts seconds={details.activity.seconds} time={time} events={events} />}
       <div class={details?.services && "columns uneven"}>

@@ -1,12 +1,12 @@
 import type { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
+import { CERTIFICATE_DAYS_MIN } from "@quorate/inspection";
 import { certificatesIn, isForHost, TlsFilesError } from "@quorate/service";
 import { readTlsFiles, trialHandshake } from "@quorate/tls";
 import type { PlannedCertificate } from "./check-plan";
 import { filesFinding, failure, ok, warning, type Finding } from "./finding";
 
 const DAY_MS = 86_400_000;
-const SOON_DAYS = 30;
 
 /**
  * Checks that a certificate can be used, and that others will accept it. The code of the start reads the files and judges them.
@@ -56,7 +56,7 @@ export function validityFinding(flag: string, each: X509Certificate, nowMs: numb
       remedy: "Check the clock of this machine, or wait.",
     });
   if (days < 0) return failure(flag, { text: `${name} has expired on ${each.validTo}`, remedy: "Renew it." });
-  if (days < SOON_DAYS)
+  if (days < CERTIFICATE_DAYS_MIN)
     return warning(flag, {
       text: `${name} expires in ${Math.floor(days)} days`,
       remedy: "Renew it. Replaced files are read without a restart.",

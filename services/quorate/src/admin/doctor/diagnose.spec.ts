@@ -1,6 +1,6 @@
 import type { AgentStatus } from "@quorate/backup-agent";
 import type { MemberStatus } from "@quorate/client";
-import type { MemberOverview } from "@quorate/inspection";
+import { problemsOf, verdictOf, type MemberOverview, type Overview } from "@quorate/inspection";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
 
 const GIB = 2 ** 30;
@@ -29,6 +29,7 @@ function member(id: number, status: Partial<MemberStatus> | string = {}, isLearn
 
 const sound: ClusterFacts = {
   members: [member(1), member(2), member(3)],
+  overview: undefined,
   alarms: [],
   backups: undefined,
   shape: [],
@@ -38,6 +39,19 @@ const troubles = (facts: Partial<ClusterFacts>): string[] =>
   diagnose({ ...sound, ...facts })
     .filter(({ state }) => state !== "ok")
     .map(({ state, subject, text }) => `${state} ${subject}: ${text}`);
+
+/** Each change makes a member, and the first member leads. All of them answer well at their client addresses. */
+function withOverview(
+  changes: readonly Partial<MemberOverview>[],
+  more: Partial<Overview> = {},
+): ClusterFacts {
+  const listed = changes.map((change, at): MemberOverview => ({
+    ...{ id: `${at + 1}`, name: `m${at + 1}`, clientUrls: [], role: at === 0 ? "leader" : "follower", state },
+    ...change,
+  }));
+  const members = listed.map((seen, at) => ({ ...member(at + 1, {}, seen.role === "learner"), seen }));
+  return { ...sound, members, overview: { time: 600_000, members: listed, alarms: [], ...more } };
+}
 
 describe("quorate doctor", () => {
   it("says how many more members may be lost", () => {
@@ -61,29 +75,68 @@ describe("quorate doctor", () => {
       "it runs, but acknowledges no writes: the leader doesn't hear it",
     ],
   ])("doesn't count a member that answers at its client address, but %s", (_, third, text) => {
-    const members = sound.members.map((one, at): ExaminedMember => ({
-      ...one,
-      seen: {
-        id: `${at + 1}`,
-        name: one.member.name,
-        clientUrls: [],
-        role: "follower",
-        state,
-        ...(at === 2 && third),
-      },
-    }));
-    expect(troubles({ members })).toEqual([
+    expect(troubles(withOverview([{}, {}, third]))).toEqual([
       "warning majority: 2 of 3 voters can vote, and the cluster survives the loss of no more",
       `warning m3: ${text}`,
     ]);
   });
 
   it("doesn't advise removing a member that only this command can't reach", () => {
-    const seen = { id: "1", name: "m1", clientUrls: [], role: "leader", state } as const;
-    const findings = diagnose({ ...sound, members: [{ ...member(1, "unknown CA"), seen }] });
+    const facts = withOverview([{}]);
+    const findings = diagnose({ ...facts, members: [{ ...facts.members[0]!, ...member(1, "unknown CA") }] });
     expect(findings[0]).toMatchObject({ subject: "m1", remedy: expect.stringContaining("--cacert") });
     const withoutOverview = [member(1), member(2, "unknown CA"), member(3, "unknown CA")];
     expect(JSON.stringify(diagnose({ ...sound, members: withoutOverview }))).not.toContain("remove");
+  });
+
+  it.each<[string, Partial<MemberOverview>[], Partial<Overview>?]>([
+    [
+      "a member that can't apply an entry",
+      [{}, {}, { state: { ...state, fault: "it can't apply entry 7" } }],
+    ],
+    ["a member that lags", [{}, {}, { state: { ...state, lagEntries: 2000 } }]],
+    ["two builds of Quorate", [{}, {}, { state: { ...state, version: "0.2.0" } }]],
+    ["one of five members down for long", [{}, {}, {}, {}, { state: undefined, silentSince: 0 }]],
+    ["a single voter with a learner", [{}, { role: "learner" }]],
+    ["a leader whose writes nobody acknowledges", [{}, { absence: "stalled" }, { absence: "stalled" }]],
+    ["a healing that waits", [{}, {}, {}], { healing: "m3 must catch up" }],
+  ])("agrees with the page about %s", (...[, changes, more]) => {
+    const facts = withOverview(changes, more);
+    const findings = diagnose(facts);
+    const isMajority = ({ subject }: { readonly subject: string }): boolean => subject === "majority";
+    expect(findings.filter((each) => each.state !== "ok" && !isMajority(each))).toEqual(
+      problemsOf(facts.overview!),
+    );
+    expect(findings.find(isMajority)?.state).toBe(verdictOf(facts.overview!).state);
+  });
+
+  it("only warns of a faulty member while the others are a majority", () => {
+    const facts = withOverview([{}, {}, { state: { ...state, fault: "it can't apply entry 7" } }]);
+    const third = {
+      ...facts.members[2]!,
+      ...member(3, { errors: ["quorate: this member can't apply entry 7"] }),
+    };
+    expect(troubles({ ...facts, members: facts.members.with(2, third) }).slice(1)).toEqual([
+      "warning m3: it can't apply entry 7",
+    ]);
+  });
+
+  it("tells of a member that has never started, also without an overview", () => {
+    const added = member(3, "unused");
+    const members = [member(1), member(2, "unknown CA"), { ...added, member: { ...added.member, name: "" } }];
+    expect(troubles({ members })).toEqual([
+      "warning majority: only 1 of 3 voters answer at their client addresses",
+      "warning member 3: it was added, and has never started",
+      "warning m2: it can't be asked from here: unknown CA",
+    ]);
+  });
+
+  it("tells of a member that has never started, although the overview of an earlier build doesn't", () => {
+    const facts = withOverview([{}, {}, {}, { name: "member 4", state: undefined }]);
+    const added = { ...facts.members[3]!, member: { ...facts.members[3]!.member, name: "" } };
+    expect(troubles({ ...facts, members: facts.members.with(3, added) })).toContain(
+      "warning member 4: it was added, and has never started",
+    );
   });
 
   it("puts what stops writes first", () => {
@@ -116,9 +169,9 @@ describe("quorate doctor", () => {
   });
 
   it("tells a spare from a learner and a voter", () => {
-    const seen = { id: "5", name: "m5", clientUrls: [], role: "learner", isSpare: true, state } as const;
-    const members = [member(1), member(2), member(4, {}, true), { ...member(5, {}, true), seen }];
-    const texts = diagnose({ ...sound, members }).filter(({ subject }) => /^m\d/.test(subject));
+    const texts = diagnose(
+      withOverview([{}, {}, { role: "learner" }, { role: "learner", isSpare: true }]),
+    ).filter(({ subject }) => /^m\d/.test(subject));
     expect(texts.map(({ text }) => text.split(",")[0])).toEqual([
       "leads",
       "follows",
@@ -128,7 +181,9 @@ describe("quorate doctor", () => {
   });
 
   it("says what healing waits for", () => {
-    expect(troubles({ healing: "m3 must catch up" })).toEqual(["warning healing: m3 must catch up"]);
+    expect(troubles(withOverview([{}], { healing: "m3 must catch up" }))).toEqual([
+      "warning healing: m3 must catch up",
+    ]);
   });
 
   it("looks after backups", () => {

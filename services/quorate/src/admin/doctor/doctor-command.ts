@@ -111,7 +111,7 @@ async function examine(
   const { overview } = survey;
   const members = listed.map((member) => examineMember(member, survey));
   const [alarms, backups, shape] = await Promise.all([
-    client.alarms(),
+    overview ? [] : client.alarms(),
     overview?.details?.backups ?? backupsOf(flags, reached),
     clusterAdvice(listed, reached),
   ]);
@@ -120,10 +120,8 @@ async function examine(
     checkClocks(urls),
     checkServedCertificates(urls, Date.now()),
   ]);
-  const others = [...clocks, ...certificates, ...(overview ? machineProblems(overview) : [])];
-  // The overview has the watchers, and the list has the newest sizes.
-  const watchers = overview?.details?.quotas?.filter(({ resource }) => resource === "watchers") ?? [];
-  const quotas = fullQuotaProblems([...(await readGauges(client)), ...watchers]);
+  // Only root gets the quotas with the overview. Other users may list some quotas.
+  const quotas = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
   const security = securityFindings({
     hasUsers: await hasUsers(client),
     gateways: overview?.details?.gateways,
@@ -138,14 +136,13 @@ async function examine(
   });
   return [
     ...diagnose({
-      healing: overview?.healing,
-      heals: overview && situationOf(overview).heals,
+      overview,
       members,
       alarms,
       backups,
       isOfKubernetes: backups !== undefined && "silence" in backups && (await isOfKubernetes(client)),
       shape,
-      others: [...others, ...quotas],
+      others: [...clocks, ...certificates, ...quotas],
     }),
     ...security,
   ];
