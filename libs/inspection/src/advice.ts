@@ -32,6 +32,8 @@ export function advised(
 const LAG_ENTRIES_MAX = 1000;
 const QUOTA_PART_MAX = 0.8;
 const DAY_SECONDS = 86_400;
+const GENERAL_REMEDY =
+  "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.";
 const SCHEDULED_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
@@ -39,7 +41,7 @@ const SCHEDULED_REMEDY =
 export const OLD_LEADER_REMEDY =
   "The leader runs an earlier build, which doesn't compact by space. Complete the upgrade, use `quorate move-leader`, or compact now.";
 
-/** From which part of the quota on a store is warned of that will be full within a day, and what helps. */
+/** By mode of compaction: a store that will be full within a day gets a warning once `part` of its quota is used. */
 const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; remedy: string }>> = {
   off: {
     part: 0.1,
@@ -257,24 +259,14 @@ export function lagProblem(name: string, lagEntries: number): Problem | undefine
   };
 }
 
-export function quotaProblem(name: string, usedBytes: number, quotaBytes: number): Problem | undefined {
-  if (quotaBytes === 0 || usedBytes <= quotaBytes * QUOTA_PART_MAX) return undefined;
-  return {
-    subject: name,
-    state: "warning",
-    text: `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
-    remedy: "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.",
-  };
-}
-
 /** @param growingPrefix The prefix or key that gets most of the written bytes. */
 export function spaceProblem(
-  facts: SpaceFacts & { readonly usedBytes: number; readonly quotaBytes: number },
+  facts: Partial<SpaceFacts> & { readonly usedBytes: number; readonly quotaBytes: number },
   growingPrefix: string | undefined,
 ): Problem | undefined {
-  const { usedBytes, quotaBytes, keptBytes, secondsLeft, compaction } = facts;
-  // A newer member may have another mode.
-  const { part, remedy } = SPACE_ADVICE[compaction] ?? SPACE_ADVICE.periodic;
+  const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = facts;
+  // etcd and earlier builds tell no mode, and a newer build may tell an unknown mode.
+  const { part, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { part: 0.5, remedy: GENERAL_REMEDY };
   const isSoon = keptBytes > part * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
   if (quotaBytes === 0 || (!isSoon && usedBytes <= QUOTA_PART_MAX * quotaBytes)) return undefined;
   const text = [

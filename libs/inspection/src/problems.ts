@@ -6,7 +6,6 @@ import {
   keptWritesProblem,
   lagProblem,
   noLeaderProblem,
-  quotaProblem,
   silenceProblem,
   spaceProblem,
   twoClustersProblem,
@@ -112,7 +111,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
-      .flatMap((member) => memberProblems(member, situation, overview.time)),
+      .map((member) => memberProblem(member, situation, overview.time)),
     ...machineProblems(overview),
     versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
     ...fullQuotaProblems(details?.quotas ?? []),
@@ -149,7 +148,7 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
   );
 }
 
-/** Returns the problems that etcd's API doesn't show: space, disks, certificates, watch clients and settings. */
+/** Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients and settings. */
 export function machineProblems({ members, details, time, watchFault }: Overview): Problem[] {
   return [
     ...twoClustersProblems(members),
@@ -165,17 +164,13 @@ export function machineProblems({ members, details, time, watchFault }: Overview
   ];
 }
 
-function memberProblems(member: MemberOverview, situation: Situation, time: number): Problem[] {
+function memberProblem(member: MemberOverview, situation: Situation, time: number): Problem | undefined {
   const { name, state } = member;
-  if (state === undefined) return [silenceProblem(member, situation, time)];
+  if (state === undefined) return silenceProblem(member, situation, time);
   // Like a member that is down, a faulty member stops no writes by itself. `reserveOf` judges the majority.
   if (state.fault !== undefined)
-    return [{ subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." }];
-  const isForecast = state.machine?.space !== undefined;
-  return [
-    absenceProblem(member) ?? lagProblem(name, state.lagEntries),
-    isForecast ? undefined : quotaProblem(name, state.usedBytes, state.quotaBytes),
-  ].filter((problem) => problem !== undefined);
+    return { subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." };
+  return absenceProblem(member) ?? lagProblem(name, state.lagEntries);
 }
 
 function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
@@ -186,13 +181,15 @@ function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
     .slice(0, 1);
 }
 
-/** All members have the same keys, so one warning is enough. */
+/** All members have the same keys, so one warning is enough. A member with a forecast tells most, and of those the leader. */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
+  const rank = ({ role, state }: MemberOverview): number =>
+    (state?.machine?.space ? 2 : 0) + Number(role === "leader");
   return members
-    .toSorted((a, b) => Number(b.role === "leader") - Number(a.role === "leader"))
+    .toSorted((a, b) => rank(b) - rank(a))
     .flatMap(({ state }) => {
       const space = state?.machine?.space;
-      const problem = state && space && spaceProblem({ ...state, ...space }, growingPrefix);
+      const problem = state && spaceProblem({ ...state, ...space }, growingPrefix);
       if (problem === undefined) return [];
       return space?.compaction === "space" && hasOldLeader(members)
         ? { ...problem, remedy: OLD_LEADER_REMEDY }

@@ -157,7 +157,7 @@ describe("quorate doctor", () => {
 
   it.each<[string, Partial<MemberStatus>, string]>([
     ["lags", { appliedIndex: 3000 }, "warning m2: it has 2000 entries still to apply"],
-    ["is nearly full", { usedBytes: 7 * GIB }, "warning m2: 7.0 GiB of the quota of 8.0 GiB are used"],
+    ["is nearly full", { usedBytes: 7 * GIB }, "warning space: 7.0 GiB of the quota of 8.0 GiB are used"],
     ["reports an error", { errors: ["disk is slow"] }, "warning m2: disk is slow"],
     [
       "runs another version",
