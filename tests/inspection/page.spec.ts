@@ -64,8 +64,10 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
 
   it("tell the values of a second, by keyboard and pointer", async () => {
     const chart = tab.page.getByRole("slider", { name: "Latency" });
+    // Only the newest seconds have requests, so a search from the oldest second can't miss them.
+    await chart.press("Home");
     await eventually("a second with requests", { withinMs, everyMs: 0 }, async () => {
-      await chart.press("ArrowLeft");
+      await chart.press("ArrowRight");
       return /^\d\d:\d\d:\d\d, p50 [\d.]+, p99 [\d.]+, max /.test(
         (await chart.getAttribute("aria-valuetext"))!,
       );
