@@ -54,10 +54,9 @@ export class HeapKeeper {
   #collectedAt: number;
   #idleSince: number;
   #workedAt: number;
-  #hasShrunk = false;
   #recentBytes = 0;
-  /** The start counts as work. */
-  #workBytes = WORK_BYTES;
+  /** What the thread has allocated in busy times since the heap was last shrunk. */
+  #workBytes = 0;
 
   constructor(
     private readonly options: HeapKeeperOptions,
@@ -131,9 +130,8 @@ export class HeapKeeper {
     this.#recentBytes = 0;
     this.#idleSince = now;
     if (!isIdle || this.#workBytes < WORK_BYTES) return false;
-    // The first time, there is no compiled code to lose.
-    if (this.#hasShrunk && now - this.#workedAt < (this.options.shrinkAfterMs ?? IDLE_MS)) return false;
-    this.#hasShrunk = true;
+    // Shrinking also drops compiled code, which the next load would have to make again.
+    if (now - this.#workedAt < (this.options.shrinkAfterMs ?? IDLE_MS)) return false;
     this.#workBytes = 0;
     return true;
   }
