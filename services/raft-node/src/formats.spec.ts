@@ -26,7 +26,7 @@ import { AppliedState } from "./disk/applied-state";
 import { SnapshotHandler } from "./snapshots/snapshot-handler";
 
 describe("the formats of this build", () => {
-  // Before you change a number: read the comment at FORMATS, keep reading the older format, add it to CHANGELOG.md, and pack data
+  // Before you change a number: read the comment at FORMATS, keep reading the older format, add it to docs/reference/formats.md, and pack data
   // of the last release with tests/upgrade/make-data.ts.
   it("are these", () => {
     expect(FORMATS).toEqual({

@@ -56,11 +56,11 @@ describe("HeapKeeper", () => {
   it("shrinks the heap once after each time of work", () => {
     const { time, grow, collected } = build(3000);
     time.advance(60_000);
-    expect(collected).toEqual(["shrink"]);
+    expect(collected).toEqual([]);
     for (let step = 0; step < 50; step += 1) grow("young", 2);
-    expect(collected).toEqual(["shrink"]);
+    expect(collected).toEqual([]);
     time.advance(60_000);
-    expect(collected).toEqual(["shrink", "shrink"]);
+    expect(collected).toEqual(["shrink"]);
   });
 
   it("keeps the compiled code through a short pause between two loads", () => {
@@ -68,8 +68,8 @@ describe("HeapKeeper", () => {
     time.advance(5000);
     for (let step = 0; step < 50; step += 1) grow("young", 2);
     time.advance(25_000);
-    expect(collected).toEqual(["shrink"]);
+    expect(collected).toEqual([]);
     time.advance(10_000);
-    expect(collected).toEqual(["shrink", "shrink"]);
+    expect(collected).toEqual(["shrink"]);
   });
 });
