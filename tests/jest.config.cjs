@@ -19,7 +19,7 @@ const common = {
   id: "quorate",
   testEnvironment: join(__dirname, "fast-globals.cjs"),
   transform: { "^.+\\.(t|m?j)s$": join(__dirname, "transform.cjs") },
-  transformIgnorePatterns: ["/node_modules/(?!(commander)/)", "/libs/[^/]+/gen/"],
+  transformIgnorePatterns: ["/node_modules/(?!(commander|@bomb.sh)/)", "/libs/[^/]+/gen/"],
   moduleNameMapper: {
     "^@quorate/(member|raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,
     "^@quorate/([^/]+)$": `${root}/libs/$1/src/index.ts`,
