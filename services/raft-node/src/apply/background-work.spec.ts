@@ -232,4 +232,15 @@ describe("BackgroundWork", () => {
     bench.time.advance(1);
     expect(bench.answer(waiter)).toBe("internal");
   });
+
+  it("answers a request whose hash can't begin, and goes on with the next request", () => {
+    const bench = new Bench().overwrite(2);
+    jest.spyOn(bench.stateMachine, "hash").mockImplementationOnce(() => {
+      throw new TypeError("a bug");
+    });
+    const [failed, next] = [bench.ask({ kind: "hash" }), bench.ask({ kind: "hash" })];
+    bench.time.advance(1000);
+    expect(bench.answer(failed)).toBe("internal");
+    expect(bench.answer(next)).toBeInstanceOf(Uint8Array);
+  });
 });

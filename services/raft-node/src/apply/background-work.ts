@@ -173,11 +173,12 @@ export class BackgroundWork {
   }
 
   #tryHashStep(): void {
+    const job = this.#hash?.job ?? this.#hashes.shift()!;
     try {
-      this.#hashStep();
+      this.#hashStep(job);
     } catch (error) {
       const detail = answerFailed(this.dependencies.reports, "a hash", error);
-      this.#endHash({ ok: false, failure: { code: "internal", detail } });
+      this.#endHash(job, { ok: false, failure: { code: "internal", detail } });
     }
   }
 
@@ -224,29 +225,26 @@ export class BackgroundWork {
     }
   }
 
-  #hashStep(): void {
-    this.#hash ??= this.#beginHash();
+  #hashStep(job: HashJob): void {
+    this.#hash ??= this.#beginHash(job);
     if (this.#hash === undefined) return;
-    const { run, job, encode } = this.#hash;
+    const { run, encode } = this.#hash;
     const isLate = this.dependencies.clock.now() >= job.deadline;
     const hash = isLate ? undefined : run.step(this.options.stepWork);
     if (hash === undefined && !isLate) return;
-    this.#endHash(hash === undefined ? TOO_LATE : { ok: true, bytes: encode(hash) });
+    this.#endHash(job, hash === undefined ? TOO_LATE : { ok: true, bytes: encode(hash) });
   }
 
-  #endHash(result: Result): void {
-    if (this.#hash === undefined) return;
-    const { run, job } = this.#hash;
-    run[Symbol.dispose]();
+  #endHash(job: HashJob, result: Result): void {
+    this.#hash?.run[Symbol.dispose]();
     this.#hash = undefined;
     this.#answer(job.message.id, result);
   }
 
   /** @returns `undefined` if the request was answered at once. */
-  #beginHash(): RunningHash | undefined {
+  #beginHash(job: HashJob): RunningHash | undefined {
     const { encoder } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
-    const job = this.#hashes.shift()!;
     const { query, id, raftTerm } = job.message;
     if (query.kind === "hash") {
       const { revision } = stateMachine.position;
