@@ -8,18 +8,19 @@ import { RoundTrips } from "./round-trips";
 const [self, other] = [0xa1n, 0xb2n] as [MemberId, MemberId];
 
 describe("RoundTrips", () => {
-  it("asks a member that answers now and then, and one that doesn't all the time", () => {
+  it("asks an answering member now and then, a silent member all the time, and doesn't list a removed member", () => {
     const time = new VirtualTime();
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
     const subjects = new Subjects(parseClusterName("c"));
     const registry = new MetricRegistry();
+    const members = [{ id: self }, { id: other }];
     const trips = new RoundTrips(
       { memberId: self, everyMs: 30_000, answerMs: 2000 },
       {
         transport: network.connect("a1"),
         subjects,
         clock: time,
-        members: () => [{ id: self }, { id: other }],
+        members: () => members,
       },
     );
     trips.showIn(registry);
@@ -34,6 +35,9 @@ describe("RoundTrips", () => {
     );
     time.advance(60_000);
     expect([trips.answering, trips.failuresTo("b2"), asked()]).toEqual([["b2"], 3, "2"]);
+
+    members.pop();
+    expect(trips.answering).toEqual([]);
     trips[Symbol.dispose]();
   });
 });

@@ -41,9 +41,9 @@ export class RoundTrips implements Disposable {
     this.#timer = dependencies.clock.setTimer(options.answerMs, () => this.#askAll());
   }
 
-  /** The members that answered the last time. */
+  /** The current members that answered the last request. */
   get answering(): readonly string[] {
-    return [...this.#peers].filter(([, { answers }]) => answers).map(([id]) => id);
+    return this.members.filter(({ answers }) => answers).map(({ id }) => id);
   }
 
   /** Whether each of the current members has answered the last time. */
