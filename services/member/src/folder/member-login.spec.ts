@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import fs, { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { writeBrokerConfig } from "./broker-files";
 import { writeMember } from "./member-file";
-import { localCredentials, memberLogin } from "./member-login";
+import { defaultFolders, localCredentials, memberLogin } from "./member-login";
 
 describe("the login of a member on this machine", () => {
   it("is found in its data directory", async () => {
@@ -33,5 +33,14 @@ describe("the login of a member on this machine", () => {
     expect(localCredentials(broker, "backup", [tmpdir(), dataDir])).toBe(secret);
     expect(localCredentials({ ...broker, cluster: "other" }, "backup", [dataDir])).toBeUndefined();
     rmSync(dataDir, { recursive: true });
+  });
+
+  it("is looked for in the service's directory if the working directory can't be read", () => {
+    const listing = jest.spyOn(fs, "readdirSync").mockImplementationOnce(() => {
+      throw Object.assign(new Error("permission denied"), { code: "EACCES" });
+    });
+    expect(defaultFolders()).toEqual(["/var/lib/quorate/member"]);
+    expect(listing).toHaveBeenCalledWith(".");
+    listing.mockRestore();
   });
 });

@@ -35,8 +35,12 @@ export function localCredentials(
 }
 
 export function defaultFolders(): string[] {
-  const names = readdirSync(".").filter((name) => name.endsWith(".quorate"));
-  return [...names.map((name) => resolve(name)), SERVICE_DATA_DIR];
+  try {
+    const names = readdirSync(".").filter((name) => name.endsWith(".quorate"));
+    return [...names.map((name) => resolve(name)), SERVICE_DATA_DIR];
+  } catch {
+    return [SERVICE_DATA_DIR]; // after `sudo -u`, the working directory is often unreadable
+  }
 }
 
 /**
