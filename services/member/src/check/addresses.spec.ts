@@ -1,8 +1,10 @@
 import { createServer, type AddressInfo, type Server } from "node:net";
+import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { testCertificate, testKey } from "@quorate/testing";
 import { checkAddresses, checkOpenAddresses } from "./addresses";
 import { parseMemberOptions } from "../options/member-options";
-import { planOfMember } from "./check-plan";
+import { planOfGateway, planOfMember } from "./check-plan";
+import { checkTakeover } from "./check-takeover";
 
 describe("checkAddresses", () => {
   let server: Server;
@@ -20,6 +22,24 @@ describe("checkAddresses", () => {
     const [finding] = await checkAddresses([{ flag: "--listen", url: given }], own);
     return finding!;
   }
+
+  it("gets a gateway's address for HTTP clients", () => {
+    const [flag, given] = ["--listen-client-http-url", "http://0.0.0.0:8080"];
+    const { listens, open } = planOfGateway(parseGatewayOptions(["--cluster=c", flag, given], {}));
+    expect(listens).toContainEqual({ flag, url: given });
+    expect(open).toContainEqual({ flag, url: given, isFor: "clients" });
+  });
+
+  it("checks the broker's address before a takeover, unless the member chooses the port", async () => {
+    const brokerFindings = async (flags: string[], defaults = {}) => {
+      const { options } = parseMemberOptions([`--data-dir=${__dirname}/none`, ...flags], {});
+      const findings = await checkTakeover({ ...options, ...defaults });
+      return findings.filter(({ subject }) => subject === "--listen-nats-url");
+    };
+    const taken = url.replace("http:", "nats:");
+    expect(await brokerFindings([`--listen-nats-url=${taken}`])).toMatchObject([{ state: "error" }]);
+    expect(await brokerFindings([], { listenNatsUrl: taken, natsEntranceUrl: taken })).toEqual([]);
+  });
 
   it("names the process that uses an address", async () => {
     const { state, text } = await found(url);

@@ -146,6 +146,7 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
     ...planOfService("kv-gateway", options),
     listens: [
       ...addresses("--listen-client-url", options.listenClientUrl),
+      ...addresses("--listen-client-http-url", options.listenClientHttpUrl),
       ...addresses("--listen-page-urls", options.listenPageUrls),
       ...addresses("--listen-metrics-url", options.listenMetricsUrl),
     ],
@@ -157,6 +158,7 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
     ]),
     open: [
       ...openToClients("--listen-client-url", options.listenClientUrl, options),
+      ...openToClients("--listen-client-http-url", options.listenClientHttpUrl, options),
       ...openToClients("--listen-page-urls", options.listenPageUrls, options),
     ],
   };

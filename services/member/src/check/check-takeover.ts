@@ -44,8 +44,10 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
     ...(await Promise.all(plan.certificates.map((each) => checkCertificate(each, Date.now())))).flat(),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
-  // etcd listens on all addresses but that of the broker.
-  const free = plan.listens.filter(({ flag }) => !isRunning && flag !== "--listen-nats-url");
+  // A running etcd uses all addresses but the broker's. Without --listen-nats-url, the member chooses a free port for the broker.
+  const free = plan.listens.filter(({ flag, url }) =>
+    flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
+  );
   const machine = [...checkPrograms(plan), ...(await checkAddresses(free, undefined))];
   const all = [
     ...findings,

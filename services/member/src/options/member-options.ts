@@ -78,6 +78,8 @@ export type MemberOptions = ReturnType<typeof parse> &
     readonly cluster: string;
     /** The name that `initialClusterToken` stands for, if it was given. */
     readonly givenCluster: string | undefined;
+    /** `--listen-nats-url`, if it was given. */
+    readonly givenNatsUrl: string | undefined;
     /** What it asks to be if the cluster has no member of its name. */
     readonly wish: Wish;
   };
@@ -194,6 +196,7 @@ function finish(
       dataDir: dataDirOf(options),
       wish: wishOf(options),
       ...natsAccessOf(options),
+      givenNatsUrl: options.listenNatsUrl,
       cluster: storedCluster(options) ?? clusterNameOf(options.initialClusterToken),
       givenCluster: hasToken ? clusterNameOf(options.initialClusterToken) : undefined,
     },
