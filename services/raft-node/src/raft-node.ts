@@ -17,16 +17,19 @@ import {
   type ConsensusOptions,
 } from "./consensus/consensus";
 import { HeldApplies } from "./consensus/held-applies";
-import type { LogWriterReport } from "./messages/log-writer-messages";
+import type { LogWriterReport, ScrubReport } from "./messages/log-writer-messages";
 import type { NodeView, RaftMessage } from "./messages/raft-messages";
 import type { PeerTraffic } from "./meters/peer-traffic";
 import type { ReadCounts } from "./consensus/reads";
 import { Ticker } from "./messages/ticker";
-import { Integrity, type IntegrityOptions } from "./integrity/integrity";
+import { CorruptionMonitor } from "./integrity/corruption-monitor";
+import { HashCheck } from "./integrity/hash-check";
 import { ExpiredLeases } from "./leases/expired-leases";
 import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
 import { createLessor, type LessorMessage } from "./leases/lessor-actor";
-import { MembershipTasks } from "./membership/membership-tasks";
+import { AttributePublisher } from "./membership/attribute-publisher";
+import { ClusterVersionRaise } from "./membership/cluster-version-raise";
+import { Retirement } from "./membership/retirement";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
 import type { Timeline } from "./timeline/timeline";
 import { FeedServer } from "./watch-feed/feed-server";
@@ -48,7 +51,12 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly leaseCheckpointMs?: number | undefined;
   /** Default: any number of leases. */
   readonly leases?: LeaseLimitOptions;
-  readonly integrity: IntegrityOptions;
+  readonly integrity: {
+    /** How often the leader compares HashKV of all members, in milliseconds. `undefined`: never. */
+    readonly corruptCheckMs: number | undefined;
+    /** Whether a member compares its state with the others before it serves. */
+    readonly initialCorruptCheck: boolean;
+  };
   readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
@@ -128,10 +136,15 @@ export class RaftNode {
   readonly #quota: QuotaActor;
   readonly #space: Space;
   readonly #consensus: Consensus;
-  readonly #membership: MembershipTasks;
+  readonly #retirement: Retirement;
+  readonly #attributes: AttributePublisher;
+  readonly #versionRaise: ClusterVersionRaise;
   readonly #healer: Healer;
   readonly #removalCheck: RemovalCheck | undefined;
-  readonly #integrity: Integrity;
+  readonly #corruption: CorruptionMonitor;
+  readonly #hashCheck: HashCheck;
+  /** Completed scrubs since the start. */
+  readonly #scrubs = { state: 0, log: 0 };
   readonly #applyFailures: ApplyFailures;
   readonly #largeAnswers: LargeAnswers;
   readonly #server: NodeServer;
@@ -143,6 +156,8 @@ export class RaftNode {
   /** For leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
   readonly #compactionTicker: Ticker | undefined;
+  /** The cluster version of the applied state. */
+  #clusterVersion: number;
   #serving = false;
   /** False for a member without data until it has the members from the log or a snapshot. Its empty state is not the cluster's. */
   #hasCluster = false;
@@ -169,7 +184,10 @@ export class RaftNode {
     const electionTimeoutMs = options.tickMs * options.raft.electionTimeoutTicks;
     const limit =
       options.leases &&
-      new LeaseLimit(options.leases, { logger, tell: (isFull) => this.#consensus.tellLeases(isFull) });
+      new LeaseLimit(options.leases, {
+        logger,
+        tell: (isFull) => this.#consensus.leaderNotices.tellLeases(isFull),
+      });
     this.#lessor = createLessor(
       { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
       { raft, applier, clock, tracer, position, limit, isAuthEnabled: () => view().condition.isAuthEnabled },
@@ -184,21 +202,34 @@ export class RaftNode {
     );
     this.#consensus = this.#createConsensus();
     const { peers } = this.#consensus;
-    this.#integrity = new Integrity(
-      {
-        ...options.integrity,
-        memberId,
-        incarnation: start.incarnation,
-        alarmClearing: options.quota.alarmClearing,
-      },
-      { transport, subjects, raft, view, peers, clock, logger, damaged },
+    this.#corruption = new CorruptionMonitor(
+      { memberId, incarnation: start.incarnation, alarmClearing: options.quota.alarmClearing },
+      { raft, view, peers, clock, logger, damaged },
     );
-    this.#integrity.monitor.opened(position);
+    this.#hashCheck = new HashCheck(
+      { memberId, everyMs: options.integrity.corruptCheckMs },
+      {
+        transport,
+        subjects,
+        clock,
+        logger,
+        view,
+        judged: (verdict, why) => this.#corruption.judged(verdict, why),
+      },
+    );
+    this.#corruption.opened(position);
     this.#applyFailures = new ApplyFailures({ memberId }, { raft, view, clock, logger });
     const retire = (why: string): void => scheduler.post(() => removed(why));
-    this.#membership = new MembershipTasks(
-      { ...options, memberId },
-      { transport, subjects, raft, view, peers, logger, membership, retire },
+    this.#clusterVersion = membership.clusterVersion;
+    this.#retirement = new Retirement({ memberId }, { ask: (member) => peers.askRemoved(member), retire });
+    this.#attributes = new AttributePublisher(options, {
+      transport,
+      subjects,
+      leader: () => view().raft.leader,
+    });
+    this.#versionRaise = new ClusterVersionRaise(
+      { memberId, clusterVersionMax: options.clusterVersionMax },
+      { raft, status: () => view().raft, heard: (member) => peers.clusterVersionMaxOf(member), membership },
     );
     this.#healer = new Healer(
       {
@@ -216,9 +247,9 @@ export class RaftNode {
         raft,
         view,
         isServing: () => this.isServing,
-        lacks: (entry) => this.#consensus.lacks(entry as EntryId),
+        lacks: (entry) => this.#consensus.loop.lacks(entry as EntryId),
         isHeld: () => this.#applyFailures.heldIndex > 0,
-        agrees: (member) => this.#integrity.monitor.agrees(member),
+        agrees: (member) => this.#corruption.agrees(member),
         clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
       },
     );
@@ -239,7 +270,7 @@ export class RaftNode {
     }
     const configuration = initialConfiguration(dependencies);
     this.#hasCluster = configuration.incoming.length > 0;
-    this.#membership.configurationApplied(configuration, membership.removed);
+    this.#retirement.configurationApplied(configuration, membership.removed.includes(memberId));
     if (membership.founded) this.#showMembership(membership);
 
     this.#largeAnswers = new LargeAnswers({ applier, clock });
@@ -276,7 +307,7 @@ export class RaftNode {
     this.#space.start();
     this.#compactionTicker?.start();
     const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
-    const { start, position, logger } = this.dependencies;
+    const { start, position, logger, damaged } = this.dependencies;
     if (repairUntil !== undefined) {
       logger.error(
         "repair mode: the log lost entries that were acknowledged. Until a leader has sent them again, this member serves " +
@@ -285,8 +316,9 @@ export class RaftNode {
       );
     }
     if (stateIsWhole) {
-      if (this.options.integrity.initialCorruptCheck) this.#maintenance.open();
-      return this.#integrity.beforeServing(() => this.#serve());
+      if (!this.options.integrity.initialCorruptCheck) return this.#serve();
+      this.#maintenance.open();
+      return this.#hashCheck.initially((why) => (why === undefined ? this.#serve() : damaged(why)));
     }
     logger.error(
       "the state is damaged: it ends before the log begins. This member serves nothing until a snapshot has replaced it",
@@ -321,9 +353,9 @@ export class RaftNode {
     this.#isLeaving = true;
     this.#closeServers();
     this.#snapshots.close();
-    this.#integrity.monitor.announce(why);
+    this.#corruption.announce(why);
     await this.handOver(withinMs);
-    this.#integrity.monitor.announce(why); // again, for the new leader
+    this.#corruption.announce(why); // again, for the new leader
   }
 
   /** Closes the servers first, then the loop. A request without an answer has an unknown outcome for its sender. */
@@ -332,14 +364,12 @@ export class RaftNode {
     this.#closeServers();
     this.#healer.close();
     this.#removalCheck?.close();
-    this.#consensus.disconnect();
     this.#largeAnswers.close();
     this.#snapshots.close();
     this.#fetcher.close();
-    this.#consensus.stopTicking();
     this.#slowTicker[Symbol.dispose]();
     this.#compactionTicker?.[Symbol.dispose]();
-    this.#consensus.close();
+    this.#consensus.stop();
     this.#applier.stop();
   }
 
@@ -349,9 +379,9 @@ export class RaftNode {
 
   /** For metrics. */
   get counts(): NodeCounts {
-    const { peers, readCounts, leaders } = this.#consensus;
+    const { peers, loop, leaders } = this.#consensus;
     const { traffic, directPeers } = peers;
-    return { traffic, directPeers, ...readCounts, reads: this.#server.reads, leaders };
+    return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaders };
   }
 
   status(): NodeStatus {
@@ -372,16 +402,20 @@ export class RaftNode {
       compactRevision: position.compactRevision,
       dbSizeBytes: databaseBytes,
       effectHash: position.effectHash,
-      members: this.#consensus.members(),
+      members: this.#consensus.leaderNotices.members(),
       version: this.options.version,
       incarnation,
       storedBytes: condition.storedBytes,
       quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : 0,
       alarms: this.#applyFailures.alarms(condition.alarms),
       unsafeOptions: this.options.unsafeOptions,
-      clusterVersion: this.#membership.clusterVersion,
+      clusterVersion: this.#clusterVersion,
       clusterVersionMax: this.options.clusterVersionMax,
-      integrity: this.#integrity.status,
+      integrity: {
+        stateScrubs: this.#scrubs.state,
+        logScrubs: this.#scrubs.log,
+        hashChecks: this.#hashCheck.rounds,
+      },
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailures.heldIndex,
       voidedRequests: this.#applyFailures.voidedRequests,
@@ -410,7 +444,7 @@ export class RaftNode {
       case "snapshot-rejected":
         return this.#fetcher.report(report);
       case "scrubbed":
-        return this.#integrity.scrubbed(report);
+        return this.#scrubbed(report);
       case "answer-failed":
       case "apply-failed":
       case "apply-retried":
@@ -421,7 +455,7 @@ export class RaftNode {
         this.#applyFailures.report(report);
         break;
       case "applied":
-        this.#integrity.monitor.applied(report.position, report.effectHashes);
+        this.#corruption.applied(report.position, report.effectHashes);
         this.#expiredLeases.applied(report.position, report.leases);
         this.#space.applied(report);
         this.dependencies.timeline?.applied(report);
@@ -430,7 +464,7 @@ export class RaftNode {
         this.#space.compacted(report);
         break;
       case "snapshot-installed":
-        this.#integrity.monitor.opened(report.position);
+        this.#corruption.opened(report.position);
         this.#applyFailures.stateReplaced();
         this.#space.replaced(report);
         this.dependencies.timeline?.replaced(report);
@@ -438,11 +472,17 @@ export class RaftNode {
       case "answers":
         this.#space.answering();
         // The next feed report holds the events of these proposals. Their traces end when Raft handles the answers.
-        if (this.dependencies.tracer.enabled) this.#feed.nextTrace = this.#consensus.traceOf(report.answers);
+        if (this.dependencies.tracer.enabled)
+          this.#feed.nextTrace = this.#consensus.loop.traceOf(report.answers);
         break;
       default:
     }
     this.#consensus.tell(report);
+  }
+
+  #scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {
+    this.#scrubs[database] += 1;
+    this.dependencies.logger.info("scrub complete: no damage found", { database, rows, bytes, tookMs });
   }
 
   #createConsensus(): Consensus {
@@ -451,20 +491,23 @@ export class RaftNode {
       applier: this.#space.sampling(this.#applier),
       ticked: () => {
         this.#slowTicker.nudge();
-        this.#membership.raftTicked();
+        // Both are urgent. A new cluster at the first version has no users and stores large values twice. Until its attributes are in
+        // the log, this member counts as one that has never run.
+        this.#versionRaise.tick();
+        this.#attributes.tick();
       },
       leaderChanged: (leadership) => this.dependencies.timeline?.leadershipChanged(leadership),
       lessor: this.#lessor,
       quota: this.#quota,
       snapshots: this.#fetcher,
-      toldRemoved: (by) => this.#membership.toldRemoved(by),
+      toldRemoved: (by) => this.#retirement.told(by),
       integrity: {
         note: () => {
-          const effects = this.#integrity.monitor.digest;
+          const effects = this.#corruption.digest;
           return { ...(effects === undefined ? {} : { effects }), ...this.#applyFailures.note };
         },
         heard: (from, started, note) => {
-          this.#integrity.monitor.heard(from, started, note);
+          this.#corruption.heard(from, started, note);
           this.#applyFailures.heard(from, note);
         },
       },
@@ -479,7 +522,8 @@ export class RaftNode {
       membershipApplied: (membership) => {
         this.#showMembership(membership);
         this.dependencies.timeline?.membershipApplied(membership);
-        this.#membership.configurationApplied(membership.configuration, membership.removed);
+        const isRemoved = membership.removed.includes(this.options.raft.memberId);
+        this.#retirement.configurationApplied(membership.configuration, isRemoved);
         if (this.#hasCluster) return;
         this.#hasCluster = true;
         this.#serve();
@@ -498,7 +542,7 @@ export class RaftNode {
         logger,
         liveBytes,
         historyAges,
-        roomChanged: (room) => this.#consensus.roomChanged(room),
+        roomChanged: (room) => this.#consensus.leaderNotices.roomChanged(room),
       },
       this.dependencies,
     );
@@ -522,7 +566,7 @@ export class RaftNode {
         }),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
-        clusterVersion: () => this.#membership.clusterVersion,
+        clusterVersion: () => this.#clusterVersion,
         answerPart: (request, send) => this.#largeAnswers.ask(request, send),
         partsTransport: feedTransport,
       },
@@ -531,8 +575,9 @@ export class RaftNode {
 
   #slowTick(): void {
     this.#lessor.tell({ kind: "tick" });
-    this.#membership.tick();
-    this.#integrity.tick();
+    this.#retirement.tick();
+    this.#corruption.tick();
+    this.#hashCheck.tick();
     this.#healer.tick();
     this.#removalCheck?.tick();
     this.#applyFailures.tick();
@@ -563,8 +608,12 @@ export class RaftNode {
 
   #showMembership(membership: Membership): void {
     this.#consensus.showMembership(membership);
-    this.#membership.applied(membership);
+    const { clusterVersion: version } = membership;
+    if (version !== this.#clusterVersion) this.dependencies.logger.info("cluster version", { version });
+    this.#clusterVersion = version;
+    this.#versionRaise.applied(membership);
+    this.#attributes.applied(membership);
     this.#healer.applied(membership);
-    this.#integrity.monitor.membershipApplied(membership.removed);
+    this.#corruption.membershipApplied(membership.removed);
   }
 }

@@ -20,7 +20,7 @@ import {
 import type { Lineage } from "@quorate/lifecycle";
 import { SINCE, type ClusterMember, type Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
-import type { Logger, TraceContext, Tracer } from "@quorate/service";
+import type { Logger, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
 import { listMembers } from "../answers/results";
@@ -32,9 +32,7 @@ import { LeaderNotices } from "./leader-notices";
 import { PeerLink, type PeerLinkDependencies } from "./peer-link";
 import { RaftActor, type RaftActorDependencies } from "./raft-actor";
 import type { NodeView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
-import type { ReadCounts } from "./reads";
 import { Ticker } from "../messages/ticker";
-import type { Answer } from "../messages/applier-messages";
 
 export interface ConsensusOptions {
   readonly raft: RaftOptions;
@@ -107,14 +105,15 @@ const HEARTBEAT_HOLD_MS = 10;
 /** The Raft loop with its links to the other members. Messages to it go through the mailbox of the loop. */
 export class Consensus implements ActorRef<RaftMessage> {
   readonly peers: PeerLink;
+  readonly leaderNotices: LeaderNotices;
+  /** For queries only: messages must go through {@link tell}. */
+  readonly loop: Pick<RaftActor, "view" | "lacks" | "readCounts" | "traceOf">;
   /** Leaders that this member has seen since its start. */
   leaders = 0;
   #lastLeader: string | undefined;
   readonly #commitNotices: CommitNotices;
   readonly #heartbeats: HeartbeatSaver;
-  readonly #leaderNotices: LeaderNotices;
   readonly #campaignProbe: CampaignProbe;
-  readonly #raft: RaftActor;
   readonly #mailbox: Mailbox<RaftMessage>;
   readonly #ticker: Ticker;
   readonly #traces: EntryTraces | undefined;
@@ -137,7 +136,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       { holdMs: COMMIT_NOTICE_HOLD_MS },
       { clock, peers: this.#heartbeats },
     );
-    this.#leaderNotices = new LeaderNotices(
+    this.leaderNotices = new LeaderNotices(
       {
         self,
         members,
@@ -161,10 +160,11 @@ export class Consensus implements ActorRef<RaftMessage> {
         voters: () => votersOf(this.view().raft.configuration),
       },
     );
-    this.#raft = this.#createRaftActor();
+    const actor = this.#createRaftActor();
+    this.loop = actor;
     this.#mailbox = new Mailbox(
       { name: `raft ${hexId(raft.memberId)}`, capacity: MAILBOX_CAPACITY, turnMax: TURN_MAX },
-      { actor: this.#raft, scheduler: dependencies.raftScheduler ?? scheduler },
+      { actor, scheduler: dependencies.raftScheduler ?? scheduler },
     );
     this.#ticker = new Ticker(
       { intervalMs: tickMs },
@@ -181,7 +181,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       logger.info("broker connection changed", { status });
       if (status !== "connected") return;
       this.#campaignProbe.reconnected();
-      this.#leaderNotices.repeat();
+      this.leaderNotices.repeat();
     });
   }
 
@@ -190,48 +190,24 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 
   view(): NodeView {
-    return this.#raft.view();
-  }
-
-  /** See {@link Raft.lacks}. */
-  lacks(entry: EntryId): boolean {
-    return this.#raft.lacks(entry);
-  }
-
-  get readCounts(): ReadCounts {
-    return this.#raft.readCounts;
-  }
-
-  /** The trace of a proposal that is being answered, if one is sampled. */
-  traceOf(answers: readonly Answer[]): TraceContext | undefined {
-    return this.#raft.traceOf(answers);
-  }
-
-  /** In the order of their ids, as etcd lists them. */
-  members(): readonly NodeMember[] {
-    return this.#leaderNotices.members();
-  }
-
-  roomChanged(room: Parameters<LeaderNotices["roomChanged"]>[0]): void {
-    this.#leaderNotices.roomChanged(room);
-  }
-
-  tellLeases(isFull: boolean): void {
-    this.#leaderNotices.tellLeases(isFull);
+    return this.loop.view();
   }
 
   /** Listens to the other members. */
   connect(): void {
     this.peers.start();
-    this.#leaderNotices.start();
+    this.leaderNotices.start();
   }
 
-  disconnect(): void {
-    this.#leaderNotices.stop();
+  /** Stops the links, the ticks and the loop. */
+  stop(): void {
+    this.leaderNotices.stop();
     this.#campaignProbe.stop();
     this.#commitNotices.stop();
     this.#heartbeats.stop();
     this.peers.stop();
+    this.#ticker[Symbol.dispose]();
+    this.#mailbox.close();
   }
 
   startTicking(): void {
@@ -239,18 +215,9 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#campaignProbe.started(this.dependencies.start.hardState.term);
   }
 
-  stopTicking(): void {
-    this.#ticker[Symbol.dispose]();
-  }
-
-  /** The loop handles no more messages. */
-  close(): void {
-    this.#mailbox.close();
-  }
-
   /** Tells the links to other members of the applied membership. */
   showMembership(membership: Membership): void {
-    this.#leaderNotices.membership(listMembers(membership));
+    this.leaderNotices.membership(listMembers(membership));
     this.peers.removed(membership.removed);
     this.peers.clusterVersion(membership.clusterVersion);
     if (membership.clusterVersion >= SINCE.logInTwoColumns)
@@ -354,7 +321,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     });
     this.#heartbeats.leadershipChanged();
     this.#campaignProbe.changed(leadership);
-    this.#leaderNotices.changed(leadership);
+    this.leaderNotices.changed(leadership);
     this.dependencies.leaderChanged(leadership);
   }
 
