@@ -26,7 +26,7 @@ import { CorruptionMonitor } from "./integrity/corruption-monitor";
 import { HashCheck } from "./integrity/hash-check";
 import { ExpiredLeases } from "./leases/expired-leases";
 import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
-import { createLessor, type LessorMessage } from "./leases/lessor-actor";
+import { LessorActor } from "./leases/lessor-actor";
 import { AttributePublisher } from "./membership/attribute-publisher";
 import { ClusterVersionRaise } from "./membership/cluster-version-raise";
 import { Retirement } from "./membership/retirement";
@@ -131,7 +131,7 @@ const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 15_000 };
  */
 export class RaftNode {
   readonly #applier: HeldApplies;
-  readonly #lessor: ActorRef<LessorMessage>;
+  readonly #lessor: LessorActor;
   readonly #expiredLeases = new ExpiredLeases();
   readonly #quota: QuotaActor;
   readonly #space: Space;
@@ -188,7 +188,7 @@ export class RaftNode {
         logger,
         tell: (isFull) => this.#consensus.leaderNotices.tellLeases(isFull),
       });
-    this.#lessor = createLessor(
+    this.#lessor = new LessorActor(
       { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
       { raft, applier, clock, tracer, position, limit, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
@@ -581,7 +581,7 @@ export class RaftNode {
     this.#healer.tick();
     this.#removalCheck?.tick();
     this.#applyFailures.tick();
-    this.#quota.receive({ kind: "tick" });
+    this.#quota.tick();
     this.#space.tick();
     this.dependencies.timeline?.tick();
   }

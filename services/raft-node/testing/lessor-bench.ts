@@ -61,19 +61,19 @@ export class LessorBench {
   /** Starts a leadership with these leases. */
   lead(leases: readonly Partial<LeaseRecord>[] = [{}], term = TERM): this {
     this.leadership("leader", term, true);
-    this.lessor.receive({ kind: "lease-list", term, leases: leases.map(record) });
+    this.lessor.tell({ kind: "lease-list", term, leases: leases.map(record) });
     return this;
   }
 
   leadership(role: "leader" | "follower", term: Term, established: boolean): void {
     const leadership = { role, term, leader: role === "leader" ? SELF : undefined, established };
-    this.lessor.receive({ kind: "leadership", leadership, commit: 10 as LogIndex });
+    this.lessor.tell({ kind: "leadership", leadership, commit: 10 as LogIndex });
   }
 
   ask(...queries: LeaseQuery[]): { answer: NodeAnswer | undefined } {
     const seen: { answer: NodeAnswer | undefined } = { answer: undefined };
     const answer = (response: Uint8Array): void => void (seen.answer = decodeNodeAnswer(response));
-    this.lessor.receive({ kind: "query", queries, requester: { answer, span: undefined } });
+    this.lessor.tell({ kind: "query", queries, requester: { answer, span: undefined } });
     return seen;
   }
 
@@ -88,11 +88,11 @@ export class LessorBench {
 
   apply(...changes: LeaseChange[]): void {
     this.#index += 1;
-    this.lessor.receive({ kind: "applied", position: this.position, changes });
+    this.lessor.tell({ kind: "applied", position: this.position, changes });
   }
 
   tick(): void {
-    this.lessor.receive({ kind: "tick" });
+    this.lessor.tell({ kind: "tick" });
   }
 
   get proposed(): Command[] {

@@ -45,7 +45,7 @@ export interface RaftActorDependencies {
   /** Handles each message at once: when a leadership ends, it must know before anything else happens. */
   readonly lessor: ActorRef<LessorMessage>;
   /** Also called directly, because each proposal is checked. */
-  readonly quota: Pick<QuotaActor, "receive" | "entryBefore" | "margin">;
+  readonly quota: Pick<QuotaActor, "leadershipChanged" | "conditionChanged" | "entryBefore" | "margin">;
   /** Called on every change, in order. */
   readonly leadershipChanged: (leadership: LeadershipChange) => void;
   /** Called when a sync is stalled, and again while it goes on. `index`: the last index of the write. */
@@ -273,7 +273,7 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #conditionChanged(condition: StoreCondition): void {
     this.#condition = condition;
-    this.dependencies.quota.receive({ kind: "condition", condition });
+    this.dependencies.quota.conditionChanged(condition);
   }
 
   #read(message: Extract<RaftMessage, { kind: "read" }>): void {
@@ -347,7 +347,7 @@ export class RaftActor implements Actor<RaftMessage> {
       }
       case "leadership":
         this.#leadership = { term: effect.term, leader: effect.leader, established: effect.established };
-        quota.receive({ kind: "leadership", leadership: effect });
+        quota.leadershipChanged(effect);
         lessor.tell({ kind: "leadership", leadership: effect, commit: raft.commit });
         return leadershipChanged(effect);
       case "loss-noticed":

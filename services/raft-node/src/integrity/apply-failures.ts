@@ -2,8 +2,8 @@ import { type ActorRef, type Clock, hexId } from "@quorate/base";
 import { votersOf, type MemberId } from "@quorate/raft";
 import type { Alarm, ApplyReport } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
-import { encodeApplyReport, encodeCommandBatch, type IntegrityNote } from "@quorate/wire";
-import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { encodeApplyReport, type IntegrityNote } from "@quorate/wire";
+import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier-messages";
 
 /** How long the leader waits before it repeats a report or a transfer, in milliseconds. */
@@ -132,12 +132,8 @@ export class ApplyFailures {
     const { memberId, index, attempt } = report;
     const { raft, view } = this.dependencies;
     if (!this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
-    raft.tell({
-      kind: "propose",
-      expectedTerm: view().raft.term,
-      data: encodeCommandBatch([{ kind: "apply-report", bytes: encodeApplyReport(report) }]),
-      requester: { answer: () => undefined, span: undefined },
-    });
+    const bytes = encodeApplyReport(report);
+    raft.tell(ownProposal(view().raft.term, [{ kind: "apply-report", bytes }], () => undefined));
   }
 
   #isDue(what: string): boolean {

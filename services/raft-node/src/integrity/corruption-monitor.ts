@@ -2,15 +2,9 @@ import { type ActorRef, type Clock, hexId } from "@quorate/base";
 import { type MemberId, type RaftStatus, type Term, membersOf } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
-import {
-  encodeAlarmRequest,
-  encodeCommandBatch,
-  type Damage,
-  type EffectDigest,
-  type IntegrityNote,
-} from "@quorate/wire";
+import { encodeAlarmRequest, type Damage, type EffectDigest, type IntegrityNote } from "@quorate/wire";
 import type { AlarmClearing } from "../space/quota-actor";
-import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { EffectComparison, EffectHistory } from "./effect-comparison";
 import type { HashVerdict } from "./hash-verdict";
 
@@ -266,15 +260,8 @@ export class CorruptionMonitor {
     const answer = (): void => {
       this.#proposing = false;
     };
-    const data = encodeCommandBatch(
-      requests.map((each) => ({ kind: "alarm", bytes: encodeAlarmRequest(each) })),
-    );
-    this.dependencies.raft.tell({
-      kind: "propose",
-      expectedTerm: term,
-      data,
-      requester: { answer, span: undefined },
-    });
+    const commands = requests.map((each) => ({ kind: "alarm", bytes: encodeAlarmRequest(each) }) as const);
+    this.dependencies.raft.tell(ownProposal(term, commands, answer));
   }
 }
 

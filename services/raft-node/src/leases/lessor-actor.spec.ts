@@ -46,7 +46,7 @@ describe("LessorActor", () => {
     const seen = bench.ask(keepAlive);
     bench.confirm();
     expect(ttlOf(seen)).toBeUndefined();
-    bench.lessor.receive({ kind: "lease-list", term: TERM, leases: [] });
+    bench.lessor.tell({ kind: "lease-list", term: TERM, leases: [] });
     expect(ttlOf(seen)).toBe(0);
     bench.apply({ kind: "granted", id: LEASE, ttlSeconds: 10, sequence: 11 });
     const later = bench.ask(keepAlive);
@@ -220,7 +220,7 @@ describe("LessorActor", () => {
     const query = bench.applierMessages.at(-1)!;
     expect(query).toMatchObject({ kind: "lease-keys", lease: LEASE });
     const id = query.kind === "lease-keys" ? query.id : 0;
-    bench.lessor.receive({ kind: "lease-keys", id, keys: { ok: true, bytes: Uint8Array.of(0x2a, 1, 0x61) } });
+    bench.lessor.tell({ kind: "lease-keys", id, keys: { ok: true, bytes: Uint8Array.of(0x2a, 1, 0x61) } });
     const results = seen.answer?.kind === "results" ? seen.answer.results : [];
     const told = results.map((result) => {
       const response = etcdserverpb.LeaseTimeToLiveResponse.decode(
@@ -259,7 +259,7 @@ describe("a renewal while the applier is busy", () => {
   function askedBehind(data: Uint8Array, query = keepAlive, index = 11) {
     const bench = new Bench().lead();
     const entry = { index: 11 as LogIndex, term: TERM, type: "command", chain: 0, data } as const;
-    bench.lessor.receive({ kind: "committed", entries: [entry] });
+    bench.lessor.tell({ kind: "committed", entries: [entry] });
     const seen = bench.ask(query);
     bench.confirm(index);
     bench.time.advance(RENEWAL_WAIT_MS);
@@ -300,7 +300,7 @@ describe("a renewal while the applier is busy", () => {
       chain: 0,
       data: revoke(OTHER),
     } as const;
-    bench.lessor.receive({ kind: "committed", entries: [entry] });
+    bench.lessor.tell({ kind: "committed", entries: [entry] });
     const later = bench.ask(keepAlive);
     bench.confirm(12);
     bench.time.advance(RENEWAL_WAIT_MS);

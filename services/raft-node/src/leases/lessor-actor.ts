@@ -1,11 +1,10 @@
-import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
+import { type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
 import type { Tracer } from "@quorate/service";
 import {
   decodeNodeAnswer,
-  encodeCommandBatch,
   encodeLeaseCheckpoint,
   encodeLeaseExpire,
   ResponseEncoder,
@@ -19,7 +18,13 @@ import type { LeaseLimit } from "./lease-limit";
 import { LeaseQueryBatch, type LeaseWaiter } from "./lease-query-batch";
 import { UnappliedEntries } from "./unapplied-entries";
 import { startOwnSpan, type RequestSpan } from "../meters/request-span";
-import type { Requester, LeadershipView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
+import {
+  ownProposal,
+  type Requester,
+  type LeadershipView,
+  type LeadershipChange,
+  type RaftMessage,
+} from "../messages/raft-messages";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 export type LessorMessage =
@@ -86,7 +91,7 @@ interface Reset {
  * - Every entry names the term in which it was proposed, and has no effect in another term.
  * - When the leadership ends, all leases are forgotten before any other message is handled.
  */
-export class LessorActor implements Actor<LessorMessage> {
+export class LessorActor implements ActorRef<LessorMessage> {
   readonly #lessor: Lessor;
   readonly #encoder: ResponseEncoder;
   #view: LeadershipView = { term: 0 as Term, leader: undefined };
@@ -117,7 +122,8 @@ export class LessorActor implements Actor<LessorMessage> {
     this.#position = dependencies.position;
   }
 
-  receive(message: LessorMessage): void {
+  /** Handles the message at once, without a mailbox. The lessor must know of the end of a leadership before anything else happens. */
+  tell(message: LessorMessage): void {
     switch (message.kind) {
       case "tick":
         this.dependencies.limit?.check(this.#lessor.size);
@@ -349,12 +355,7 @@ export class LessorActor implements Actor<LessorMessage> {
     const answer = (bytes: Uint8Array): void => {
       if (term === this.#leading) settled?.(isFailure(decodeNodeAnswer(bytes)));
     };
-    this.dependencies.raft.tell({
-      kind: "propose",
-      expectedTerm: term,
-      data: encodeCommandBatch(commands),
-      requester: { answer, span },
-    });
+    this.dependencies.raft.tell(ownProposal(term, commands, answer, span));
   }
 
   #applied(position: AppliedPosition, changes: readonly LeaseChange[]): void {
@@ -424,18 +425,6 @@ export class LessorActor implements Actor<LessorMessage> {
   #refuse(batch: LeaseQueryBatch, reason: RefusalReason): void {
     if (this.#batches.delete(batch)) batch.refuse(reason, this.#view);
   }
-}
-
-/**
- * Creates a lessor without a mailbox, so that it handles each message at once. When a leadership ends, it must know
- * before anything else happens.
- */
-export function createLessor(
-  options: LessorActorOptions,
-  dependencies: LessorActorDependencies,
-): ActorRef<LessorMessage> {
-  const actor = new LessorActor(options, dependencies);
-  return { tell: (message) => actor.receive(message) };
 }
 
 /** Either the entry is not in the log, or an alarm prevented its effect when it was applied. */

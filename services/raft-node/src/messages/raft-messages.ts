@@ -1,5 +1,10 @@
 import type { LogIndex, MemberId, Message, Role, Term, RaftStatus } from "@quorate/raft";
-import type { MembershipChangeRequest, AnswerAs } from "@quorate/wire";
+import {
+  encodeCommandBatch,
+  type AnswerAs,
+  type MembershipChangeRequest,
+  type RawCommand,
+} from "@quorate/wire";
 import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
 import type { RequestSteps } from "../meters/request-span";
 import type {
@@ -85,6 +90,21 @@ export interface Requester {
   readonly answer: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
   readonly answerAs?: AnswerAs;
+}
+
+/** Returns the message that proposes commands of this member itself, not of a client. */
+export function ownProposal(
+  term: Term,
+  commands: readonly RawCommand[],
+  answer: Requester["answer"],
+  span?: RequestSteps,
+): RaftMessage {
+  return {
+    kind: "propose",
+    expectedTerm: term,
+    data: encodeCommandBatch(commands),
+    requester: { answer, span },
+  };
 }
 
 /** Part of a refusal, so that the gateway can find the leader. */

@@ -23,7 +23,7 @@ class Bench {
 
   constructor(wanted: ScheduledCompaction) {
     const schedule = compactionSchedule(wanted, this.time.now());
-    const actor = new AutoCompactorActor({
+    const compactor = new AutoCompactorActor({
       schedule,
       clock: this.time,
       logger: SILENT_LOGGER,
@@ -36,7 +36,7 @@ class Bench {
         },
       },
     });
-    const tick = (): void => actor.receive({ kind: "tick" });
+    const tick = (): void => compactor.tick();
     tick();
     new Ticker({ intervalMs: schedule.everyMs }, { clock: this.time, scheduler: this.time, tick }).start();
   }

@@ -1,14 +1,11 @@
-import type { Actor, ActorRef, Clock, Scheduler } from "@quorate/base";
+import type { ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import { decodeNodeAnswer, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
+import { decodeNodeAnswer, etcdserverpb } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
-import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";
-
-/** Time to check whether a compaction is due. */
-export type AutoCompactorMessage = { readonly kind: "tick" };
 
 export interface AutoCompactorDependencies {
   readonly schedule: CompactionSchedule;
@@ -24,10 +21,11 @@ export interface AutoCompactorDependencies {
  * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless, so
  * "already compacted" counts as success.
  */
-export class AutoCompactorActor implements Actor<AutoCompactorMessage> {
+export class AutoCompactorActor {
   constructor(private readonly dependencies: AutoCompactorDependencies) {}
 
-  receive(_tick: AutoCompactorMessage): void {
+  /** Proposes a compaction if one is due. */
+  tick(): void {
     const { schedule, view, clock } = this.dependencies;
     const { raft, position } = view();
     const target = schedule.look(position.revision, clock.now());
@@ -55,12 +53,7 @@ export function proposeCompaction(
   done: (failure: string | undefined) => void,
 ): void {
   const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
-  raft.tell({
-    kind: "propose",
-    expectedTerm: term,
-    data: encodeCommandBatch([{ kind: "compact", bytes }]),
-    requester: { answer: (answer) => done(failureOf(answer)), span: undefined },
-  });
+  raft.tell(ownProposal(term, [{ kind: "compact", bytes }], (answer) => done(failureOf(answer))));
 }
 
 /** Takes the first sample of the revision. The ticker takes the others once it is started. */
@@ -70,8 +63,8 @@ export function autoCompactionTicker(
 ): Ticker {
   const { clock, scheduler } = dependencies;
   const schedule = compactionSchedule(wanted, clock.now());
-  const actor = new AutoCompactorActor({ ...dependencies, schedule });
-  const tick = (): void => actor.receive({ kind: "tick" });
+  const compactor = new AutoCompactorActor({ ...dependencies, schedule });
+  const tick = (): void => compactor.tick();
   tick();
   return new Ticker({ intervalMs: schedule.everyMs }, { clock, scheduler, tick });
 }

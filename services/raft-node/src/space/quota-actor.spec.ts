@@ -39,24 +39,18 @@ class Bench {
   }
 
   lead(term = TERM, established = true): this {
-    this.quota.receive({
-      kind: "leadership",
-      leadership: { role: "leader", term, leader: SELF, established },
-    });
+    this.quota.leadershipChanged({ role: "leader", term, leader: SELF, established });
     return this;
   }
 
   follow(term = TERM): this {
     const leadership = { role: "follower" as const, term, leader: undefined, established: false };
-    this.quota.receive({ kind: "leadership", leadership });
+    this.quota.leadershipChanged(leadership);
     return this;
   }
 
   store(storedBytes: number, alarms: readonly Alarm[] = []): this {
-    this.quota.receive({
-      kind: "condition",
-      condition: { storedBytes, alarms, isAuthEnabled: false, authVersion: 2 },
-    });
+    this.quota.conditionChanged({ storedBytes, alarms, isAuthEnabled: false, authVersion: 2 });
     return this;
   }
 
@@ -135,10 +129,10 @@ describe("QuotaActor", () => {
 
   it("clears again after a refusal, but not while a proposal is pending", () => {
     const bench = new Bench().lead().store(0, [OWN]);
-    bench.quota.receive({ kind: "tick" });
+    bench.quota.tick();
     expect(bench.proposals).toHaveLength(1);
     bench.proposals[0]!.requester.answer(refusal);
-    bench.quota.receive({ kind: "tick" });
+    bench.quota.tick();
     expect(bench.proposals).toHaveLength(2);
   });
 
@@ -154,7 +148,7 @@ describe("QuotaActor", () => {
     expect(new Bench().store(0, [OWN]).proposals).toEqual([]);
     const bench = new Bench().lead(TERM, false).store(0, [OWN]);
     expect(bench.proposals).toEqual([]);
-    bench.lead().quota.receive({ kind: "tick" });
+    bench.lead().quota.tick();
     expect(bench.proposals).toHaveLength(1);
   });
 

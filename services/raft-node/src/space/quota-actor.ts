@@ -1,18 +1,10 @@
-import { type Actor, type ActorRef, assertNever } from "@quorate/base";
+import type { ActorRef } from "@quorate/base";
 import type { MemberId, Term } from "@quorate/raft";
 import type { AlarmRequest, StoreCondition } from "@quorate/state-machine";
-import { encodeAlarmRequest, encodeCommandBatch } from "@quorate/wire";
-import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
+import { decodeNodeAnswer, encodeAlarmRequest, encodeCommandBatch, encodeQuotaCommand } from "@quorate/wire";
+import { ownProposal, type LeadershipChange, type RaftMessage } from "../messages/raft-messages";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
-import { QuotaCounting } from "./quota-counting";
 import { QuotaMargin, type ProposedEntry } from "./quota-margin";
-
-export type QuotaMessage =
-  /** Time to retry a refused proposal. */
-  | { readonly kind: "tick" }
-  | { readonly kind: "leadership"; readonly leadership: LeadershipChange }
-  /** Applied entries or a compaction have changed the store. */
-  | { readonly kind: "condition"; readonly condition: StoreCondition };
 
 /** "manual" works like etcd: the alarm stays until an operator deactivates it. */
 export type AlarmClearing = "auto" | "manual";
@@ -46,13 +38,14 @@ const MARGIN_UP_TO = 1.25;
  * Proposals that are already on their way are still applied. The store may exceed the quota by the limit for
  * uncommitted entries. The workers of queues may go further: see {@link QuotaMargin}.
  */
-export class QuotaActor implements Actor<QuotaMessage> {
+export class QuotaActor {
   readonly margin: QuotaMargin;
   #leadership: { readonly term: Term; readonly established: boolean } | undefined;
   #condition: StoreCondition;
   /** The last proposal of this leadership, until its outcome is known. */
   #proposal: AlarmProposal | undefined;
-  readonly #counting: QuotaCounting;
+  /** The term in which a step of counting is under way. */
+  #countingIn: Term | undefined;
 
   constructor(
     private readonly options: QuotaActorOptions,
@@ -65,31 +58,24 @@ export class QuotaActor implements Actor<QuotaMessage> {
     this.#condition = dependencies.condition;
     const { quotaBytes } = options;
     this.margin = new QuotaMargin({ min: CLEAR_BELOW * quotaBytes, max: MARGIN_UP_TO * quotaBytes });
-    this.#counting = new QuotaCounting(dependencies.raft, () =>
-      this.#leadership?.established === true
-        ? { term: this.#leadership.term, condition: this.#condition }
-        : undefined,
-    );
   }
 
-  receive(message: QuotaMessage): void {
-    switch (message.kind) {
-      case "tick":
-        this.#counting.step();
-        return this.#clearIfRoom();
-      case "leadership": {
-        const { role, term, established } = message.leadership;
-        if (role !== "leader" || term !== this.#leadership?.term) this.#proposal = undefined;
-        this.#leadership = role === "leader" ? { term, established } : undefined;
-        return;
-      }
-      case "condition":
-        this.#condition = message.condition;
-        if (message.condition.isCountingQuotas === true) this.#counting.step();
-        return this.#clearIfRoom();
-      default:
-        assertNever(message);
-    }
+  /** Retries a refused proposal. */
+  tick(): void {
+    this.#countKeys();
+    this.#clearIfRoom();
+  }
+
+  leadershipChanged({ role, term, established }: LeadershipChange): void {
+    if (role !== "leader" || term !== this.#leadership?.term) this.#proposal = undefined;
+    this.#leadership = role === "leader" ? { term, established } : undefined;
+  }
+
+  /** Applied entries or a compaction have changed the store. */
+  conditionChanged(condition: StoreCondition): void {
+    this.#condition = condition;
+    this.#countKeys();
+    this.#clearIfRoom();
   }
 
   /** Returns the alarm entry that must come directly before `data` in the log, if any. */
@@ -111,6 +97,23 @@ export class QuotaActor implements Actor<QuotaMessage> {
 
   get #spaceAlarms(): StoreCondition["alarms"] {
     return this.#condition.alarms.filter(({ type }) => type === "no-space");
+  }
+
+  /**
+   * Proposes the next step of counting the keys of a large prefix that got a quota. The steps go through the log, so all members have the
+   * same count at each entry. Only one step is under way at a time, so the writes of clients get in between.
+   */
+  #countKeys(): void {
+    if (this.#condition.isCountingQuotas !== true || this.#leadership?.established !== true) return;
+    const { term } = this.#leadership;
+    if (term === this.#countingIn) return;
+    this.#countingIn = term;
+    const answer = (bytes: Uint8Array): void => {
+      if (this.#countingIn === term) this.#countingIn = undefined;
+      if (decodeNodeAnswer(bytes).kind !== "refused") this.#countKeys();
+    };
+    const bytes = encodeQuotaCommand({ action: "count" });
+    this.dependencies.raft.tell(ownProposal(term, [{ kind: "quota", bytes }], answer));
   }
 
   /** Clears the alarm once there is space again, whichever member raised it. */
