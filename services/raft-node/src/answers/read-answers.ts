@@ -16,6 +16,7 @@ import type { AnswerEncoder, AnswerFor } from "./answer-encoder";
 import { answerFailed } from "./answer-failure";
 import type { AnswerMemory } from "./answer-memory";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import { internalFailure, TOO_LATE } from "../messages/node-answers";
 
 export interface ReadAnswersOptions {
   /**
@@ -73,7 +74,6 @@ const STEP_PART = 1 / 4;
 const TURN_PAUSE_MS = 1;
 /** Gateways give up an attempt after four seconds at most, so a later answer is of no use. */
 const STEPPED_MS_MAX = 10_000;
-const TOO_LATE: Result = { ok: false, failure: { code: "internal", detail: "not done in time" } };
 /** The result of a transaction that was put off. The gateway only looks whether there is a `next`. */
 const PUT_OFF: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
 
@@ -184,7 +184,7 @@ export class ReadAnswers {
       const detail = isMalformed
         ? error.message
         : answerFailed(this.dependencies.reports, `a ${read.kind}`, error);
-      return { ok: false, failure: { code: "internal", detail } };
+      return internalFailure(detail);
     }
   }
 
@@ -256,7 +256,7 @@ export class ReadAnswers {
     } catch (error) {
       const what = kind === "long-txn" ? "a txn" : "a sorted range";
       const detail = answerFailed(this.dependencies.reports, what, error);
-      return { ok: false, failure: { code: "internal", detail } };
+      return internalFailure(detail);
     }
   }
 

@@ -20,6 +20,7 @@ import { ReadAnswers, type ReadAnswersOptions } from "../answers/read-answers";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../messages/applier-messages";
+import { internalFailure } from "../messages/node-answers";
 
 export interface ApplierOptions extends ReadAnswersOptions, PartEncoderOptions, ApplyMemory {
   /** See `MemoryBudget`. */
@@ -297,7 +298,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return cost === undefined ? result : { ...result, cost };
       } catch (error) {
         const detail = `the request was carried out, but ${answerFailed(this.dependencies.reports, "a write", error)}`;
-        return { ok: false, failure: { code: "internal", detail } };
+        return internalFailure(detail);
       }
     });
     return { index, term, bytes: encodeReadResults(results, Buffer.allocUnsafe) };

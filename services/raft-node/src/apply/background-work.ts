@@ -1,7 +1,7 @@
 import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer } from "@quorate/base";
 import type { HashRun, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
-import { encodeNodeAnswer, failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
+import { failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type {
   AnswerFailedReport,
@@ -14,6 +14,7 @@ import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
 import type { KeptHistory } from "../watch-feed/kept-history";
 import { KeyCounting } from "./key-counting";
+import { answerWith, internalFailure, refusal, TOO_LATE } from "../messages/node-answers";
 
 export interface BackgroundWorkOptions {
   /** Limit of one step in rows of ordinary size, and the pause between steps in milliseconds. */
@@ -178,7 +179,7 @@ export class BackgroundWork {
       this.#hashStep(job);
     } catch (error) {
       const detail = answerFailed(this.dependencies.reports, "a hash", error);
-      this.#endHash(job, { ok: false, failure: { code: "internal", detail } });
+      this.#endHash(job, internalFailure(detail));
     }
   }
 
@@ -265,16 +266,12 @@ export class BackgroundWork {
   }
 
   #answer(id: number, result: Result): void {
-    const bytes = encodeNodeAnswer({ kind: "results", results: [result] });
+    const bytes = answerWith([result]);
     this.dependencies.reports.tell({ kind: "maintenance-answer", id, bytes });
   }
 
   #refuse({ id, raftTerm: term }: { readonly id: number; readonly raftTerm: Term }): void {
-    const refusal = { reason: "overloaded", term, leader: undefined } as const;
-    const bytes = encodeNodeAnswer({ kind: "refused", refusal });
+    const bytes = refusal("overloaded", { term, leader: undefined });
     this.dependencies.reports.tell({ kind: "maintenance-answer", id, bytes });
   }
 }
-
-/** The requester has given up by then. The answer only ends the bookkeeping. */
-const TOO_LATE: Result = { ok: false, failure: { code: "internal", detail: "not done in time" } };

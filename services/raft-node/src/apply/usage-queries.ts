@@ -3,6 +3,7 @@ import { keyText, type Usage, type UsageEntry } from "@quorate/inspection";
 import type { PartSize, PrefixSizes, Steps } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
 import type { Result } from "@quorate/wire";
+import { internalFailure, TOO_LATE } from "../messages/node-answers";
 
 export interface UsageQuery {
   readonly prefix: Uint8Array;
@@ -47,14 +48,13 @@ export class UsageQueries {
     const query = this.#queries.shift();
     if (query === undefined) return;
     const { clock, failed } = this.dependencies;
-    const fail = (detail: string): void => query.answer({ ok: false, failure: { code: "internal", detail } });
-    if (clock.now() >= query.deadline) return fail("not done in time");
+    if (clock.now() >= query.deadline) return query.answer(TOO_LATE);
     try {
       const usage = this.#advance(query, rowsMax);
       if (usage === undefined) this.#queries.push(query);
       else query.answer({ ok: true, bytes: utf8(JSON.stringify(usage)) });
     } catch (error) {
-      fail(failed(error));
+      query.answer(internalFailure(failed(error)));
     }
   }
 

@@ -4,14 +4,14 @@ import { SINCE, type ClusterMember, type Membership, type MembershipRequest } fr
 import {
   decodeNodeAnswer,
   encodeMembershipEntry,
-  encodeNodeAnswer,
   type LeaderRefusal,
   type MembershipChangeRequest,
 } from "@quorate/wire";
 import { isPublished } from "../membership/attribute-publisher";
-import { refusal, type Proposals } from "./proposals";
+import type { Proposals } from "./proposals";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { judgeReconfiguration } from "./reconfiguration-check";
+import { answerWith, refusal } from "../messages/node-answers";
 
 export interface MembershipChangesOptions {
   readonly clusterId: bigint;
@@ -22,7 +22,7 @@ export interface MembershipChangesOptions {
 /** The leader's own proposals need no answer. */
 const NOBODY: Requester = { answer: () => undefined, span: undefined };
 
-const DONE = encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes: EMPTY_BYTES }] });
+const DONE = answerWith([{ ok: true, bytes: EMPTY_BYTES }]);
 
 /**
  * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other members
@@ -162,7 +162,7 @@ export class MembershipChanges {
 }
 
 function failure(code: LeaderRefusal): Uint8Array {
-  return encodeNodeAnswer({ kind: "results", results: [{ ok: false, failure: { code, detail: "" } }] });
+  return answerWith([{ ok: false, failure: { code, detail: "" } }]);
 }
 
 /**

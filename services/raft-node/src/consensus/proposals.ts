@@ -1,9 +1,9 @@
 import type { EntryId, LogIndex, RefusalReason, Term } from "@quorate/raft";
 import type { TraceContext } from "@quorate/service";
-import { encodeNodeAnswer, type RefusalReason as WireReason } from "@quorate/wire";
 import type { RequestSteps } from "../meters/request-span";
 import type { Answer, PendingAnswer } from "../messages/applier-messages";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
+import { refusal } from "../messages/node-answers";
 
 interface Pending extends Requester {
   readonly term: Term;
@@ -142,11 +142,4 @@ function refusalOf(reason: RefusalReason, view: LeadershipView): Uint8Array {
     default:
       return refusal(reason, view);
   }
-}
-
-export function refusal(reason: WireReason, view: LeadershipView): Uint8Array {
-  return encodeNodeAnswer({
-    kind: "refused",
-    refusal: { reason, term: view.term, leader: view.leader },
-  });
 }

@@ -5,7 +5,7 @@ import type { TraceContext } from "@quorate/service";
 import { DiskStall } from "./disk-stall";
 import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "./membership-changes";
-import { Proposals, refusal } from "./proposals";
+import { Proposals } from "./proposals";
 import type { LeadershipView, LeadershipChange, RaftMessage, NodeView } from "../messages/raft-messages";
 import { type ReadCounts, Reads } from "./reads";
 import type { LessorMessage } from "../leases/lessor-actor";
@@ -13,6 +13,7 @@ import type { LogWriterMessage } from "../messages/log-writer-messages";
 import type { QuotaActor } from "../space/quota-actor";
 import type { ProposedEntry } from "../space/quota-margin";
 import type { Answer, ApplierMessage, ApplierReport } from "../messages/applier-messages";
+import { refusal } from "../messages/node-answers";
 
 type Installed = Extract<ApplierReport, { kind: "snapshot-installed" }>;
 

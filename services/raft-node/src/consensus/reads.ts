@@ -1,8 +1,8 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { LogIndex, Term } from "@quorate/raft";
-import { encodeNodeAnswer } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import type { ApplierMessage } from "../messages/applier-messages";
+import { refusal } from "../messages/node-answers";
 
 interface Waiting extends Requester {
   readonly request: Uint8Array;
@@ -132,7 +132,7 @@ export class Reads {
       if (this.#early?.id === id) this.#early = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
       waiting.span?.end(reason);
-      waiting.answer(encodeNodeAnswer({ kind: "refused", refusal: { reason, ...view } }));
+      waiting.answer(refusal(reason, view));
     }
   }
 

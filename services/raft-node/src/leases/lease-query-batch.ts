@@ -1,12 +1,7 @@
 import type { LogIndex } from "@quorate/raft";
-import {
-  encodeNodeAnswer,
-  type AnswerAs,
-  type LeaseQuery,
-  type RefusalReason,
-  type Result,
-} from "@quorate/wire";
+import type { AnswerAs, LeaseQuery, RefusalReason, Result } from "@quorate/wire";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
+import { answerWith, refusal } from "../messages/node-answers";
 
 /** A gateway's queries about leases, which get one common answer. */
 export class LeaseQueryBatch {
@@ -35,14 +30,14 @@ export class LeaseQueryBatch {
     this.#missing -= 1;
     if (this.#missing > 0) return false;
     this.requester.span?.end(undefined);
-    this.requester.answer(encodeNodeAnswer({ kind: "results", results: this.#results }));
+    this.requester.answer(answerWith(this.#results));
     return true;
   }
 
   /** Refuses all queries. The gateway may send them again. */
-  refuse(reason: RefusalReason, { term, leader }: LeadershipView): void {
+  refuse(reason: RefusalReason, view: LeadershipView): void {
     this.requester.span?.end(`refused: ${reason}`);
-    this.requester.answer(encodeNodeAnswer({ kind: "refused", refusal: { reason, term, leader } }));
+    this.requester.answer(refusal(reason, view));
   }
 }
 

@@ -4,7 +4,6 @@ import type { Transport } from "@quorate/transport";
 import {
   decodeMaintenanceRequest,
   decodeTimelineRequest,
-  encodeNodeAnswer,
   tryDecode,
   type RefusalReason,
   type Subjects,
@@ -12,6 +11,7 @@ import {
 import type { ApplierMessage } from "../messages/applier-messages";
 import type { NodeView } from "../messages/raft-messages";
 import { RelayServer } from "../messages/relay-server";
+import { answerWith, refusal } from "../messages/node-answers";
 
 /** Requests that may wait for their answer at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;
@@ -34,13 +34,10 @@ export function maintenanceServer(
     const news = query === undefined ? undefined : timeline?.answer(query);
     if (reply === undefined) return;
     if (news !== undefined)
-      return void transport.publish(
-        reply,
-        encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes: utf8(news) }] }),
-      );
+      return void transport.publish(reply, answerWith([{ ok: true, bytes: utf8(news) }]));
     const { term, leader } = view().raft;
     const refuse = (reason: RefusalReason): void =>
-      void transport.publish(reply, encodeNodeAnswer({ kind: "refused", refusal: { reason, term, leader } }));
+      void transport.publish(reply, refusal(reason, { term, leader }));
     const request = tryDecode(decodeMaintenanceRequest, payload);
     if (request === undefined) return refuse("malformed");
     const id = server.admit(reply);

@@ -19,7 +19,6 @@ import {
   decodeNodeStatusRequest,
   decodeProposeRequest,
   decodeReadRequest,
-  encodeNodeAnswer,
   encodeNodeStatus,
   isApplicable,
   wireId,
@@ -37,6 +36,7 @@ import type { LessorMessage } from "../leases/lessor-actor";
 import { DeliveryWindow } from "./delivery-window";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { startRequestSpan } from "../meters/request-span";
+import { answerWith, refusal } from "../messages/node-answers";
 
 export interface NodeServerDependencies {
   readonly subjects: Subjects;
@@ -142,7 +142,7 @@ export class NodeServer {
   #refuseRestarted(requester: Requester): void {
     const { term, leader } = this.dependencies.status();
     requester.span?.end("restarted");
-    requester.answer(encodeNodeAnswer({ kind: "refused", refusal: { reason: "restarted", term, leader } }));
+    requester.answer(refusal("restarted", { term, leader }));
   }
 
   #read(message: InboundMessage): void {
@@ -171,7 +171,7 @@ export class NodeServer {
     const request = tryDecode(decodeLeaseRequest, message.payload);
     if (request === undefined) return requester.answer(malformed());
     const { queries, answerAs } = request;
-    if (queries.length === 0) return requester.answer(encodeNodeAnswer({ kind: "results", results: [] }));
+    if (queries.length === 0) return requester.answer(answerWith([]));
     this.dependencies.lessor.tell({
       kind: "query",
       queries,
@@ -236,8 +236,5 @@ export class NodeServer {
 }
 
 function malformed(): Uint8Array {
-  return encodeNodeAnswer({
-    kind: "refused",
-    refusal: { reason: "malformed", term: 0 as Term, leader: undefined },
-  });
+  return refusal("malformed", { term: 0 as Term, leader: undefined });
 }

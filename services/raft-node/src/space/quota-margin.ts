@@ -5,12 +5,12 @@ import {
   decodeRawCommandBatch,
   encodeAlarmRequest,
   encodeCommandBatch,
-  encodeNodeAnswer,
   hasMarginMark,
   tryDecode,
   type RawCommand,
 } from "@quorate/wire";
 import type { Requester } from "../messages/raft-messages";
+import { answerWith } from "../messages/node-answers";
 
 /** The data of an entry, and who waits for its answer. */
 export interface ProposedEntry {
@@ -76,7 +76,7 @@ function withoutAlarms(
     const whole = decodeNodeAnswer(bytes);
     if (whole.kind === "refused") return requester.answer(bytes);
     const results = whole.results.filter((_, at) => all[at]!.kind !== "alarm");
-    requester.answer(encodeNodeAnswer({ kind: "results", results }));
+    requester.answer(answerWith(results));
   };
   return { data: encodeCommandBatch(all), requester: { ...requester, answer } };
 }

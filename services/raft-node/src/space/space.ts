@@ -1,7 +1,6 @@
 import type { ActorRef } from "@quorate/base";
 import type { SpaceFacts } from "@quorate/inspection";
 import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
-import { encodeNodeAnswer } from "@quorate/wire";
 import type { ApplierMessage, CompactionReport } from "../messages/applier-messages";
 import type { RaftMessage } from "../messages/raft-messages";
 import type { AutoCompaction } from "./auto-compaction";
@@ -10,6 +9,7 @@ import type { StoreSize } from "./history-samples";
 import { SpaceForecast } from "./space-forecast";
 import { SpaceLog } from "./space-log";
 import { WrittenPrefix } from "./written-prefix";
+import { refusal } from "../messages/node-answers";
 
 interface Store {
   readonly position: AppliedPosition;
@@ -118,8 +118,7 @@ export class Space {
         // Raft's own refusal sends the gateway to the leader.
         if (role !== "leader") return raft.tell(message);
         message.requester.span?.end("overloaded");
-        const refusal = { reason: "overloaded", term, leader } as const;
-        message.requester.answer(encodeNodeAnswer({ kind: "refused", refusal }));
+        message.requester.answer(refusal("overloaded", { term, leader }));
       },
     };
   }

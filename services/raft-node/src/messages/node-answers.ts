@@ -1,0 +1,17 @@
+import { encodeNodeAnswer, type RefusalReason, type Result } from "@quorate/wire";
+import type { LeadershipView } from "./raft-messages";
+
+export function refusal(reason: RefusalReason, { term, leader }: LeadershipView): Uint8Array {
+  return encodeNodeAnswer({ kind: "refused", refusal: { reason, term, leader } });
+}
+
+export function answerWith(results: readonly Result[]): Uint8Array {
+  return encodeNodeAnswer({ kind: "results", results });
+}
+
+export function internalFailure(detail: string): Result {
+  return { ok: false, failure: { code: "internal", detail } };
+}
+
+/** The requester has given up by then. The answer only ends the bookkeeping. */
+export const TOO_LATE = internalFailure("not done in time");
