@@ -168,3 +168,17 @@ export function lastingPayload(
 ): Uint8Array {
   return isLasting ? payload : (arena?.copy(payload) ?? copyOf(payload));
 }
+
+/** Sends a request. Resolves with a copy of the answer's payload, or with `undefined` if no answer comes. */
+export function answerTo(
+  transport: Pick<Transport, "request">,
+  subject: string,
+  payload: Uint8Array,
+  timeoutMs: number,
+): Promise<Uint8Array | undefined> {
+  return new Promise((resolve) => {
+    transport.request(subject, payload, { timeoutMs }, (result) =>
+      resolve(result.kind === "answer" ? copyOf(result.payload) : undefined),
+    );
+  });
+}

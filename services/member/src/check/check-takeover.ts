@@ -2,11 +2,10 @@ import { messageOf } from "@quorate/base";
 import { storeOptionsOf } from "@quorate/raft-node";
 import { fileSystemOf, mebibytes } from "@quorate/service";
 import { checkAddresses } from "./addresses";
-import { checkCertificate } from "./certificates";
 import { planOfMember } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 import { checkPeerFiles } from "./peers";
-import { checkPrograms } from "./run-checks";
+import { checkCertificates, checkPrograms, withoutRepeats } from "./run-checks";
 import { checkWritable } from "./data-directory";
 import { givenDirectory } from "../folder/member-directory";
 import type { MemberOptions } from "../options/member-options";
@@ -41,7 +40,7 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
   const plan = planOfMember(options);
   const { findings, isRunning } = await checkFolder(options);
   const certificates = [
-    ...(await Promise.all(plan.certificates.map((each) => checkCertificate(each, Date.now())))).flat(),
+    ...(await checkCertificates(plan)),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
   // A running etcd uses all addresses but the broker's. Without --listen-nats-url, the member chooses a free port for the broker.
@@ -49,12 +48,11 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
   );
   const machine = [...checkPrograms(plan), ...(await checkAddresses(free, undefined))];
-  const all = [
+  return withoutRepeats([
     ...findings,
     ...(certificates.length === 0 ? [ok("certificates", "no files are in use")] : certificates),
     ...machine.filter(({ state }) => state !== "ok"),
-  ];
-  return [...new Map(all.map((finding) => [JSON.stringify(finding), finding])).values()];
+  ]);
 }
 
 async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[]; isRunning: boolean }> {

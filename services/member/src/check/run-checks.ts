@@ -22,20 +22,27 @@ export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Findin
   const isUsable = directory.every(({ state }) => state !== "error");
   const members = await runningMembers(plan);
   const brokers = await checkBrokers(plan.brokers);
-  const findings = [
+  return withoutRepeats([
     ...checkPrograms(plan),
     ...directory,
     ...(data === undefined || !isUsable || syncMs === 0 ? [] : [checkSyncLatency(data.dir, syncMs)]),
     ...(await checkAddresses(plan.listens, data?.dir)),
     ...checkOpenAddresses(plan.open),
-    ...(await Promise.all(plan.certificates.map((each) => checkCertificate(each, Date.now())))).flat(),
+    ...(await checkCertificates(plan)),
     ...brokers,
     ...(brokers.every(({ state }) => state === "error") ? [] : [await checkBrokerLogin(plan)]),
     ...(plan.peers === undefined ? [] : await checkPeers(plan.peers)),
     ...(await checkClusterShape(plan)),
     ...(await checkClocks(members.flatMap(({ clientUrls }) => clientUrls))),
-  ];
-  // Several checks read the same files.
+  ]);
+}
+
+export async function checkCertificates({ certificates }: CheckPlan): Promise<Finding[]> {
+  return (await Promise.all(certificates.map((each) => checkCertificate(each, Date.now())))).flat();
+}
+
+/** Several checks read the same files, and so report the same findings. */
+export function withoutRepeats(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()];
 }
 

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { AccessError, QuorateClient } from "@quorate/client";
 import type { MemberList, MemberReport } from "@quorate/lifecycle";
-import type { Transport } from "@quorate/transport";
+import { answerTo, type Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
   decodeNodeStatus,
@@ -70,10 +70,6 @@ export class ClusterView {
   }
 
   #answerOf(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {
-    return new Promise((resolve) => {
-      this.transport.request(subject, request, { timeoutMs: TIMEOUT_MS }, (result) =>
-        resolve(result.kind === "answer" ? Uint8Array.from(result.payload) : undefined),
-      );
-    });
+    return answerTo(this.transport, subject, request, TIMEOUT_MS);
   }
 }

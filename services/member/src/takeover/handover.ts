@@ -1,6 +1,6 @@
-import { concatBytes, copyOf, hexId, parseHexId, readUint32, textOf, utf8, writeUint32 } from "@quorate/base";
+import { concatBytes, hexId, parseHexId, readUint32, textOf, utf8, writeUint32 } from "@quorate/base";
 import type { SharedRow } from "@quorate/state-machine";
-import type { Transport } from "@quorate/transport";
+import { answerTo, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { EntryWithRequest } from "./logged-commands";
 
@@ -120,18 +120,20 @@ export class Handovers implements AsyncDisposable {
     }
   }
 
-  #ask(
+  async #ask(
     member: bigint,
     asked: Pick<Question, "after">,
     timeoutMs: number,
   ): Promise<{ readonly head: Head; readonly parts: readonly Uint8Array[] } | undefined> {
     const { transport, subjects } = this.dependencies;
     const question: Question = { handover: hexId(this.ids.clusterId), ...asked };
-    return new Promise((resolve) => {
-      transport.request(subjects.founding(member), utf8(JSON.stringify(question)), { timeoutMs }, (result) =>
-        resolve(result.kind === "answer" ? decode(copyOf(result.payload)) : undefined),
-      );
-    });
+    const answer = await answerTo(
+      transport,
+      subjects.founding(member),
+      utf8(JSON.stringify(question)),
+      timeoutMs,
+    );
+    return answer && decode(answer);
   }
 }
 

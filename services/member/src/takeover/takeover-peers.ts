@@ -1,6 +1,6 @@
 import { hexId, textOf, utf8 } from "@quorate/base";
 import { ID, jsonWithIds, TEXTS_BY_ID } from "@quorate/storage";
-import type { Subscription, Transport } from "@quorate/transport";
+import { answerTo, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import type { BallotQuestion, Report } from "./ballot";
@@ -78,15 +78,12 @@ export class TakeoverPeers implements Disposable {
     return Promise.all(asked).then((answers) => new Map(answers));
   }
 
-  #askOne(id: bigint, question: BallotQuestion): Promise<PeerAnswer> {
+  async #askOne(id: bigint, question: BallotQuestion): Promise<PeerAnswer> {
     const { transport, subjects } = this.dependencies;
     const { self, clusterId } = this.options;
     const payload = encodeBallotQuestion(self, clusterId, question);
-    return new Promise((resolve) => {
-      transport.request(subjects.founding(id), payload, { timeoutMs: ANSWER_MS }, (result) =>
-        resolve(result.kind === "answer" ? decodeAnswer(result.payload) : { kind: "none" }),
-      );
-    });
+    const answer = await answerTo(transport, subjects.founding(id), payload, ANSWER_MS);
+    return answer === undefined ? { kind: "none" } : decodeAnswer(answer);
   }
 }
 

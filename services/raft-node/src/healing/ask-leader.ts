@@ -8,7 +8,7 @@ import {
   type Verdict,
 } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
-import type { Transport } from "@quorate/transport";
+import { answerTo, type Transport } from "@quorate/transport";
 import { decodeLeaderNotice, tryDecode, type Subjects } from "@quorate/wire";
 import {
   decodeHealMessage,
@@ -92,17 +92,14 @@ export function pastOf(self: bigint, reports: readonly SurveyReport["hasRun"][])
 }
 
 /** @returns `undefined` if no answer comes in time. */
-export function askMember(
+export async function askMember(
   member: bigint,
   message: HealMessage,
   timeoutMs: number,
   { transport, subjects }: Omit<PeerAccess, "clock">,
 ): Promise<HealMessage | undefined> {
-  return new Promise((resolve) => {
-    transport.request(subjects.founding(member), encodeHealMessage(message), { timeoutMs }, (result) =>
-      resolve(result.kind === "answer" ? decodeHealMessage(result.payload) : undefined),
-    );
-  });
+  const answer = await answerTo(transport, subjects.founding(member), encodeHealMessage(message), timeoutMs);
+  return answer && decodeHealMessage(answer);
 }
 
 /** Returns what the members on these brokers say about their leaders. The quickest one may have lost its leader, so all are heard. */

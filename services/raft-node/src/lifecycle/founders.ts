@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@quorate/base";
 import type { AskedFounder, FounderAnswer } from "@quorate/lifecycle";
-import type { Subscription, Transport } from "@quorate/transport";
+import { answerTo, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { decodeAnswer, decodeQuestion, encodeAnswer, encodeQuestion } from "./founder-answer";
 
@@ -67,18 +67,15 @@ export class Founders implements Disposable {
     this.#answering.unsubscribe();
   }
 
-  #askOne({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
+  async #askOne({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
     const { transport, subjects } = this.dependencies;
     const question = encodeQuestion({
       requester: this.options.self,
       hasBegun: this.options.answer().kind === "begun",
     });
-    return new Promise((resolve) => {
-      transport.request(subjects.founding(id), question, { timeoutMs: ANSWER_MS }, (result) => {
-        const answer = result.kind === "answer" ? decodeAnswer(result.payload) : undefined;
-        this.#heard.set(id, answer?.kind);
-        resolve({ id, name, answer });
-      });
-    });
+    const payload = await answerTo(transport, subjects.founding(id), question, ANSWER_MS);
+    const answer = payload && decodeAnswer(payload);
+    this.#heard.set(id, answer?.kind);
+    return { id, name, answer };
   }
 }

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start */
-import { existsSync, lstatSync, readdirSync, renameSync, statfsSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/base";
+import { fileSystemOf } from "@quorate/service";
 import {
   asideNames,
   DAMAGED_STATE_PREFIX as STATE_PREFIX,
@@ -48,7 +49,7 @@ export function hindranceOnDisk(
   {
     perHourMax,
     now,
-    freeBytes = freeBytesIn(dataDir),
+    freeBytes = fileSystemOf(dataDir).freeBytes,
   }: { readonly perHourMax: number; readonly now: number; readonly freeBytes?: number },
 ): string | undefined {
   const names = part === "state" ? ["state"] : namesInUse(dataDir);
@@ -72,11 +73,6 @@ function namesInUse(dataDir: string): string[] {
     name.startsWith(PREFIX) ||
     name.startsWith(STATE_PREFIX);
   return readdirSync(dataDir).filter((name) => !stays(name));
-}
-
-function freeBytesIn(dataDir: string): number {
-  const { bavail, bsize } = statfsSync(dataDir);
-  return bavail * bsize;
 }
 
 function bytesOf(path: string): number {

@@ -1,9 +1,9 @@
 import { randomFillSync } from "node:crypto";
-import { existsSync, rmSync, statfsSync, statSync, truncateSync } from "node:fs";
+import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { open, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pause, type Clock, type Timer } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import { fileSystemOf, type Logger } from "@quorate/service";
 
 /** The file's name in the data directory. */
 export const BALLAST_FILE = "ballast";
@@ -109,7 +109,7 @@ export function makeRoomAtStart(
   const path = join(dataDir, BALLAST_FILE);
   const size = sizeOf(path);
   if (size === 0) return;
-  const free = (dependencies.freeBytes ?? freeBytesNow)(dataDir);
+  const free = dependencies.freeBytes?.(dataDir) ?? fileSystemOf(dataDir).freeBytes;
   if (free < ballastBytes) return giveUpBallast(dataDir, dependencies.logger);
   if (size > ballastBytes) {
     if (ballastBytes === 0) rmSync(path);
@@ -138,10 +138,5 @@ function sizeOf(path: string): number {
 
 async function freeBytes(folder: string): Promise<number> {
   const { bavail, bsize } = await statfs(folder);
-  return bavail * bsize;
-}
-
-function freeBytesNow(folder: string): number {
-  const { bavail, bsize } = statfsSync(folder);
   return bavail * bsize;
 }

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { hexId, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import type { Subscription, Transport } from "@quorate/transport";
+import { answerTo, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
 /** How long another process may take to answer, in milliseconds. */
@@ -33,12 +33,8 @@ export async function claimMember(
 ): Promise<Subscription> {
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
-  const holder = await new Promise<string | undefined>((resolve) => {
-    transport.request(subject, new Uint8Array(0), { timeoutMs: ANSWER_MS }, (result) => {
-      resolve(result.kind === "answer" ? textOf(result.payload) : undefined);
-    });
-  });
-  if (holder !== undefined) throw new MemberClaimedError(memberId, holder);
+  const holder = await answerTo(transport, subject, new Uint8Array(0), ANSWER_MS);
+  if (holder !== undefined) throw new MemberClaimedError(memberId, textOf(holder));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));
   });

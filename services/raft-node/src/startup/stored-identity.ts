@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import type { Membership } from "@quorate/state-machine";
+import type { LogIndex } from "@quorate/raft";
+import type { Membership, StateMachine } from "@quorate/state-machine";
 import type { LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { openAppliedState } from "../disk/open-applied-state";
@@ -11,7 +12,17 @@ export async function storedIdentityOf(
 ): Promise<{ readonly identity: LogIdentity; readonly members: Membership["members"] }> {
   await using log = await RocksLogStorage.open({ directory: join(dataDir, LOG_DIRECTORY) });
   const { identity, compacted } = log.start;
-  const state = await openAppliedState(dataDir, compacted.index);
+  const { membership } = await lookAtState(dataDir, compacted.index);
+  return { identity, members: membership.members };
+}
+
+/** Opens the state of a stopped member, and closes it again. `compacted`: see {@link openAppliedState}. */
+export async function lookAtState(
+  dataDir: string,
+  compacted: LogIndex,
+): Promise<Pick<StateMachine, "position" | "membership" | "auth">> {
+  const state = await openAppliedState(dataDir, compacted);
   await using _storage = state.storage;
-  return { identity, members: state.stateMachine.membership.members };
+  const { position, membership, auth } = state.stateMachine;
+  return { position, membership, auth };
 }

@@ -12,7 +12,7 @@ import type { NodeOptions } from "../../options";
 import { AnchorFile } from "../../log/anchor-file";
 import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
 import { changeRecord } from "../../log/record-file";
-import { openAppliedState } from "../../disk/open-applied-state";
+import { lookAtState } from "../stored-identity";
 import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 
 /**
@@ -96,11 +96,4 @@ function reanchor(
 ): void {
   using anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
   rewriteAnchor(anchor, log, identity, hardState);
-}
-
-async function lookAtState(dataDir: string, compacted: Parameters<typeof openAppliedState>[1]) {
-  const state = await openAppliedState(dataDir, compacted);
-  await using _storage = state.storage;
-  const { position, membership, auth } = state.stateMachine;
-  return { position, membership, auth };
 }
