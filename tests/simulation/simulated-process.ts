@@ -11,7 +11,7 @@ import type {
   LogWriterReport,
 } from "../../services/raft-node/src/messages/log-writer-messages";
 import { AnchorKeeper } from "../../services/raft-node/src/log/anchor-keeper";
-import { NO_DEATHS } from "../../services/raft-node/src/apply/apply-crashes";
+import { NO_DEATHS } from "../../services/raft-node/testing/applier-stand-ins";
 import { waitHistograms } from "../../services/raft-node/src/meters/request-waits";
 import { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";

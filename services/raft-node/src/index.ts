@@ -10,28 +10,21 @@ export {
 } from "./log/record-file";
 export { FORMATS } from "./formats";
 export { EXIT } from "./exit-codes";
-export { NodeProcess, type StoppableService, type NodeProcessDependencies } from "./node-process";
+export { NodeProcess, type StoppableService } from "./node-process";
 export {
   checkNodeSettings,
   NODE_SETTINGS,
   parseNodeOptions,
   storeOptionsOf,
-  type InitialMember,
   type NodeOptions,
 } from "./options";
 export {
   restoreMembers,
-  type RestoredCluster,
   type RestoredMember,
   type RestoreMembersRequest,
 } from "./startup/restore/restore-members";
-export { continueCluster, type ContinuedCluster } from "./startup/restore/log-behind-state";
-export {
-  checkTarget,
-  fillDirectory,
-  isHalfRestored,
-  RestoreTargetError,
-} from "./startup/restore/target-directory";
+export { continueCluster } from "./startup/restore/log-behind-state";
+export { checkTarget, fillDirectory, isHalfRestored } from "./startup/restore/target-directory";
 export { storedIdentityOf } from "./startup/stored-identity";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";

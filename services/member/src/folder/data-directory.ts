@@ -4,18 +4,11 @@ import { join } from "node:path";
 import type { Identity } from "@quorate/lifecycle";
 import { hasBegun } from "@quorate/raft-node";
 import { readMember } from "./member-file";
-import type { DirectoryOptions } from "./member-directory";
-
-/** Returns the data directory if it is not `NAME.quorate`: the one that was given, or `NAME.etcd` if only that exists. */
-export function dataDirOf({ name, dataDir }: DirectoryOptions): string | undefined {
-  if (dataDir !== undefined) return dataDir;
-  const ofEtcd = `${name}.etcd`;
-  return existsSync(ofEtcd) && !existsSync(ownDirectory(name)) ? ofEtcd : undefined;
-}
+import { givenDirectory, type DirectoryOptions } from "./member-directory";
 
 /** Returns whether the directory has the data of a member that has run, of Quorate or of etcd. Flags for the first start don't count then. */
 export function hasData(options: DirectoryOptions): boolean {
-  const dataDir = dataDirOf(options) ?? ownDirectory(options.name);
+  const dataDir = givenDirectory(options);
   if (existsSync(join(dataDir, "member", "snap"))) return true;
   try {
     return hasBegun(join(dataDir, "member")) || storedIn(options)?.hasRun === true;
@@ -35,12 +28,8 @@ export function storedCluster(options: DirectoryOptions): string | undefined {
 }
 
 function storedIn(options: DirectoryOptions): Identity | undefined {
-  const dataDir = dataDirOf(options) ?? ownDirectory(options.name);
+  const dataDir = givenDirectory(options);
   // A member that has taken over etcd's data has its own in a directory beside them.
   const found = [dataDir, join(dataDir, "quorate")].map(readMember);
   return found.find((stored) => stored?.hasRun === true);
-}
-
-function ownDirectory(name: string): string {
-  return `${name}.quorate`;
 }

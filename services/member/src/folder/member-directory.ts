@@ -30,11 +30,14 @@ export function etcdDirectory(options: DirectoryOptions): string | undefined {
   return isEtcdFolder(given) && memberDirectory(options) !== given ? given : undefined;
 }
 
-/** Without a directory, both programs use one named for the member. A member that has run as Quorate keeps its own. */
+/** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that exists. */
 export function givenDirectory({ dataDir, name }: DirectoryOptions): string {
-  if (dataDir !== undefined) return resolve(dataDir);
-  const [own, etcd] = [resolve(`${name}.quorate`), resolve(`${name}.etcd`)];
-  return !existsSync(own) && (isEtcdFolder(etcd) || hasTakenOver(etcd)) ? etcd : own;
+  return resolve(dataDir ?? etcdDefaultDirectory(name) ?? `${name}.quorate`);
+}
+
+/** Returns `NAME.etcd` if it exists and `NAME.quorate` does not. */
+export function etcdDefaultDirectory(name: string): string | undefined {
+  return existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`) ? `${name}.etcd` : undefined;
 }
 
 /** Also true if etcd's files were moved away since then. */

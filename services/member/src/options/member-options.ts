@@ -16,7 +16,8 @@ import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { withoutClientVariables } from "./client-variables";
 import { clusterNameOf } from "../folder/member-ids";
 import { flagsOfFile } from "./config-file";
-import { dataDirOf, hasData, storedCluster } from "../folder/data-directory";
+import { hasData, storedCluster } from "../folder/data-directory";
+import { etcdDefaultDirectory } from "../folder/member-directory";
 import { foundersOfDns } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
@@ -193,7 +194,7 @@ function finish(
         options.initialAdvertisePeerUrls ??
         reachableUrls(options.listenPeerUrls),
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
-      dataDir: dataDirOf(options),
+      dataDir: options.dataDir ?? etcdDefaultDirectory(options.name),
       wish: wishOf(options),
       ...natsAccessOf(options),
       givenNatsUrl: options.listenNatsUrl,

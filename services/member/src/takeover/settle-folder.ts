@@ -23,14 +23,13 @@ interface Dependencies {
  * Makes the rest of a data folder fit its directory `member`, which operators replace or remove as they do for etcd. No data are deleted.
  * Each step follows from what is on disk, so the next start goes on where a killed one has ended.
  *
- * @returns Whether the folder now holds another member, or none.
  * @throws {StorageLockedError} A running member uses the folder.
  * @throws {StoredMemberError} The operator must decide which data count.
  */
 export async function settleFolder(
   options: FolderOptions & { readonly autoHeal?: boolean },
   { logger }: Dependencies,
-): Promise<boolean> {
+): Promise<void> {
   const { folder } = options;
   const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
   for (const directory of [folder, dataDir]) mustBeFree(directory);
@@ -40,15 +39,13 @@ export async function settleFolder(
   if (verdict.kind === "diverged") removeMarks(dataDir);
   if ("text" in verdict) throw new StoredMemberError(verdict.text);
   if (verdict.kind === "ignored") setIgnoredAside(folder, { logger });
-  const isOutdated = verdict.kind === "outdated";
-  if (isOutdated) await setFormerAside(options, verdict.why, { logger });
+  if (verdict.kind === "outdated") await setFormerAside(options, verdict.why, { logger });
   const isBack = !hasTakenOver(folder) && bringBack(folder, { logger });
   // etcd may have run on that `member` meanwhile.
-  if (isBack) return settleFolder(options, { logger }).then(() => true);
+  if (isBack) return settleFolder(options, { logger });
   if (hasTakenOver(folder)) {
     // This also gives `member` back to a folder in which it was deleted to free the disk, so that it can be removed or replaced.
-    tryToMark(folder, { logger });
-    return false;
+    return tryToMark(folder, { logger });
   }
   if (contentsOf(folder) === "nothing") removeMarks(member);
   if (contentsOf(folder) === "quorate" && isEtcdFolder(folder))
@@ -57,9 +54,8 @@ export async function settleFolder(
         "and wal into the directory member of a new folder, and start etcd there. Otherwise delete snap and wal",
       { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
     );
-  if (!hasBegun(member) || readMember(folder) !== undefined) return isOutdated;
-  await writeMember(folder, await identityIn(member));
-  return true;
+  if (hasBegun(member) && readMember(folder) === undefined)
+    await writeMember(folder, await identityIn(member));
 }
 
 /** A member also starts on a full disk, or if it may only read etcd's files. */

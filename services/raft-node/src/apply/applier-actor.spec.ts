@@ -28,9 +28,8 @@ import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { NO_DEATHS } from "./apply-crashes";
+import { MemoryHoldMarks, NO_DEATHS } from "../../testing/applier-stand-ins";
 import { BATCH_COST_MAX } from "./entry-applier";
-import { MemoryHoldMarks } from "./hold-mark";
 import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;

@@ -17,12 +17,6 @@ export interface ApplyCrashes {
   survived(): void;
 }
 
-export const NO_DEATHS: ApplyCrashes = {
-  isCareful: false,
-  crashesProcess: () => false,
-  survived: () => undefined,
-};
-
 export const DEATHS_FILE = "applying.json";
 /** After this many starts at the same index, entries are applied one at a time. */
 const STARTS_MAX = 3;

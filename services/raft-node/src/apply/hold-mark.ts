@@ -23,22 +23,6 @@ export interface HoldMarks {
   clear(): void;
 }
 
-export class MemoryHoldMarks implements HoldMarks {
-  #mark: HoldMark | undefined;
-
-  read(): HoldMark | undefined {
-    return this.#mark;
-  }
-
-  write(mark: HoldMark): void {
-    this.#mark = mark;
-  }
-
-  clear(): void {
-    this.#mark = undefined;
-  }
-}
-
 export const HOLD_FILE = "held-entry.json";
 const HOLD_JSON = {
   format: 1,

@@ -29,6 +29,7 @@ function build() {
     const said: [MemberId, readonly Message[]][] = [];
     const outdatedBy: [MemberId, number][] = [];
     const notes: IntegrityNote[] = [];
+    const warnings: unknown[] = [];
     const state: { note: IntegrityNote } = { note: {} };
     const integrity = {
       note: () => state.note,
@@ -48,7 +49,7 @@ function build() {
         subjects: SUBJECTS,
         transport: network.connect(`node ${memberId}`),
         raft: { tell: (message) => heard.push(message) },
-        logger: SILENT_LOGGER,
+        logger: { ...SILENT_LOGGER, warn: (_text, facts) => void warnings.push(facts) },
         toldRemoved: (by) => removedBy.push(by),
         rolledBack: (by) => rolledBackBy.push(by),
         outdated: (by, version) => outdatedBy.push([by, version]),
@@ -57,7 +58,7 @@ function build() {
       },
     );
     peer.start();
-    return { peer, heard, said, removedBy, rolledBackBy, outdatedBy, notes, state };
+    return { peer, heard, said, removedBy, rolledBackBy, outdatedBy, notes, state, warnings };
   };
   return { time, network, a: link(A), b: link(B) };
 }
@@ -246,7 +247,7 @@ describe("PeerLink", () => {
     network.connect("someone").publish(subject, payload);
     time.advance(10);
     expect(b.heard).toEqual([]);
-    expect(b.peer.dropped).toBe(1);
+    expect(b.warnings).toMatchObject([{ dropped: 1 }]);
   });
 
   it("hears of the damage of a member that can't start, and so tells no version", () => {

@@ -85,11 +85,6 @@ export class PeerLink {
     private readonly dependencies: PeerLinkDependencies,
   ) {}
 
-  /** The number of envelopes that were rejected since the start. */
-  get dropped(): number {
-    return this.#dropped;
-  }
-
   /** The members to which messages go without a broker at the moment. */
   get directPeers(): readonly MemberId[] {
     const { transport, subjects } = this.dependencies;
