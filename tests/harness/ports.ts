@@ -1,5 +1,5 @@
 import { randomInt } from "node:crypto";
-import { HeldPorts } from "@quorate/programs";
+import { PortReservations } from "@quorate/programs";
 
 /** Each worker of jest has its own block. All lie below the ports that systems use for outgoing connections. */
 const BLOCKS = { first: 10_000, size: 1300, count: 16 };
@@ -11,7 +11,7 @@ let next = randomInt(BLOCKS.size);
  * ports, and this spec gets them again only after all others of its block.
  */
 export async function freePorts(count: number): Promise<number[]> {
-  using held = new HeldPorts();
+  using held = new PortReservations();
   const ports: number[] = [];
   for (let tries = 0; ports.length < count; tries += 1) {
     if (tries === BLOCKS.size) throw new Error(`There are no ${count} free ports from ${lowest} on`);

@@ -8,7 +8,7 @@ import {
   type MembershipChange,
 } from "../../libs/state-machine/src/membership/membership";
 import { judgeReconfiguration } from "../../services/raft-node/src/consensus/reconfiguration-check";
-import { Retirement } from "../../services/raft-node/src/membership/retirement";
+import { RemovalHandshake } from "../../services/raft-node/src/membership/removal-handshake";
 import { linesWith, RaftScene } from "./raft-scene";
 
 const clusterMember = (id: number): ClusterMember => ({
@@ -163,16 +163,16 @@ describe("membership as applied", () => {
   it("etcd #21610: a member that is missing in a snapshot's membership doesn't count as removed", () => {
     const retired: string[] = [];
     const asked: bigint[] = [];
-    const retirement = new Retirement(
+    const handshake = new RemovalHandshake(
       { memberId: member(4) },
       { ask: (id) => asked.push(id), retire: (why) => retired.push(why) },
     );
     // The snapshot is older than this member, so it lists the member neither as present nor as removed.
-    retirement.configurationApplied(three.configuration, three.removed.includes(member(4)));
-    retirement.tick();
+    handshake.configurationApplied(three.configuration, three.removed.includes(member(4)));
+    handshake.tick();
     expect([asked, retired]).toEqual([[], []]);
     const without = applied(three, addLearner(4), { kind: "remove", id: member(4) });
-    retirement.configurationApplied(without.configuration, without.removed.includes(member(4)));
+    handshake.configurationApplied(without.configuration, without.removed.includes(member(4)));
     expect(asked).toEqual([1n, 2n, 3n]);
   });
 

@@ -1,4 +1,4 @@
-import type { Wish } from "@quorate/lifecycle";
+import type { RequestedRole } from "@quorate/lifecycle";
 import { seededPrng, textOf, utf8, VirtualTime, type Prng } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
@@ -100,9 +100,9 @@ export class HealingCluster {
   }
 
   /** Starts a host with an empty volume. @param machine Its name in the network, if another host has its name. */
-  addHost(name: string, wish: Wish, machine = name): HealingHost {
+  addHost(name: string, requestedRole: RequestedRole, machine = name): HealingHost {
     const host = new HealingHost(
-      { name, wish, machine },
+      { name, requestedRole, machine },
       {},
       {
         time: this.time,

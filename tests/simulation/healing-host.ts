@@ -1,4 +1,4 @@
-import type { Verdict, Wish } from "@quorate/lifecycle";
+import type { Verdict, RequestedRole } from "@quorate/lifecycle";
 import { pause, type VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
@@ -32,7 +32,11 @@ export class HealingHost {
   #isAsking = false;
 
   constructor(
-    private readonly options: { readonly name: string; readonly wish: Wish; readonly machine?: string },
+    private readonly options: {
+      readonly name: string;
+      readonly requestedRole: RequestedRole;
+      readonly machine?: string;
+    },
     public volume: Volume,
     private readonly dependencies: HealingHostDependencies,
   ) {}
@@ -70,7 +74,7 @@ export class HealingHost {
 
   async #ask(process: object): Promise<void> {
     const { time, network, subjects, drawId, join } = this.dependencies;
-    const { name, wish } = this.options;
+    const { name, requestedRole } = this.options;
     const { volume } = this;
     const formerId = volume.member?.id;
     const id = formerId === undefined ? (volume.id ??= drawId()) : drawId();
@@ -78,7 +82,7 @@ export class HealingHost {
       id,
       formerId,
       name,
-      wish,
+      wish: requestedRole,
       peerUrls: [],
       clientUrls: [],
       clusterVersionMax: CLUSTER_VERSION_MAX,

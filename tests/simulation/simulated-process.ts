@@ -11,7 +11,7 @@ import type {
   LogWriterReport,
 } from "../../services/raft-node/src/messages/log-writer-messages";
 import { AnchorKeeper } from "../../services/raft-node/src/log/anchor-keeper";
-import { NO_DEATHS } from "../../services/raft-node/testing/applier-stand-ins";
+import { NO_CRASHES } from "../../services/raft-node/testing/applier-stand-ins";
 import { waitHistograms } from "../../services/raft-node/src/meters/request-waits";
 import { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
@@ -227,7 +227,7 @@ export class SimulatedProcess {
         mayHaveAppliedUpTo,
         firstAnswerId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
-      { state, snapshots, marks, deaths: NO_DEATHS, reports, clock, written },
+      { state, snapshots, marks, crashes: NO_CRASHES, reports, clock, written },
     );
     return this.#slowLane(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
   }

@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import type { Application, Facts, ListedMember, MemberReport, Verdict, Wish } from "./facts";
+import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
 import type { Lineage } from "./history";
 import { isOfHistory, leaderAmong } from "./leaders";
 import { lineageOf, type Identity, type MemberRecord } from "./record";
@@ -42,7 +42,11 @@ export function apply(facts: Facts, clusterId = facts.flags.givenIds?.clusterId)
     };
   }
   const { memberId } = admission;
-  const verdict = askForAdmission(facts, "verdict", { id: memberId, wish: wishOf(facts), clusterId });
+  const verdict = askForAdmission(facts, "verdict", {
+    id: memberId,
+    requestedRole: requestedRoleOf(facts),
+    clusterId,
+  });
   if (verdict.kind === "refused" || verdict.kind === "expired") {
     const refusal = refuse("member-identity", `Cannot start ${flags.name} without data: ${verdict.why}.`);
     return { ...refusal, record: { ...record, admission: undefined } };
@@ -57,10 +61,11 @@ export function apply(facts: Facts, clusterId = facts.flags.givenIds?.clusterId)
   return step.kind === "write" ? { ...step, note } : step;
 }
 
-function wishOf(facts: Facts): Wish {
+function requestedRoleOf(facts: Facts): RequestedRole {
   const { flags, folder, network } = facts;
-  if (flags.wish !== "spare" && (folder.record.rejoin !== undefined || isRecovered(facts))) return "voter";
-  return network?.hasCalled === true ? "return" : flags.wish;
+  if (flags.requestedRole !== "spare" && (folder.record.rejoin !== undefined || isRecovered(facts)))
+    return "voter";
+  return network?.hasCalled === true ? "return" : flags.requestedRole;
 }
 
 /** Returns the leader's final verdict, or the step that leads to it. */

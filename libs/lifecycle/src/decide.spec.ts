@@ -6,7 +6,7 @@ import type { Identity, MemberRecord } from "./record";
 const FLAGS: Flags = {
   ...{ name: "m1", peerUrls: ["http://m1"], cluster: "c", givenCluster: undefined, givenIds: undefined },
   ...{ whenEmpty: "found", founders: [{ id: 1n, name: "m1" }], without: [], givenPeers: [], mustJoin: false },
-  ...{ wish: "return", autoHeal: false, forceNewCluster: false, hasOwnBroker: true },
+  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false, hasOwnBroker: true },
   ...{ loneWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
 };
 const IDENTITY: Identity = {

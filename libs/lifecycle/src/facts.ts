@@ -26,7 +26,7 @@ export interface Facts {
  * - "voter": a voter in place of a dead one, or else one more. It is a learner until it has caught up and been stable.
  * - "spare": a learner that takes the place of a silent voter.
  */
-export type Wish = "return" | "voter" | "spare";
+export type RequestedRole = "return" | "voter" | "spare";
 
 /** The options of `quorate member` or of a raft-node, in the same terms. */
 export interface Flags {
@@ -50,7 +50,7 @@ export interface Flags {
   /** A new cluster begins with the data of a backup. */
   readonly hasInitialBackup?: boolean;
   readonly mustJoin: boolean;
-  readonly wish: Wish;
+  readonly requestedRole: RequestedRole;
   readonly autoHeal: boolean;
   readonly forceNewCluster: boolean;
   /** False: the brokers run by themselves, so they neither greet nor keep clusters apart. */
@@ -115,8 +115,8 @@ export interface Network {
 
 export type TakeoverOutcome =
   | { readonly kind: "done" }
-  /** The other members go on under this name. `hasYielded`: this member's name was the first, but they did not come over. */
-  | { readonly kind: "renamed"; readonly cluster: string; readonly hasYielded: boolean };
+  /** The other members go on under this name. `gaveUpPreferredName`: this member's name was the first, but they did not come over. */
+  | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
 /** Random values. They are drawn anew after each change of the record. */
 export interface Drawn {
@@ -215,7 +215,7 @@ export interface MemberReport extends MemberList {
 /** What a member without usable data asks the leader for. */
 export interface Application {
   readonly id: bigint;
-  readonly wish: Wish;
+  readonly requestedRole: RequestedRole;
   /** The cluster to which it belongs, if it knows that. */
   readonly clusterId?: bigint | undefined;
   /** The id in the data that it still has. A member that a person has removed must not come back by itself. */

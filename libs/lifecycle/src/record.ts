@@ -78,7 +78,7 @@ export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage
 }
 
 /** Derives a history's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
-export function markOf(directories: Agreement["directories"]): number {
+export function lineageMarkOf(directories: Agreement["directories"]): number {
   let hash = 0x811c9dc5;
   for (const character of [...directories.values()].sort().join())
     hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);

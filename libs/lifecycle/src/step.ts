@@ -12,7 +12,7 @@ export type Step =
   | { readonly kind: "write"; readonly record: MemberRecord; readonly note?: string }
   /** Moves the applied state, all data of the raft-node, or the whole member of the folder. Nothing is deleted. */
   | { readonly kind: "set-aside"; readonly part: "state" | "data" | "member"; readonly note: string }
-  | { readonly kind: "take-over"; readonly identity: Identity; readonly hasYielded: boolean }
+  | { readonly kind: "take-over"; readonly identity: Identity; readonly gaveUpPreferredName: boolean }
   | Wait
   | Refusal
   | Run;

@@ -2,7 +2,7 @@ import { hexId } from "@quorate/base";
 import { apply, askForAdmission, mustApply } from "./admission";
 import { compareCopies } from "./compare-copies";
 import type { Answers, Facts, Network } from "./facts";
-import { lineageOf, markOf, type Identity, type Retirement } from "./record";
+import { lineageOf, lineageMarkOf, type Identity, type Retirement } from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
 import { ask, connectTo, refuse, type Step } from "./step";
 import { greeted, successorsAmong } from "./successors";
@@ -60,7 +60,7 @@ function force(facts: Facts, identity: Identity): Step {
   if (flags.givenIds !== undefined) {
     const { clusterId, memberId } = identity;
     // Flags that are left in place force an older disk to the same id again, so each forcing draws a mark.
-    const mark = markOf(new Map([[memberId, drawn.directoryId]]));
+    const mark = lineageMarkOf(new Map([[memberId, drawn.directoryId]]));
     const isDue = (folder.clusterId ?? clusterId) !== clusterId;
     const lineage = isDue ? { clusterId, mark, ancestors: [] } : lineageOf(record, clusterId);
     return { kind: "run", identity, lineage, data: "force", warnings: [] };
@@ -207,7 +207,7 @@ function mend(facts: Facts, identity: Identity, retirement: Retirement | undefin
   const formerId = fence === undefined ? retirement && identity.memberId : fence.memberId;
   const application = {
     id: facts.drawn.memberId,
-    wish: flags.wish,
+    requestedRole: flags.requestedRole,
     formerId,
     clusterId: identity.clusterId,
     committed: copy?.committed,

@@ -4,7 +4,7 @@ import { decideFounding, describeCopies, type FoundingDecision } from "./decide-
 import type { Facts, Folder, ListedMember, MemberList } from "./facts";
 import { findNetwork } from "./find-network";
 import { isOfHistory } from "./leaders";
-import { markOf, type Agreement, type Identity } from "./record";
+import { lineageMarkOf, type Agreement, type Identity } from "./record";
 import type { Remedy } from "./remedy";
 import { ask, connectTo, refuse, type Step } from "./step";
 
@@ -56,7 +56,11 @@ export function decideTakeover(facts: Facts, etcd: NonNullable<Folder["etcd"]>):
   if (takeover?.kind === "done") return begin(facts, { memberId, clusterId, origin: "joined" });
   const cluster = takeover?.cluster ?? (flags.forceNewCluster ? flags.cluster : etcd.cluster);
   const identity: Identity = { ...etcd, cluster, name: flags.name, origin: "joined", hasRun: false };
-  const step = { kind: "take-over", identity, hasYielded: takeover?.hasYielded ?? false } as const;
+  const step = {
+    kind: "take-over",
+    identity,
+    gaveUpPreferredName: takeover?.gaveUpPreferredName ?? false,
+  } as const;
   // A forced member talks to nobody. Its data become those of a new cluster at the next step.
   if (flags.forceNewCluster) {
     const forced = { clusterId: drawn.clusterId.separated, token: flags.givenCluster };
@@ -101,7 +105,7 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
     heard.past === "never-ran" && heard.notices.every(({ sender, leader }) => sender !== leader);
   if (!flags.autoHeal || isAwaited) return first();
   // It may have healed before, and lost its data under a later id. The leader then knows its name.
-  const verdict = askForAdmission(facts, "trial", { id: drawn.memberId, wish: "return", clusterId });
+  const verdict = askForAdmission(facts, "trial", { id: drawn.memberId, requestedRole: "return", clusterId });
   if (verdict.kind === "granted") return apply(facts);
   return verdict.kind === "refused" || verdict.kind === "expired" ? first() : verdict;
 }
@@ -186,7 +190,7 @@ function hasLostData({ flags, heard }: Facts, member: string): boolean {
 
 function agree({ flags, folder: { record } }: Facts, agreement: Agreement): Step {
   // The cluster id of `quorate member` comes from the directories, and needs no mark.
-  const mark = flags.givenIds && markOf(agreement.directories);
+  const mark = flags.givenIds && lineageMarkOf(agreement.directories);
   const lineage = { clusterId: agreement.clusterId, mark, ancestors: [] };
   return { kind: "write", record: { ...record, agreement, lineage } };
 }

@@ -5,7 +5,7 @@ export {
   pathFolders,
   searchedFolders,
 } from "./find-program";
-export { accepts, addressOf, freePort, HeldPorts, isPortFree } from "./ports";
+export { accepts, addressOf, freePort, PortReservations, isPortFree } from "./ports";
 export { RestartPolicy } from "./restart-policy";
 export { SupervisedProcess, type Exit, type Launch, type ProcessStatus } from "./supervised-process";
 export { processActivity, type ProcessActivity } from "./process-activity";

@@ -1,12 +1,12 @@
 import { createServer, type AddressInfo } from "node:net";
-import { freePort, HeldPorts } from "./ports";
+import { freePort, PortReservations } from "./ports";
 
 const HOST = "127.0.0.1";
 
 describe("the ports of a cluster that starts", () => {
   it("are not chosen by another one that starts at the same time", async () => {
-    using first = new HeldPorts();
-    using second = new HeldPorts();
+    using first = new PortReservations();
+    using second = new PortReservations();
     const [wanted, next] = [await freePort(HOST, 0), await freePort(HOST, 0)];
     expect(await first.choose(HOST, [wanted, next])).toBe(wanted);
     expect(await second.take(HOST, wanted)).toBe(false);
@@ -18,8 +18,8 @@ describe("the ports of a cluster that starts", () => {
   it("are never reserved for two clusters", async () => {
     // So many that two draws would have common ports if nobody held them.
     const many = 400;
-    using first = new HeldPorts();
-    using second = new HeldPorts();
+    using first = new PortReservations();
+    using second = new PortReservations();
     expect(new Set([...(await first.reserve(many)), ...(await second.reserve(many))]).size).toBe(2 * many);
   });
 
@@ -27,7 +27,7 @@ describe("the ports of a cluster that starts", () => {
     const server = createServer();
     await new Promise<void>((resolve) => void server.listen(0, HOST, resolve));
     const { port } = server.address() as AddressInfo;
-    using ports = new HeldPorts();
+    using ports = new PortReservations();
     expect(await ports.take(HOST, port)).toBe(false);
     server.close();
   });

@@ -42,7 +42,7 @@ function holdPort(host: string, port: number): Promise<(() => void) | undefined>
 }
 
 /** The ports of a member or a cluster. Others that start at the same time don't take them, nor those of a server that is down. */
-export class HeldPorts implements Disposable {
+export class PortReservations implements Disposable {
   readonly #releases: (() => void)[] = [];
 
   /** Returns the first of `preferred` that is free, else a port that the system chooses. */

@@ -8,7 +8,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_FORMAT } from "@quorate/state-machine";
 import { encodeCommandBatch, encodeReadRequest, etcdserverpb, type RawCommand } from "@quorate/wire";
 import { ApplierActor } from "../src/apply/applier-actor";
-import { NO_DEATHS } from "../testing/applier-stand-ins";
+import { NO_CRASHES } from "../testing/applier-stand-ins";
 import { BACKGROUND_WORK_DEFAULTS } from "../src/apply/background-work";
 import { FileHoldMarks } from "../src/apply/hold-mark";
 import { AppliedState } from "../src/disk/applied-state";
@@ -153,7 +153,7 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
     state,
     snapshots,
     marks,
-    deaths: NO_DEATHS,
+    crashes: NO_CRASHES,
     reports,
     clock,
   });

@@ -31,7 +31,7 @@ export type { RunningNode } from "./wiring";
 export { loadEngine } from "@quorate/storage-rocksdb";
 export type { PeerAccess } from "./healing/ask-leader";
 export { BaseHost, type HostOptions } from "./lifecycle/base-host";
-export type { WatchedHost } from "./lifecycle/life-watch";
+export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";
 export { readNodeFolder } from "./lifecycle/node-folder";
 export { decidedOptions } from "./lifecycle/node-host";
 export { runLifecycle, type LifecycleHost } from "./lifecycle/run-lifecycle";

@@ -214,8 +214,13 @@ export class NodeProcess {
     const { memberId, dataDir, autoHeal } = this.options;
     // A leader of an older build never answers.
     const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
-    const { clusterId, wish = "return" } = this.options;
-    const application = { id: randomBytes(8).readBigUInt64BE() | 1n, formerId: memberId, clusterId, wish };
+    const { clusterId, requestedRole = "return" } = this.options;
+    const application = {
+      id: randomBytes(8).readBigUInt64BE() | 1n,
+      formerId: memberId,
+      clusterId,
+      requestedRole,
+    };
     const applicant = applicantOf({ ...this.options, peerUrls: shownPeerUrls(this.options) }, application);
     const verdict = autoHeal
       ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, withinMs)

@@ -18,7 +18,7 @@ import {
   type OptionsOf,
   MEMORY_SETTINGS,
 } from "@quorate/service";
-import type { Lineage, Wish } from "@quorate/lifecycle";
+import type { Lineage, RequestedRole } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import { parseClusterName, type ClusterName } from "@quorate/wire";
@@ -72,7 +72,7 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly autoHealAfter: string;
   readonly autoHealLimit: number;
   /** What this member asks to be if the cluster has no member of its name. Default: "return". */
-  readonly wish?: Wish | undefined;
+  readonly requestedRole?: RequestedRole | undefined;
   readonly brokerWaitMs: number;
   /** See RaftOptions. */
   readonly logKeepEntries: number;

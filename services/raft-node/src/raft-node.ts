@@ -6,7 +6,7 @@ import type { NodeStatus } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
 import type { AutoCompaction } from "./space/auto-compaction";
-import { autoCompactionTicker } from "./space/auto-compactor-actor";
+import { autoCompactionTicker } from "./space/auto-compactor";
 import { QuotaActor, type QuotaOptions } from "./space/quota-actor";
 import type { RevisionAge } from "./space/history-samples";
 import { Space } from "./space/space";
@@ -16,7 +16,7 @@ import {
   type ConsensusDependencies,
   type ConsensusOptions,
 } from "./consensus/consensus";
-import { HeldApplies } from "./consensus/held-applies";
+import { ApplyBatcher } from "./consensus/apply-batcher";
 import type { LogWriterReport, ScrubReport } from "./messages/log-writer-messages";
 import type { NodeView, RaftMessage } from "./messages/raft-messages";
 import type { PeerTraffic } from "./meters/peer-traffic";
@@ -29,7 +29,7 @@ import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
 import { LessorActor } from "./leases/lessor-actor";
 import { AttributePublisher } from "./membership/attribute-publisher";
 import { ClusterVersionRaise } from "./membership/cluster-version-raise";
-import { Retirement } from "./membership/retirement";
+import { RemovalHandshake } from "./membership/removal-handshake";
 import { NodeServer, type NodeServerDependencies } from "./server/node-server";
 import type { Timeline } from "./timeline/timeline";
 import { FeedServer } from "./watch-feed/feed-server";
@@ -130,13 +130,13 @@ const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 15_000 };
  *   `#report` to `FeedServer`, which publishes them.
  */
 export class RaftNode {
-  readonly #applier: HeldApplies;
+  readonly #applier: ApplyBatcher;
   readonly #lessor: LessorActor;
   readonly #expiredLeases = new ExpiredLeases();
   readonly #quota: QuotaActor;
   readonly #space: Space;
   readonly #consensus: Consensus;
-  readonly #retirement: Retirement;
+  readonly #removalHandshake: RemovalHandshake;
   readonly #attributes: AttributePublisher;
   readonly #versionRaise: ClusterVersionRaise;
   readonly #healer: Healer;
@@ -172,7 +172,7 @@ export class RaftNode {
     private readonly dependencies: RaftNodeDependencies,
   ) {
     const { transport, feedTransport, subjects, clock, scheduler, logger, tracer } = dependencies;
-    const applier = (this.#applier = new HeldApplies(dependencies));
+    const applier = (this.#applier = new ApplyBatcher(dependencies));
     const { start, position, membership, condition, damaged, removed } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
@@ -221,7 +221,10 @@ export class RaftNode {
     this.#applyFailures = new ApplyFailures({ memberId }, { raft, view, clock, logger });
     const retire = (why: string): void => scheduler.post(() => removed(why));
     this.#clusterVersion = membership.clusterVersion;
-    this.#retirement = new Retirement({ memberId }, { ask: (member) => peers.askRemoved(member), retire });
+    this.#removalHandshake = new RemovalHandshake(
+      { memberId },
+      { ask: (member) => peers.askRemoved(member), retire },
+    );
     this.#attributes = new AttributePublisher(options, {
       transport,
       subjects,
@@ -270,7 +273,7 @@ export class RaftNode {
     }
     const configuration = initialConfiguration(dependencies);
     this.#hasCluster = configuration.incoming.length > 0;
-    this.#retirement.configurationApplied(configuration, membership.removed.includes(memberId));
+    this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
     if (membership.founded) this.#showMembership(membership);
 
     this.#largeAnswers = new LargeAnswers({ applier, clock });
@@ -500,7 +503,7 @@ export class RaftNode {
       lessor: this.#lessor,
       quota: this.#quota,
       snapshots: this.#fetcher,
-      toldRemoved: (by) => this.#retirement.told(by),
+      toldRemoved: (by) => this.#removalHandshake.told(by),
       integrity: {
         note: () => {
           const effects = this.#corruption.digest;
@@ -523,7 +526,7 @@ export class RaftNode {
         this.#showMembership(membership);
         this.dependencies.timeline?.membershipApplied(membership);
         const isRemoved = membership.removed.includes(this.options.raft.memberId);
-        this.#retirement.configurationApplied(membership.configuration, isRemoved);
+        this.#removalHandshake.configurationApplied(membership.configuration, isRemoved);
         if (this.#hasCluster) return;
         this.#hasCluster = true;
         this.#serve();
@@ -575,7 +578,7 @@ export class RaftNode {
 
   #slowTick(): void {
     this.#lessor.tell({ kind: "tick" });
-    this.#retirement.tick();
+    this.#removalHandshake.tick();
     this.#corruption.tick();
     this.#hashCheck.tick();
     this.#healer.tick();

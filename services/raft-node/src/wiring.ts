@@ -34,16 +34,16 @@ import { RaftNode, type RaftNodeDependencies, type RaftNodeOptions } from "./raf
 import { forceNewCluster } from "./startup/force-new-cluster/force-new-cluster";
 import {
   handOverMs,
-  joinCluster,
+  connectAndClaimId,
   type Connections,
-  type JoinClusterDependencies,
-} from "./startup/join-cluster";
+  type ConnectDependencies,
+} from "./startup/connect-and-claim-id";
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { changeRecord } from "./log/record-file";
 import { KeptDirectories } from "./lifecycle/kept-writes";
-import { LifeWatch, type LifeWatchDependencies } from "./lifecycle/life-watch";
+import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
 import { setAsideIn } from "./lifecycle/set-aside";
 import { agesOf } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
@@ -79,8 +79,8 @@ export interface RunningNode extends MeasuredNode {
 export interface NodeEnvironment
   extends
     Pick<OpenDataDependencies, "failed" | "logRead">,
-    Pick<JoinClusterDependencies, "shortWay" | "denied">,
-    Pick<LifeWatchDependencies, "host" | "restart" | "refused">,
+    Pick<ConnectDependencies, "shortWay" | "denied">,
+    Pick<RivalClusterMonitorDependencies, "host" | "restart" | "refused">,
     Pick<RaftNodeDependencies, "rolledBack"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -133,12 +133,12 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   await disk.start();
   const handOver = async (): Promise<void> => later.node?.handOver(handOverMs(options));
   const status = (): NodeStatus | undefined => later.node?.status();
-  const connections = await joinCluster(options, stack, { ...environment, status, handOver });
+  const connections = await connectAndClaimId(options, stack, { ...environment, status, handOver });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
   const isNew = options.initialClusterState !== "existing";
   if (isNew) changeRecord(options.dataDir, { hasBegun: true });
   const life = stack.use(
-    new LifeWatch(
+    new RivalClusterMonitor(
       { ...options, lineage },
       {
         ...environment,
@@ -222,7 +222,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
 function foundStatus(
   options: NodeOptions,
   { start, position, membership }: OpenData,
-): ReturnType<LifeWatchDependencies["status"]> {
+): ReturnType<RivalClusterMonitorDependencies["status"]> {
   const founders = options.initialCluster.map((founder) => ({
     peerUrls: [],
     ...founder,
@@ -264,7 +264,7 @@ function runningNode(
     readonly metrics: MetricRegistry;
     readonly logger: Logger;
     readonly threads: ThreadWatch;
-    readonly life: LifeWatch;
+    readonly life: RivalClusterMonitor;
     readonly timeline: Timeline;
     readonly owned: AsyncDisposableStack;
   },

@@ -1,7 +1,7 @@
 import type { ApplyCrashes } from "../src/apply/apply-crashes";
 import type { HoldMark, HoldMarks } from "../src/apply/hold-mark";
 
-export const NO_DEATHS: ApplyCrashes = {
+export const NO_CRASHES: ApplyCrashes = {
   isCareful: false,
   crashesProcess: () => false,
   survived: () => undefined,

@@ -201,8 +201,8 @@ export class Accidents {
   #join(contact: Machine, address?: string): void {
     const { world } = this;
     if (!world.autoHeal || world.isApart || world.machines.length >= MACHINES_MAX) return;
-    const wish = randomPick(world.prng, ["voter", "voter", "spare"] as const);
-    world.addMachine({ mustJoin: true, wish, givenPeers: [contact.url] }, address).start();
+    const requestedRole = randomPick(world.prng, ["voter", "voter", "spare"] as const);
+    world.addMachine({ mustJoin: true, requestedRole, givenPeers: [contact.url] }, address).start();
   }
 
   /** `etcdutl snapshot restore` on these founders, or `quorate restore` for raft-nodes. It needs a majority of them. */

@@ -25,5 +25,5 @@ export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Fla
 export function addedFlags(id: bigint, { membership, data, machine }: Node): Partial<Flags> {
   const givenPeers = membership.members.flatMap(({ peerUrls }) => peerUrls);
   const own = machine.world.isApart ? nodeFlags(id, data.clusterId) : { givenPeers };
-  return { ...own, whenEmpty: "added", mustJoin: false, wish: "return" };
+  return { ...own, whenEmpty: "added", mustJoin: false, requestedRole: "return" };
 }

@@ -176,9 +176,10 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
 
 function joinAt(machine: Machine, member: Node | undefined, isAlone = true): Done | undefined {
   if (machine.world.isApart) return member && joinAsNode(machine, member, isAlone);
-  const wish = machine.flags.wish === "spare" ? "spare" : "voter";
+  const requestedRole = machine.flags.requestedRole === "spare" ? "spare" : "voter";
   return (
-    member && startWith(machine, { mustJoin: true, wish, autoHeal: true, givenPeers: [member.machine.url] })
+    member &&
+    startWith(machine, { mustJoin: true, requestedRole, autoHeal: true, givenPeers: [member.machine.url] })
   );
 }
 

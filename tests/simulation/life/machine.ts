@@ -88,7 +88,7 @@ export class Machine {
     });
   }
 
-  /** Does what `LifeWatch` and `PeerKeeper` do every second. */
+  /** Does what `RivalClusterMonitor` and `PeerKeeper` do every second. */
   watch(): void {
     const { disk, world } = this;
     const node = this.node!;

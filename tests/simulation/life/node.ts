@@ -263,7 +263,11 @@ export class Node {
     const { machine } = this;
     this.leader = undefined;
     if (!machine.flags.autoHeal) return machine.end("removed");
-    const application = { id: machine.world.nextId(), formerId: this.id, wish: machine.flags.wish };
+    const application = {
+      id: machine.world.nextId(),
+      formerId: this.id,
+      requestedRole: machine.flags.requestedRole,
+    };
     const verdict = this.peers()
       .find(({ leads }) => leads)
       ?.judge(machine, application, true);

@@ -1,5 +1,5 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { markOf, type Flags } from "@quorate/lifecycle";
+import { lineageMarkOf, type Flags } from "@quorate/lifecycle";
 import { Chronicle } from "./chronicle";
 import { CLUSTER, nodeFlags } from "./flags";
 import { Gateways } from "./gateways";
@@ -50,9 +50,9 @@ export class World extends Chronicle {
     const { founders, autoHeal, hasInitialBackup } = this;
     const machine = new Machine(this, url, {
       ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, founders, without: [] },
-      ...{ whenEmpty: "found", mustJoin: false, wish: "return", autoHeal, forceNewCluster: false },
+      ...{ whenEmpty: "found", mustJoin: false, requestedRole: "return", autoHeal, forceNewCluster: false },
       ...{ hasInitialBackup, hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
-      clusterIdOf: (directories) => 2n * BigInt(markOf(directories)),
+      clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),
       brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${clusterId}` : cluster),
       ...flags,
       peerUrls: this.isApart ? [] : [url],

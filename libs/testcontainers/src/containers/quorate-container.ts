@@ -8,7 +8,7 @@ import {
   Wait,
   type StartedTestContainer,
 } from "testcontainers";
-import { HeldPorts } from "@quorate/programs";
+import { PortReservations } from "@quorate/programs";
 import { ClusterControls } from "../cluster/cluster-controls";
 import { TestClusterError } from "../cluster/errors";
 import {
@@ -97,7 +97,7 @@ export class QuorateContainer extends GenericContainer {
     const id = randomBytes(4).toString("hex");
     const hosts = new Map(names.map((name) => [name, `quorate-${id}-${name}`]));
     const network = ownNetwork?.getName() ?? this.networkMode;
-    const reserved = new HeldPorts();
+    const reserved = new PortReservations();
     const ports = await reserved.reserve(names.length * 2);
     const starts = await Promise.allSettled(
       names.map((name, at) => {

@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { HeldPorts } from "@quorate/programs";
+import { PortReservations } from "@quorate/programs";
 import { ClusterControls } from "../cluster/cluster-controls";
 import { isReady } from "../cluster/member-requests";
 import {
@@ -45,7 +45,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   checkClusterName(cluster);
   const natsServer = findBroker(program);
   const names = memberNames(count);
-  const held = new HeldPorts();
+  const held = new PortReservations();
   const ports = await held.reserve(names.length * PORTS_PER_MEMBER);
   const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
   const env = { ...withoutOwnVariables(process.env), ...options.environment };

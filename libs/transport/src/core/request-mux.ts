@@ -11,7 +11,7 @@ import {
   type Fragmenter,
   type FragmentPart,
 } from "./fragment";
-import { fetchHeld, heldBytesOf } from "./held-answer";
+import { fetchHeld, heldBytesOf } from "./answer-part-server";
 import { withoutFragment, type Reassembler } from "./reassembler";
 
 /** The wheel turns once in 5 s. A timeout is reported at most one tick late. */

@@ -16,7 +16,7 @@ import type {
   TransportStatus,
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
-import { announceHeld, HeldAnswer } from "./held-answer";
+import { announceHeld, AnswerPartServer } from "./answer-part-server";
 import { Reassembler } from "./reassembler";
 import { RequestMux } from "./request-mux";
 import { SubscriptionIntake } from "./subscription-intake";
@@ -140,7 +140,7 @@ export class TransportCore implements Transport {
   #hold(subject: string, payload: Uint8Array, options: PublishOptions | undefined): boolean {
     if (!isAnswerSubject(subject)) return false;
     const scope = this.#takeScope("s");
-    const held = new HeldAnswer(
+    const held = new AnswerPartServer(
       { payload, inbox: inboxOf(subject), partBytes: this.#fragmenter.options.fragmentBytes },
       this.#link,
       this.#clock,

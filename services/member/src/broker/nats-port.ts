@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isEncryptedUrl } from "@quorate/service";
-import { HeldPorts } from "@quorate/programs";
+import { PortReservations } from "@quorate/programs";
 import type { NatsAccess } from "../options/nats-access";
 
 const HOST = "127.0.0.1";
@@ -15,7 +15,7 @@ export function localNatsUrl(port: number): string {
 
 /** Chooses the ports of a member's broker that nobody has set. Members that start at the same time get different ones. */
 export class NatsPorts implements Disposable {
-  readonly #held = new HeldPorts();
+  readonly #held = new PortReservations();
   /** By the name of the file that notes it for the next start. */
   readonly #chosen = new Map<string, number>();
 

@@ -11,11 +11,11 @@ import {
 import { OtherNameError, SharedName } from "./shared-name";
 
 /** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
-async function namesOf(own: string, peer: string, { clusterId = 7n, hasYielded = false } = {}) {
+async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPreferredName = false } = {}) {
   const clock = new VirtualTime();
   const greeting = Promise.resolve({ cluster: peer, server: `m2${etcdClusterTag(clusterId)}` });
   using name = new SharedName(
-    { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], hasYielded },
+    { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], gaveUpPreferredName },
     { greetings: { of: () => greeting }, clock },
   );
   await greeting;
@@ -34,7 +34,7 @@ describe("a member that takes over beside one with another token", () => {
     ["goes over to an earlier name at once", ["b", "a"], {}, ["a", "a"]],
     ["leaves the default at once", ["etcd-cluster", "prod"], {}, ["prod", "prod"]],
     ["yields to a later name that lasts", ["a", "b"], {}, ["a", "b"]],
-    ["does not go back at once after that", ["b", "a"], { hasYielded: true }, ["b", "a"]],
+    ["does not go back at once after that", ["b", "a"], { gaveUpPreferredName: true }, ["b", "a"]],
     ["never takes the name of another cluster", ["b", "a"], { clusterId: 8n }, ["b", "b"]],
   ] as const)("%s", async (_what, [own, peer], options, names) => {
     expect(await namesOf(own, peer, options)).toEqual(names);

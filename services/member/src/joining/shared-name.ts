@@ -10,7 +10,7 @@ export class OtherNameError extends Error {
   constructor(
     readonly cluster: string,
     /** The others did not come over to this member's name, although it was the first. */
-    readonly hasYielded = false,
+    readonly gaveUpPreferredName = false,
   ) {
     super(`the other members call the cluster ${cluster}`);
   }
@@ -22,7 +22,7 @@ export interface SharedNameOptions {
   readonly clusterId: bigint;
   readonly peerUrls: readonly string[];
   /** See {@link OtherNameError}. Such a member must not go back at once. */
-  readonly hasYielded: boolean;
+  readonly gaveUpPreferredName: boolean;
 }
 
 const GREETING_MS = 1000;
@@ -52,12 +52,12 @@ export class SharedName implements Disposable {
 
   /** @throws {OtherNameError} */
   check(): void {
-    const { cluster: own, hasYielded } = this.options;
+    const { cluster: own, gaveUpPreferredName } = this.options;
     const heard = [...this.#heard.values()].sort((one, other) =>
       comesFirst(one.cluster, other.cluster) ? -1 : 1,
     );
     const [first] = heard;
-    if (first !== undefined && !hasYielded && comesFirst(first.cluster, own))
+    if (first !== undefined && !gaveUpPreferredName && comesFirst(first.cluster, own))
       throw new OtherNameError(first.cluster);
     const lasting = heard.find(({ since }) => this.dependencies.clock.now() - since >= PATIENCE_MS);
     if (lasting !== undefined) throw new OtherNameError(lasting.cluster, !comesFirst(lasting.cluster, own));

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { systemClock } from "@quorate/base";
 import { Callers, Greetings } from "@quorate/broker";
 import {
-  markOf,
+  lineageMarkOf,
   NO_RECORD,
   type Answers,
   type Drawn,
@@ -195,14 +195,17 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return aside;
   }
 
-  async takeOver({ identity, hasYielded }: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome> {
+  async takeOver({
+    identity,
+    gaveUpPreferredName,
+  }: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome> {
     const { name, cluster, clusterId } = identity;
     const { dataDir, nodeDir } = this.settings;
     const { logger } = this.dependencies;
     const isAlone = identity.forced !== undefined;
     const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
     using sharedName = new SharedName(
-      { cluster, clusterId, peerUrls, hasYielded },
+      { cluster, clusterId, peerUrls, gaveUpPreferredName },
       { greetings: new Greetings(this.given, peerUrls), clock: systemClock },
     );
     const electionTimeoutMs = this.given.electionTimeout;
@@ -220,7 +223,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
           const chosen = readTakeover(dataDir)?.acceptor.chosen;
           if (chosen !== undefined)
             changeRecord(nodeDir, {
-              lineage: { clusterId, mark: markOf(chosen.directories), ancestors: [] },
+              lineage: { clusterId, mark: lineageMarkOf(chosen.directories), ancestors: [] },
             });
           await writeMember(dataDir, { ...identity, hasRun });
         },
@@ -234,7 +237,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
       logger.info("the members have different tokens, so this one takes the name of another", {
         cluster: error.cluster,
       });
-      return { kind: "renamed", cluster: error.cluster, hasYielded: error.hasYielded };
+      return { kind: "renamed", cluster: error.cluster, gaveUpPreferredName: error.gaveUpPreferredName };
     }
   }
 

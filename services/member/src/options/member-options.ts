@@ -10,7 +10,7 @@ import {
   flagName,
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
-import type { Wish } from "@quorate/lifecycle";
+import type { RequestedRole } from "@quorate/lifecycle";
 import { checkNodeSettings } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { withoutClientVariables } from "./client-variables";
@@ -82,7 +82,7 @@ export type MemberOptions = ReturnType<typeof parse> &
     /** `--listen-nats-url`, if it was given. */
     readonly givenNatsUrl: string | undefined;
     /** What it asks to be if the cluster has no member of its name. */
-    readonly wish: Wish;
+    readonly requestedRole: RequestedRole;
   };
 
 export interface ParsedMemberOptions {
@@ -195,7 +195,7 @@ function finish(
         reachableUrls(options.listenPeerUrls),
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
       dataDir: options.dataDir ?? etcdDefaultDirectory(options.name),
-      wish: wishOf(options),
+      requestedRole: requestedRoleOf(options),
       ...natsAccessOf(options),
       givenNatsUrl: options.listenNatsUrl,
       cluster: storedCluster(options) ?? clusterNameOf(options.initialClusterToken),
@@ -206,7 +206,7 @@ function finish(
   };
 }
 
-function wishOf({ join, spare, memberFiles, autoHeal }: ReturnType<typeof parse>): Wish {
+function requestedRoleOf({ join, spare, memberFiles, autoHeal }: ReturnType<typeof parse>): RequestedRole {
   if (spare) return "spare";
   return join !== undefined || (autoHeal && memberFiles !== undefined) ? "voter" : "return";
 }

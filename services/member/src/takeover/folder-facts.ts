@@ -15,7 +15,7 @@ import { anchorOf, hasBegun, isHalfRestored, LOG_DIRECTORY } from "@quorate/raft
 import { readMember } from "../folder/member-file";
 import { EtcdFolder, etcdPlaces, lastLogFile } from "./etcd-folder";
 import { hasTakenOver, INSIDE_ETCD, isEtcdFolder, TAKEOVER_FILE } from "../folder/member-directory";
-import { isMark, markOf, marksIn } from "./takeover-mark";
+import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
 
 export interface FolderOptions extends FolderFlags {
@@ -77,7 +77,7 @@ function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
 function ownDirectoryOf(folder: string): OwnDirectory {
   const dataDir = join(folder, INSIDE_ETCD);
   return onDemand({
-    isMarked: () => marksIn(join(folder, "member")).some((mark) => mark === markOf(dataDir)),
+    isMarked: () => marksIn(join(folder, "member")).some((mark) => mark === takeoverMarkOf(dataDir)),
     needsMark: () => marksIn(dataDir).length > 0,
     hasData: () => readMember(dataDir)?.hasRun === true || hasBegun(join(dataDir, "member")),
     memberId: () => readMember(dataDir)?.memberId,
@@ -87,7 +87,7 @@ function ownDirectoryOf(folder: string): OwnDirectory {
     isChosen: () => readTakeover(dataDir)?.acceptor.chosen !== undefined,
     markedLogs: () =>
       readdirSync(folder)
-        .filter((name) => existsSync(join(folder, name, markOf(dataDir)!)))
+        .filter((name) => existsSync(join(folder, name, takeoverMarkOf(dataDir)!)))
         .flatMap((name) => lastLogFile({ log: join(folder, name, "wal") })?.last ?? []),
     ranAt: () => lastRun(dataDir),
     hasTrueTimes: () => hasTrueTimes(dataDir),

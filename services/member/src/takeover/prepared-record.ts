@@ -63,7 +63,7 @@ export function writePrepared(folder: string, given: Omit<PreparedRecord, "files
   const files = (given.isClosed ? readdirSync(join(directory, "state")) : names)
     .filter(isListed)
     .flatMap((name) => {
-      const mark = markOf(join(directory, "state", name));
+      const mark = fileStamp(join(directory, "state", name));
       return mark === undefined ? [] : [[name, mark] as const];
     });
   const record: PreparedRecord = { ...given, files: Object.fromEntries(files) };
@@ -115,7 +115,7 @@ function ownerProblem(
 
 function fileProblem(folder: string, { files, isClosed }: PreparedRecord): string | undefined {
   for (const [name, mark] of Object.entries(files)) {
-    const found = markOf(join(preparedDirectory(folder), "state", name));
+    const found = fileStamp(join(preparedDirectory(folder), "state", name));
     if (found === undefined && isClosed) return `they are damaged: state/${name} is missing`;
     if (found !== undefined && found !== mark)
       return `they are damaged, or were copied: state/${name} has changed`;
@@ -134,7 +134,7 @@ function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdFolder
     : "they are too old: neither etcd's log nor its history reaches back to them";
 }
 
-function markOf(path: string): string | undefined {
+function fileStamp(path: string): string | undefined {
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
   return found && `${found.size} ${found.mtimeNs}`;
 }

@@ -11,7 +11,7 @@ import { MEMBER_FILE, readMember, writeMember, StoredMemberError } from "../fold
 import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
 import { readEtcdFolder } from "./left-by-etcd";
 import { hasTakenOver, INSIDE_ETCD, isEtcdFolder } from "../folder/member-directory";
-import { markOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
+import { takeoverMarkOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
 
 export const FORMER_PREFIX = "former-";
 
@@ -80,7 +80,7 @@ async function setFormerAside(options: FolderOptions, why: string, { logger }: D
   const found = contents === "quorate" ? await identityIn(member) : undefined;
   const aside = freeName(folder);
   if (hasTakenOver(folder)) {
-    const mark = markOf(dataDir);
+    const mark = takeoverMarkOf(dataDir);
     if (mark !== undefined) removeMarks(member, [mark]);
     move(folder, dataDir, aside);
     logger.warn(
@@ -128,7 +128,7 @@ function bringBack(folder: string, { logger }: Dependencies): boolean {
   if (marks.length === 0) return false;
   const from = asideNames(folder, FORMER_PREFIX)
     .map((name) => join(folder, name))
-    .find((aside) => marks.some((mark) => mark === markOf(aside)));
+    .find((aside) => marks.some((mark) => mark === takeoverMarkOf(aside)));
   if (from === undefined) return false;
   mustBeFree(from);
   const dataDir = join(folder, INSIDE_ETCD);

@@ -22,7 +22,7 @@ export function marksIn(directory: string): string[] {
 }
 
 /** Returns the mark that `member` has if it belongs to Quorate's directory `dataDir`. */
-export function markOf(dataDir: string): string | undefined {
+export function takeoverMarkOf(dataDir: string): string | undefined {
   const [mark] = marksIn(dataDir);
   if (mark !== undefined) return mark;
   // With this name, a start that was killed between the two marks still knows the first one.
@@ -32,7 +32,7 @@ export function markOf(dataDir: string): string | undefined {
 
 /** Marks `member` first, because a mark in `dataDir` alone means that `member` was replaced. */
 export function markTakeover(folder: string, dataDir: string): void {
-  const mark = markOf(dataDir) ?? PREFIX + randomUUID();
+  const mark = takeoverMarkOf(dataDir) ?? PREFIX + randomUUID();
   for (const directory of [join(folder, "member"), dataDir]) {
     if (existsSync(join(directory, mark))) continue;
     mkdirSync(join(directory, mark), { recursive: true, mode: 0o700 });

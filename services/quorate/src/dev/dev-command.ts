@@ -17,7 +17,7 @@ import {
   addressOf,
   freePort,
   isPortFree,
-  HeldPorts,
+  PortReservations,
 } from "@quorate/programs";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
@@ -97,7 +97,7 @@ async function supervise(
   supervised: boolean,
 ): Promise<void> {
   const { cluster, dataDir, clientUrls, openBroker: isOpen } = options;
-  using ports = new HeldPorts();
+  using ports = new PortReservations();
   await checkClientUrls(clientUrls, (host, port) => ports.take(host, port));
   const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;

@@ -28,13 +28,13 @@ import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
-import { MemoryHoldMarks, NO_DEATHS } from "../../testing/applier-stand-ins";
+import { MemoryHoldMarks, NO_CRASHES } from "../../testing/applier-stand-ins";
 import { BATCH_COST_MAX } from "./entry-applier";
 import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;
 
-function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), deaths = NO_DEATHS, memory = {}) {
+function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), crashes = NO_CRASHES, memory = {}) {
   const time = new VirtualTime();
   const state = new AppliedState({ storage: new MemorySnapshotStorage(place, 0 as LogIndex) });
   const reports: ApplierReport[] = [];
@@ -56,7 +56,7 @@ function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), deaths 
       firstAnswerId: 1n,
       ...memory,
     },
-    { state, snapshots, marks: new MemoryHoldMarks(), deaths, ...shared },
+    { state, snapshots, marks: new MemoryHoldMarks(), crashes, ...shared },
   );
   return { actor, reports, time, place, state, disk: place.disk };
 }

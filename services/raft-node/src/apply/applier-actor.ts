@@ -43,7 +43,7 @@ export interface ApplierDependencies {
   readonly state: AppliedState;
   readonly snapshots: SnapshotHandler;
   readonly marks: HoldMarks;
-  readonly deaths: ApplyCrashes;
+  readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;
   /** Default: nobody reads the measurements. */

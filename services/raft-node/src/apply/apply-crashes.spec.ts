@@ -1,20 +1,20 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DEATHS_FILE, FileApplyDeaths } from "./apply-crashes";
+import { CRASHES_FILE, FileApplyCrashes } from "./apply-crashes";
 
 describe("entries that end the process", () => {
   let directory: string;
 
-  beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "quorate-deaths-"))));
+  beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "quorate-crashes-"))));
   afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
   /** Starts at `applied`, and applies entries up to `last`, where the process ends. Returns what happened at the last entry. */
   function live(applied: number, last: number): string {
-    const deaths = new FileApplyDeaths(directory, applied);
-    if (!deaths.isCareful) return "applied with others";
+    const crashes = new FileApplyCrashes(directory, applied);
+    if (!crashes.isCareful) return "applied with others";
     for (let index = applied + 1; index <= last; index += 1)
-      if (deaths.crashesProcess(index)) return `deadly: ${index}`;
+      if (crashes.crashesProcess(index)) return `deadly: ${index}`;
     return "applied alone";
   }
 
@@ -42,23 +42,23 @@ describe("entries that end the process", () => {
 
   it("do not include entries that fail while the process goes on", () => {
     for (let start = 0; start < 20; start += 1) {
-      const deaths = new FileApplyDeaths(directory, 10);
-      expect(deaths.crashesProcess(11)).toBe(false);
-      deaths.survived();
+      const crashes = new FileApplyCrashes(directory, 10);
+      expect(crashes.crashesProcess(11)).toBe(false);
+      crashes.survived();
     }
   });
 
   it("are searched again if the notes are damaged", () => {
     for (let start = 0; start < 9; start += 1) live(10, 11);
-    writeFileSync(join(directory, DEATHS_FILE), '{"applied":10,"st');
+    writeFileSync(join(directory, CRASHES_FILE), '{"applied":10,"st');
     expect(live(10, 11)).toBe("applied with others");
   });
 
   it("are no longer searched once a process has applied many entries", () => {
     for (let start = 0; start < 4; start += 1) live(10, 10);
-    const deaths = new FileApplyDeaths(directory, 10);
-    expect(deaths.isCareful).toBe(true);
-    for (let index = 11; index <= 1011; index += 1) deaths.crashesProcess(index);
-    expect(deaths.isCareful).toBe(false);
+    const crashes = new FileApplyCrashes(directory, 10);
+    expect(crashes.isCareful).toBe(true);
+    for (let index = 11; index <= 1011; index += 1) crashes.crashesProcess(index);
+    expect(crashes.isCareful).toBe(false);
   });
 });

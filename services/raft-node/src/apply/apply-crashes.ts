@@ -17,11 +17,11 @@ export interface ApplyCrashes {
   survived(): void;
 }
 
-export const DEATHS_FILE = "applying.json";
+export const CRASHES_FILE = "applying.json";
 /** After this many starts at the same index, entries are applied one at a time. */
 const STARTS_MAX = 3;
 /** The number of processes that the same entry may end. */
-const DEATHS_MAX = 2;
+const CRASHES_MAX = 2;
 /** After this many entries a process counts as healthy. */
 const CAREFUL_ENTRIES = 1000;
 
@@ -39,14 +39,14 @@ const NOTES_JSON = { format: 1, schema: NOTES };
 const NO_NOTES: Notes = { applied: -1, starts: 0, trying: -1, deaths: 0 };
 
 /** Keeps its notes in a file of the data directory. The file needs no sync, because written data outlives the process. */
-export class FileApplyDeaths implements ApplyCrashes {
+export class FileApplyCrashes implements ApplyCrashes {
   readonly #path: string;
   readonly #applied: number;
   #notes: Notes;
 
   /** @param applied The applied index at this start. */
   constructor(directory: string, applied: number) {
-    this.#path = join(directory, DEATHS_FILE);
+    this.#path = join(directory, CRASHES_FILE);
     this.#applied = applied;
     const last = readJsonFileIfWhole(this.#path, NOTES_JSON) ?? NO_NOTES;
     const diedAgain = last.trying === applied + 1;
@@ -66,7 +66,7 @@ export class FileApplyDeaths implements ApplyCrashes {
 
   crashesProcess(index: number): boolean {
     const { trying, deaths } = this.#notes;
-    if (trying === index) return deaths >= DEATHS_MAX;
+    if (trying === index) return deaths >= CRASHES_MAX;
     this.#notes = { ...this.#notes, trying: index, deaths: 0 };
     this.#write();
     return false;

@@ -44,7 +44,7 @@ export interface EntryApplierOptions extends ApplyMemory {
 export interface EntryApplierDependencies {
   readonly state: AppliedState;
   readonly marks: HoldMarks;
-  readonly deaths: ApplyCrashes;
+  readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplyFailureReport>;
   readonly applied: (applied: Applied) => void;
   /** See `ApplyOptions`. */
@@ -111,7 +111,7 @@ export class EntryApplier {
     if (due.length === 0) return;
     const last = due.at(-1)!.entries.at(-1)!.index;
     const isMarkAhead = this.#mark !== undefined && this.#mark.index > this.#appliedIndex;
-    const isCareful = this.dependencies.deaths.isCareful || (isMarkAhead && this.#mark!.index <= last);
+    const isCareful = this.dependencies.crashes.isCareful || (isMarkAhead && this.#mark!.index <= last);
     if (isCareful) return this.#applyOneByOne(due.flatMap(splitByEntry), undefined);
     const failure = this.#tryAll(due);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
@@ -155,11 +155,11 @@ export class EntryApplier {
 
   /** An entry that has ended several processes isn't tried again, unless all members leave out some of its requests. */
   #deadly(message: ApplyMessage): DeadlyEntryError | undefined {
-    const { deaths } = this.dependencies;
+    const { crashes } = this.dependencies;
     const { index, commands } = this.#committed(message.entries[0]!);
-    if (!deaths.isCareful || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
+    if (!crashes.isCareful || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
       return undefined;
-    return deaths.crashesProcess(index) ? new DeadlyEntryError(index) : undefined;
+    return crashes.crashesProcess(index) ? new DeadlyEntryError(index) : undefined;
   }
 
   /** Applies the entries in as many batches as their cost needs, up to the first batch that fails. */
@@ -240,9 +240,9 @@ export class EntryApplier {
   }
 
   #hold(message: ApplyMessage, error: Error | undefined): void {
-    const { state, marks, deaths, reports } = this.dependencies;
+    const { state, marks, crashes, reports } = this.dependencies;
     const entry = this.#committed(message.entries[0]!);
-    if (!(error instanceof DeadlyEntryError)) deaths.survived();
+    if (!(error instanceof DeadlyEntryError)) crashes.survived();
     const failing = error === undefined ? [] : positionsToBlame(state, entry, error);
     const { index } = entry;
     const { memberId, mayHaveAppliedUpTo } = this.options;

@@ -24,7 +24,7 @@ import type { Logger, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
 import { listMembers } from "../answers/results";
-import { CampaignProbe } from "./campaign-probe";
+import { LeaderLossDetector } from "./leader-loss-detector";
 import { CommitNotices } from "./commit-notices";
 import { EntryTraces } from "./entry-traces";
 import { HeartbeatSaver } from "./heartbeat-saver";
@@ -113,7 +113,7 @@ export class Consensus implements ActorRef<RaftMessage> {
   #lastLeader: string | undefined;
   readonly #commitNotices: CommitNotices;
   readonly #heartbeats: HeartbeatSaver;
-  readonly #campaignProbe: CampaignProbe;
+  readonly #leaderLoss: LeaderLossDetector;
   readonly #mailbox: Mailbox<RaftMessage>;
   readonly #ticker: Ticker;
   readonly #traces: EntryTraces | undefined;
@@ -145,7 +145,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       },
       { transport, subjects },
     );
-    this.#campaignProbe = new CampaignProbe(
+    this.#leaderLoss = new LeaderLossDetector(
       {
         memberId: raft.memberId,
         heartbeatMs,
@@ -180,7 +180,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     transport.onStatus((status) => {
       logger.info("broker connection changed", { status });
       if (status !== "connected") return;
-      this.#campaignProbe.reconnected();
+      this.#leaderLoss.reconnected();
       this.leaderNotices.repeat();
     });
   }
@@ -202,7 +202,7 @@ export class Consensus implements ActorRef<RaftMessage> {
   /** Stops the links, the ticks and the loop. */
   stop(): void {
     this.leaderNotices.stop();
-    this.#campaignProbe.stop();
+    this.#leaderLoss.stop();
     this.#commitNotices.stop();
     this.#heartbeats.stop();
     this.peers.stop();
@@ -212,7 +212,7 @@ export class Consensus implements ActorRef<RaftMessage> {
 
   startTicking(): void {
     this.#ticker.start();
-    this.#campaignProbe.started(this.dependencies.start.hardState.term);
+    this.#leaderLoss.started(this.dependencies.start.hardState.term);
   }
 
   /** Tells the links to other members of the applied membership. */
@@ -263,7 +263,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         toldRemoved,
         rolledBack: this.dependencies.rolledBack,
         heard: (from, messages) => {
-          this.#campaignProbe.heard(from, messages);
+          this.#leaderLoss.heard(from, messages);
           this.#heartbeats.heard(from, messages);
         },
         outdated: (by, version) => outdated(outdatedText(by, version, clusterVersionMax)),
@@ -320,7 +320,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       established,
     });
     this.#heartbeats.leadershipChanged();
-    this.#campaignProbe.changed(leadership);
+    this.#leaderLoss.changed(leadership);
     this.leaderNotices.changed(leadership);
     this.dependencies.leaderChanged(leadership);
   }

@@ -1,5 +1,5 @@
 import { parseHexId, textOf, utf8 } from "@quorate/base";
-import type { History, LogEnd, Verdict, Wish } from "@quorate/lifecycle";
+import type { History, LogEnd, Verdict, RequestedRole } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
 
@@ -16,7 +16,8 @@ export interface Applicant {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  readonly wish: Wish;
+  /** Other builds read the requested role under this name. */
+  readonly wish: RequestedRole;
   /** Set for the pod of a StatefulSet. It takes the place of no member with another name, because that pod will come back. */
   readonly onlyAdds?: boolean | undefined;
   /** The highest cluster version that it can apply. */
@@ -66,7 +67,7 @@ export type HealMessage = HealRequest | Verdict | Survey | SurveyReport;
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
 const ID_LISTS = ["about", "answering"];
-const WISHES: readonly Wish[] = ["return", "voter", "spare"];
+const REQUESTED_ROLES: readonly RequestedRole[] = ["return", "voter", "spare"];
 
 export function encodeHealMessage(message: HealMessage): Uint8Array {
   return utf8(jsonWithIds(message));
@@ -92,7 +93,7 @@ function isComplete(message: HealMessage): boolean {
       const hasTexts = [[name], peerUrls, clientUrls].every((list) =>
         list.every((text) => typeof text === "string"),
       );
-      return id > 0n && name !== "" && hasTexts && WISHES.includes(wish) && clusterVersionMax > 0;
+      return id > 0n && name !== "" && hasTexts && REQUESTED_ROLES.includes(wish) && clusterVersionMax > 0;
     }
     case "check":
     case "leave":

@@ -139,7 +139,7 @@ export abstract class BaseHost implements AsyncDisposable {
 /** Returns this process as an applicant to the leader. */
 export function applicantOf(
   { name, peerUrls, clientUrls, onlyAdds }: Omit<HostOptions, "dataDir" | "autoHealLimit">,
-  { id, formerId, wish, clusterId, committed }: Application,
+  { id, formerId, requestedRole, clusterId, committed }: Application,
 ): Applicant {
   const ids = { id: id as MemberId, formerId: formerId as MemberId | undefined, clusterId };
   return {
@@ -147,7 +147,7 @@ export function applicantOf(
     name,
     peerUrls,
     clientUrls,
-    wish,
+    wish: requestedRole,
     onlyAdds,
     committed,
     clusterVersionMax: CLUSTER_VERSION_MAX,

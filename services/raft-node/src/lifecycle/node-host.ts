@@ -64,7 +64,7 @@ export class NodeHost extends BaseHost implements LifecycleHost {
       ...{ name, cluster, autoHeal, forceNewCluster, founders: initialCluster },
       ...{ givenIds: { memberId, clusterId }, whenEmpty: WHEN_EMPTY[initialClusterState] },
       ...{ peerUrls: [], givenPeers: [], without: [], givenCluster: undefined },
-      ...{ mustJoin: false, wish: "return", hasOwnBroker: false, loneWaitMs: 0, joinWaitMs: 0 },
+      ...{ mustJoin: false, requestedRole: "return", hasOwnBroker: false, loneWaitMs: 0, joinWaitMs: 0 },
       clusterIdOf: () => clusterId,
       brokersOf: () => cluster,
     };

@@ -25,7 +25,7 @@ export type RaftMessage =
       readonly messages: readonly Message[];
     }
   | { readonly kind: "unreachable"; readonly member: MemberId }
-  /** Results of the CampaignProbe: the leader of a term is lost, and this member must campaign. */
+  /** Results of the LeaderLossDetector: the leader of a term is lost, and this member must campaign. */
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   | { readonly kind: "campaign"; readonly term: Term }
   /** `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */

@@ -12,16 +12,16 @@ import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";
-import { HeldViews, type ChunkOptions } from "./held-views";
+import { OpenSnapshotViews, type ChunkOptions } from "./open-snapshot-views";
 import type { ChunkRowsOptions } from "./chunk-rows";
 
 type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
 
 /** The part of the applier that handles snapshots and backups. */
 export class SnapshotHandler {
-  readonly #snapshots: HeldViews<MemberId>;
+  readonly #snapshots: OpenSnapshotViews<MemberId>;
   /** By transfer, because a gateway may make several backups at once. */
-  readonly #backups: HeldViews<number>;
+  readonly #backups: OpenSnapshotViews<number>;
   readonly #staging: SnapshotStaging;
   #installing = false;
 
@@ -33,10 +33,12 @@ export class SnapshotHandler {
       readonly clock: Clock;
     },
   ) {
-    this.#snapshots = new HeldViews({ ...options, purpose: "snapshot" }, dependencies, (to, transfer) =>
-      dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
+    this.#snapshots = new OpenSnapshotViews(
+      { ...options, purpose: "snapshot" },
+      dependencies,
+      (to, transfer) => dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
-    this.#backups = new HeldViews({ ...options, purpose: "backup" }, dependencies);
+    this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, dependencies);
     this.#staging = new SnapshotStaging(dependencies);
   }
 

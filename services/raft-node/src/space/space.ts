@@ -4,7 +4,7 @@ import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
 import type { ApplierMessage, CompactionReport } from "../messages/applier-messages";
 import type { RaftMessage } from "../messages/raft-messages";
 import type { AutoCompaction } from "./auto-compaction";
-import { HistoryKeeper, type HistoryKeeperDependencies } from "./history-keeper";
+import { SpaceCompactor, type SpaceCompactorDependencies } from "./space-compactor";
 import type { StoreSize } from "./history-samples";
 import { SpaceForecast } from "./space-forecast";
 import { SpaceLog } from "./space-log";
@@ -23,7 +23,7 @@ const COMPACTING_MS = 3_600_000;
 
 /** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
 export class Space {
-  readonly #keeper: HistoryKeeper | undefined;
+  readonly #compactor: SpaceCompactor | undefined;
   readonly #forecast: SpaceForecast;
   readonly #prefix: WrittenPrefix;
   readonly #log: SpaceLog;
@@ -37,12 +37,12 @@ export class Space {
       readonly quotaBytes: number;
       readonly autoCompaction: AutoCompaction | undefined;
     },
-    private readonly dependencies: HistoryKeeperDependencies,
+    private readonly dependencies: SpaceCompactorDependencies,
     private readonly opened: Store,
   ) {
     const { quotaBytes, autoCompaction } = options;
     if (autoCompaction?.mode === "space" && Number.isFinite(quotaBytes))
-      this.#keeper = new HistoryKeeper(
+      this.#compactor = new SpaceCompactor(
         { quotaBytes, keptMs: autoCompaction.keptMs },
         dependencies,
         sizeOf(opened),
@@ -69,29 +69,29 @@ export class Space {
   }
 
   tick(): void {
-    this.#keeper?.look();
+    this.#compactor?.look();
     this.#look();
   }
 
   /** Called when the applier reports answers. {@link applied} follows. */
   answering(): void {
-    this.#keeper?.answering();
+    this.#compactor?.answering();
   }
 
   applied(store: Store): void {
-    this.#keeper?.applied(sizeOf(store));
+    this.#compactor?.applied(sizeOf(store));
     this.#changed(store.condition);
   }
 
   /** Called after a snapshot has replaced the state. */
   replaced(store: Store): void {
-    this.#keeper?.replaced(sizeOf(store));
+    this.#compactor?.replaced(sizeOf(store));
     this.#changed(store.condition);
   }
 
   compacted({ condition, freedRevision }: CompactionReport): void {
     this.#compactedAt = this.dependencies.clock.now();
-    this.#keeper?.freed(condition.storedBytes, freedRevision);
+    this.#compactor?.freed(condition.storedBytes, freedRevision);
     this.#changed(condition);
   }
 
@@ -105,14 +105,14 @@ export class Space {
     };
   }
 
-  /** Returns the way to Raft for the requests of gateways. See {@link HistoryKeeper.admit}. */
+  /** Returns the way to Raft for the requests of gateways. See {@link SpaceCompactor.admit}. */
   guarding(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
-    const keeper = this.#keeper;
-    if (keeper === undefined) return raft;
+    const compactor = this.#compactor;
+    if (compactor === undefined) return raft;
     return {
       tell: (message) => {
         if (message.kind !== "propose") return raft.tell(message);
-        const admitted = keeper.admit(message);
+        const admitted = compactor.admit(message);
         if (admitted !== undefined) return raft.tell(admitted);
         const { role, term, leader } = this.dependencies.view().raft;
         // Raft's own refusal sends the gateway to the leader.
@@ -125,7 +125,7 @@ export class Space {
 
   /** History that the mode "space" may compact doesn't fill the store. */
   get #keptBytes(): number {
-    return this.#keeper?.keptBytes ?? this.#storedBytes;
+    return this.#compactor?.keptBytes ?? this.#storedBytes;
   }
 
   #changed({ storedBytes, alarms }: StoreCondition): void {

@@ -6,7 +6,7 @@ import type { EntryId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { LogFoundation, LogStart } from "@quorate/storage";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
-import { LateReads } from "../answers/late-reads";
+import { ReaderFallback } from "../answers/reader-fallback";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import { announceDamage } from "./connect-to-broker";
 import { DamagedStateError, isDamage } from "../disk/damage";
@@ -157,7 +157,7 @@ function openState(
   start: LogStart,
   stack: AsyncDisposableStack,
   { threadFolder, logger, report, failed, meters }: OpenDataDependencies,
-): { readonly thread: ApplierThread; readonly applier: LateReads } {
+): { readonly thread: ApplierThread; readonly applier: ReaderFallback } {
   const share = new DatabaseShare();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use the
   // database after the applier thread has ended, because native code would crash.
@@ -170,7 +170,7 @@ function openState(
     { start, share, meters },
     {
       report: (message) => {
-        lateReads.heard(message);
+        fallback.heard(message);
         report(message);
       },
       failed: (error) => failed("applier", error),
@@ -179,8 +179,8 @@ function openState(
   stack.defer(() => applier.close());
   const reader = startReader(threadFolder, options, share, { report, logger });
   stack.defer(() => reader.close());
-  const lateReads = new LateReads({ applier, reader, clock: systemClock, scheduler: systemScheduler });
-  return { thread: applier, applier: lateReads };
+  const fallback = new ReaderFallback({ applier, reader, clock: systemClock, scheduler: systemScheduler });
+  return { thread: applier, applier: fallback };
 }
 
 /** Logs damage that the engine passes over in silence. */

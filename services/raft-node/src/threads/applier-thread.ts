@@ -2,7 +2,7 @@ import { type ActorRef, systemClock } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
-import { FileApplyDeaths } from "../apply/apply-crashes";
+import { FileApplyCrashes } from "../apply/apply-crashes";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
@@ -11,7 +11,7 @@ import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import { APPLIER_CODECS } from "./applier-port";
 import type { ApplierReport } from "../messages/applier-messages";
 import { runThread } from "./thread-main";
-import type { ChunkOptions } from "../snapshots/held-views";
+import type { ChunkOptions } from "../snapshots/open-snapshot-views";
 
 /** The start data of the applier thread. */
 export interface ApplierThreadData {
@@ -48,7 +48,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
       state,
       snapshots,
       marks: new FileHoldMarks(directory),
-      deaths: new FileApplyDeaths(directory, state.stateMachine.position.index),
+      crashes: new FileApplyCrashes(directory, state.stateMachine.position.index),
       reports,
       clock: systemClock,
       meters: new ThreadMeters(data.meters),

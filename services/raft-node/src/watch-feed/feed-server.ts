@@ -31,7 +31,7 @@ import {
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { PublisherElection } from "./publisher-election";
 import { FeedReaders } from "./feed-readers";
-import { HeldFeed } from "./held-feed";
+import { FeedPositionBatcher } from "./feed-position-batcher";
 import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 
 /** How long the feed goes on after the last request for it, in milliseconds. Fan-outs ask again every second at the latest. */
@@ -89,7 +89,7 @@ interface PendingHistory {
 export class FeedServer {
   #subscriptions: Subscription[] = [];
   readonly #election: PublisherElection;
-  readonly #held: HeldFeed;
+  readonly #held: FeedPositionBatcher;
   /** Reads that wait for the applier, oldest first. */
   readonly #histories = new Map<number, PendingHistory>();
   /** The trace of a sampled request in the next batch. Fan-outs add the delivery to it. */
@@ -107,7 +107,7 @@ export class FeedServer {
   ) {
     this.#readers = new FeedReaders(dependencies.subjects.feed(options.memberId));
     this.#election = new PublisherElection({ holdMs: PUBLISHER_HOLD_MS, requestMs: PUBLISHER_REQUEST_MS });
-    this.#held = new HeldFeed(
+    this.#held = new FeedPositionBatcher(
       { holdMs: BARE_HOLD_MS },
       { clock: dependencies.clock, publish: (span, traces) => this.#publishBare(span, traces) },
     );

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/base";
-import { markOf, type Agreement } from "@quorate/lifecycle";
+import { lineageMarkOf, type Agreement } from "@quorate/lifecycle";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
@@ -65,7 +65,7 @@ export async function continueCluster(directory: string, continued: ContinuedClu
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
   await createLogBehindState(directory, { identity, configuration, at, seed });
   // etcd gives a restored cluster its former id again.
-  const lineage = { clusterId, mark: markOf(directories), ancestors: [] };
+  const lineage = { clusterId, mark: lineageMarkOf(directories), ancestors: [] };
   writeRecord(directory, { directoryId, agreement: { clusterId, directories }, lineage, hasBegun: true });
   syncDirectory(directory);
 }

@@ -6,7 +6,7 @@ import { SILENT_LOGGER } from "@quorate/service";
 import { decodeCommandBatch, encodeNodeAnswer, type NodeAnswer } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction } from "./auto-compaction";
 import { Ticker } from "../messages/ticker";
-import { AutoCompactorActor } from "./auto-compactor-actor";
+import { AutoCompactor } from "./auto-compactor";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 
 const SUCCESS: NodeAnswer = { kind: "results", results: [{ ok: true, bytes: new Uint8Array(0) }] };
@@ -23,7 +23,7 @@ class Bench {
 
   constructor(wanted: ScheduledCompaction) {
     const schedule = compactionSchedule(wanted, this.time.now());
-    const compactor = new AutoCompactorActor({
+    const compactor = new AutoCompactor({
       schedule,
       clock: this.time,
       logger: SILENT_LOGGER,
@@ -59,7 +59,7 @@ class Bench {
 const PERIODIC: ScheduledCompaction = { mode: "periodic", periodMs: 100_000 };
 const BY_REVISION: ScheduledCompaction = { mode: "revision", revisions: 50, everyMs: 300_000 };
 
-describe("AutoCompactorActor", () => {
+describe("AutoCompactor", () => {
   it("compacts each period to the revision of one period ago, in the term that it leads", () => {
     const bench = new Bench(PERIODIC);
     expect(bench.compactedWithin(99)).toEqual([]);

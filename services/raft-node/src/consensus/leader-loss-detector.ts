@@ -3,7 +3,7 @@ import type { MemberId, Message, Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 
-export interface CampaignProbeOptions {
+export interface LeaderLossDetectorOptions {
   readonly memberId: MemberId;
   readonly heartbeatMs: number;
   /** The pause after this member has reconnected to a broker. The leader may still be reconnecting too. */
@@ -44,7 +44,7 @@ const AFTER_START = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
  * - A wrong result is harmless. Members that still hear the leader refuse their vote, and the leader's next heartbeat
  *   ends the campaign. A broken route between two brokers makes the leader look lost only to the members behind it.
  */
-export class CampaignProbe {
+export class LeaderLossDetector {
   #followed: Followed | undefined;
   #heardAt = 0;
   #quietUntil = -Infinity;
@@ -54,7 +54,7 @@ export class CampaignProbe {
   #lostIn: Term | undefined;
 
   constructor(
-    private readonly options: CampaignProbeOptions,
+    private readonly options: LeaderLossDetectorOptions,
     private readonly dependencies: {
       readonly clock: Clock;
       readonly logger: Logger;

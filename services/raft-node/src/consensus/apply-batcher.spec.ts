@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { ApplierMessage } from "../messages/applier-messages";
-import { APPLY_HOLD_MS, HeldApplies } from "./held-applies";
+import { APPLY_HOLD_MS, ApplyBatcher } from "./apply-batcher";
 
 function apply(index: number, { type = "command", bytes = 1, isAnswered = false } = {}): ApplierMessage {
   const entries = [{ index, term: 1, type, chain: 0, data: new Uint8Array(bytes) }];
@@ -13,13 +13,13 @@ function holding() {
   const told: string[] = [];
   const tell = (message: ApplierMessage) =>
     told.push(message.kind === "apply" ? message.entries.map(({ index }) => index).join(" ") : message.kind);
-  const held = new HeldApplies({ clock, applier: { tell } });
+  const held = new ApplyBatcher({ clock, applier: { tell } });
   for (const index of [1, 2, 3]) held.tell(apply(index));
   expect(told.splice(0)).toEqual(["1"]);
   return { clock, held, told };
 }
 
-describe("HeldApplies", () => {
+describe("ApplyBatcher", () => {
   it("applies a stream of entries in batches, and an entry after a pause at once", () => {
     const { clock, held, told } = holding();
     clock.advance(APPLY_HOLD_MS);

@@ -31,7 +31,7 @@ export function announceHeld(bytes: number): Headers {
 }
 
 /** The sender's side: serves the parts of `payload`, which must not change any more. */
-export class HeldAnswer {
+export class AnswerPartServer {
   #forgetting: Timer | undefined;
 
   /** @param forget Called once, when no more requests come. */

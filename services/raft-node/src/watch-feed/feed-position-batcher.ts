@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@quorate/base";
 import type { FeedSpan, RevisionTraces } from "@quorate/wire";
 
-export interface HeldFeedOptions {
+export interface FeedPositionBatcherOptions {
   /** How long a span may wait for the next one, in milliseconds. */
   readonly holdMs: number;
 }
@@ -10,13 +10,13 @@ export interface HeldFeedOptions {
  * Holds the feed for fan-outs without watchers. It only tells them the position of the store, which is not urgent. So
  * several spans are published as one. Call `flush` before publishing anything that must come after them.
  */
-export class HeldFeed {
+export class FeedPositionBatcher {
   #span: FeedSpan | undefined;
   #traces: Map<number, string> | undefined;
   #timer: Timer | undefined;
 
   constructor(
-    private readonly options: HeldFeedOptions,
+    private readonly options: FeedPositionBatcherOptions,
     private readonly dependencies: {
       readonly clock: Clock;
       readonly publish: (span: FeedSpan, traces: RevisionTraces | undefined) => void;

@@ -21,7 +21,7 @@ export interface AutoCompactorDependencies {
  * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless, so
  * "already compacted" counts as success.
  */
-export class AutoCompactorActor {
+export class AutoCompactor {
   constructor(private readonly dependencies: AutoCompactorDependencies) {}
 
   /** Proposes a compaction if one is due. */
@@ -63,7 +63,7 @@ export function autoCompactionTicker(
 ): Ticker {
   const { clock, scheduler } = dependencies;
   const schedule = compactionSchedule(wanted, clock.now());
-  const compactor = new AutoCompactorActor({ ...dependencies, schedule });
+  const compactor = new AutoCompactor({ ...dependencies, schedule });
   const tick = (): void => compactor.tick();
   tick();
   return new Ticker({ intervalMs: schedule.everyMs }, { clock, scheduler, tick });

@@ -10,7 +10,7 @@ import { claimMember } from "./member-claim";
 /** How long an orderly stop may wait for a new leader, in election timeouts. By then Raft has given the transfer up. */
 const HAND_OVER_TIMEOUTS = 1;
 
-export interface JoinClusterDependencies {
+export interface ConnectDependencies {
   readonly logger: Logger;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
@@ -39,10 +39,10 @@ export function handOverMs({ electionTimeoutMs }: NodeOptions): number {
  *
  * @throws As `connectToBroker` and `claimMember` do.
  */
-export async function joinCluster(
+export async function connectAndClaimId(
   options: NodeOptions,
   stack: AsyncDisposableStack,
-  dependencies: JoinClusterDependencies,
+  dependencies: ConnectDependencies,
 ): Promise<Connections> {
   const { status, handOver } = dependencies;
   // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have settled, and then transfers the
@@ -62,7 +62,7 @@ export async function joinCluster(
 
 function connect(
   options: NodeOptions,
-  { logger, denied, shortWay }: JoinClusterDependencies,
+  { logger, denied, shortWay }: ConnectDependencies,
   connection: Pick<BrokerConnectionOptions, "purpose" | "beforeMove">,
 ): Promise<Transport> {
   const moveWithinMs = handOverMs(options) + options.electionTimeoutMs;

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { Logger } from "@quorate/service";
 import { isHistoryToBlame, reserveBytesOf, type Room } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
-import { proposeCompaction } from "./auto-compactor-actor";
+import { proposeCompaction } from "./auto-compactor";
 import {
   firstSamples,
   historyBytesOf,
@@ -19,7 +19,7 @@ import {
 } from "./history-samples";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 
-export interface HistoryKeeperDependencies {
+export interface SpaceCompactorDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
   /** The bytes of the current keys and values; 0 while they are not counted. */
@@ -52,7 +52,7 @@ const COUNTED_PART = 1 / 4096;
  * The mode "space" of automatic compaction. Every member takes samples, so that a new leader knows how old the history is.
  * Only the leader compacts.
  */
-export class HistoryKeeper {
+export class SpaceCompactor {
   #samples: HistorySample[];
   #size: StoreSize;
   #writtenBytes: number;
@@ -70,7 +70,7 @@ export class HistoryKeeper {
 
   constructor(
     private readonly policy: SpacePolicy,
-    private readonly dependencies: HistoryKeeperDependencies,
+    private readonly dependencies: SpaceCompactorDependencies,
     size: StoreSize,
   ) {
     const at = dependencies.clock.now();

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { ReaderMessage } from "./reader-actor";
-import { LateReads, APPLIER_SILENCE_MS, READING_SILENCE_MS } from "./late-reads";
+import { ReaderFallback, APPLIER_SILENCE_MS, READING_SILENCE_MS } from "./reader-fallback";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
 const TERM = 3 as Term;
@@ -11,7 +11,7 @@ function build() {
   const time = new VirtualTime();
   const applier: ApplierMessage[] = [];
   const reader: ReaderMessage[] = [];
-  const reads = new LateReads({
+  const reads = new ReaderFallback({
     applier: { tell: (message) => void applier.push(message) },
     reader: { tell: (message) => void reader.push(message) },
     clock: time,
@@ -50,7 +50,7 @@ function appliedReport(isSyncing: boolean): ApplierReport {
   return { kind: "applied", position, condition, databaseBytes: 0, leases: [], effectHashes: [], isSyncing };
 }
 
-describe("LateReads", () => {
+describe("ReaderFallback", () => {
   it("passes a read to the reader as well when the applier is silent for a while", () => {
     const { apply, ask, applier, lateIds, time } = build();
     apply();

@@ -31,13 +31,13 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   hearBrokers?(peerUrls: readonly string[]): Promise<Pick<RunningFacts["heard"], "greetings" | "callers">>;
 }
 
-export interface LifeWatchOptions {
+export interface RivalClusterMonitorOptions {
   readonly memberId: bigint;
   readonly cluster: string;
   readonly lineage: Lineage;
 }
 
-export interface LifeWatchDependencies extends PeerAccess {
+export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly host: WatchedHost;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn" | "error">;
@@ -58,7 +58,7 @@ const LEADERLESS_MS = 10_000;
 const REPEAT_TEXT_MS = 60_000;
 
 /** Carries out `review` while a member runs, and answers the founders that ask about its data. */
-export class LifeWatch implements Disposable {
+export class RivalClusterMonitor implements Disposable {
   /** The result of the last look. */
   otherCluster: OtherCluster | undefined;
   readonly #founders: Founders;
@@ -69,8 +69,8 @@ export class LifeWatch implements Disposable {
   #otherLogAt = -Infinity;
 
   constructor(
-    private readonly options: LifeWatchOptions,
-    private readonly dependencies: LifeWatchDependencies,
+    private readonly options: RivalClusterMonitorOptions,
+    private readonly dependencies: RivalClusterMonitorDependencies,
   ) {
     const { host, status, clock } = dependencies;
     this.#record = host.record();

@@ -2,7 +2,7 @@ import type { ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { ReaderMessage } from "./reader-actor";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 
-export interface LateReadsDependencies {
+export interface ReaderFallbackDependencies {
   readonly applier: ActorRef<ApplierMessage>;
   readonly reader: ActorRef<ReaderMessage>;
   readonly clock: Clock;
@@ -18,7 +18,7 @@ export const READING_SILENCE_MS = 100;
  * Passes messages on to the applier. While the applier is busy with a large entry and silent, waiting reads go to the
  * reader thread as well. The first answer counts.
  */
-export class LateReads implements ActorRef<ApplierMessage> {
+export class ReaderFallback implements ActorRef<ApplierMessage> {
   /** Reads that only the applier has, oldest first. */
   readonly #waiting = new Map<number, { readonly message: ReaderMessage; readonly since: number }>();
   #heardAt = -Infinity;
@@ -30,7 +30,7 @@ export class LateReads implements ActorRef<ApplierMessage> {
   /** The applier was found busy with entries for too long, and has been silent since. Further reads needn't wait for it. */
   #isStalled = false;
 
-  constructor(private readonly dependencies: LateReadsDependencies) {}
+  constructor(private readonly dependencies: ReaderFallbackDependencies) {}
 
   tell(message: ApplierMessage): void {
     if (message.kind === "read") this.#asked(message);

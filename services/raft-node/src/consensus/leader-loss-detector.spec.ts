@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/service";
-import { CampaignProbe } from "./campaign-probe";
+import { LeaderLossDetector } from "./leader-loss-detector";
 import type { RaftMessage } from "../messages/raft-messages";
 
 const [A, B, C, LEARNER] = [1n, 2n, 3n, 9n] as MemberId[] as [MemberId, MemberId, MemberId, MemberId];
@@ -14,7 +14,7 @@ function start(memberId = B) {
   const told: RaftMessage[] = [];
   const heartbeats: number[] = [];
   const probes: { readonly to: MemberId; readonly settled: (nobody: boolean) => void }[] = [];
-  const probe = new CampaignProbe(
+  const probe = new LeaderLossDetector(
     { memberId, heartbeatMs: 100, afterReconnectionMs: 1000 },
     {
       clock: time,
@@ -30,7 +30,7 @@ function start(memberId = B) {
   return { time, told, probes, probe, answer, heartbeats };
 }
 
-describe("CampaignProbe", () => {
+describe("LeaderLossDetector", () => {
   it("asks about the leader when a heartbeat is late by half of their interval, and not before", () => {
     const { time, probe, probes } = start();
     for (let beats = 0; beats < 10; beats += 1) {

@@ -26,7 +26,7 @@ const IDLE_MS = 30_000;
  * The views of the state that are being read, one for each reader. A further reader must wait until one has ended. Closing another view
  * instead would make a backup fail, and could keep many members from ever finishing their snapshots.
  */
-export class HeldViews<Reader> {
+export class OpenSnapshotViews<Reader> {
   readonly #held = new Map<Reader, Held>();
 
   /** @param gaveUp Called when a view ends that its reader has not closed. */

@@ -3,7 +3,7 @@ import type { Flags } from "@quorate/lifecycle";
 import { SILENT_LOGGER } from "@quorate/service";
 import { parseClusterName, Subjects, type NodeStatus } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { LifeWatch } from "./life-watch";
+import { RivalClusterMonitor } from "./rival-cluster-monitor";
 
 const SUCCESSOR = { cluster: "c", brokerCluster: "c~9" };
 
@@ -19,7 +19,7 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
     callers: () => callers,
     hearBrokers: () => Promise.resolve({ greetings, callers }),
   };
-  using watch = new LifeWatch(
+  using watch = new RivalClusterMonitor(
     { memberId: 1n, cluster: "c", lineage: { clusterId: 8n, ancestors: [] } },
     {
       ...{ host, clock, logger: SILENT_LOGGER, subjects: new Subjects(parseClusterName("c")) },

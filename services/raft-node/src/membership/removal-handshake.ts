@@ -6,7 +6,7 @@ import type { Configuration, MemberId } from "@quorate/raft";
  * leader. So this member keeps voting until a majority of the remaining voters have applied its removal. It asks them
  * until then.
  */
-export class Retirement {
+export class RemovalHandshake {
   readonly #memberId: MemberId;
   readonly #confirmedBy = new Set<MemberId>();
   #voters: readonly MemberId[] = [];

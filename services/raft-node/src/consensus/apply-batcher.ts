@@ -14,7 +14,7 @@ const HELD_BYTES_MAX = 256 * 1024;
  * Nothing is held while a watcher wants events, and the first entry after a pause isn't held either. Any other message
  * for the applier, such as a read, is sent after the held entries. So it sees the same state as without this class.
  */
-export class HeldApplies implements ActorRef<ApplierMessage> {
+export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #entries: Entry[] = [];
   #bytes = 0;
   #raftTerm = 0 as Term;

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import type { FeedSpan } from "@quorate/wire";
-import { HeldFeed } from "./held-feed";
+import { FeedPositionBatcher } from "./feed-position-batcher";
 
 function span(from: number, to: number): FeedSpan {
   return {
@@ -16,11 +16,14 @@ function span(from: number, to: number): FeedSpan {
 function start() {
   const time = new VirtualTime();
   const published: FeedSpan[] = [];
-  const feed = new HeldFeed({ holdMs: 10 }, { clock: time, publish: (held) => void published.push(held) });
+  const feed = new FeedPositionBatcher(
+    { holdMs: 10 },
+    { clock: time, publish: (held) => void published.push(held) },
+  );
   return { time, feed, taken: () => published.splice(0) };
 }
 
-describe("HeldFeed", () => {
+describe("FeedPositionBatcher", () => {
   it("publishes the spans of a short time as one", () => {
     const { time, feed, taken } = start();
     for (const [from, to] of [
