@@ -231,7 +231,7 @@ export class NodeProcess {
       this.dependencies.logger.error(`this member does not come back: ${verdict.why}`);
     this.dependencies.logger.error(
       "ending: the cluster has removed this member, and its id is never used again. The cluster does not need its data directory: " +
-        "delete it once you have checked that the other members serve all your data. If they are lost, --force-new-cluster uses these",
+        "delete it once you have checked that the other members serve all your data. If the other members are lost, --force-new-cluster can use this directory",
       { member: hexId(memberId), dataDir, why },
     );
     void this.#end(EXIT.memberRemoved);

@@ -169,7 +169,7 @@ export const NODE_SETTINGS = {
   logKeepBytes: {
     schema: integer(1, 2 ** 50),
     description:
-      "Largest total size of the entries that --log-keep-entries keeps; four times as much during a snapshot, and up to half of the size of the store for a member that is catching up",
+      "Largest total size of the applied log entries that are kept for followers that lag. The limit is four times as high during a snapshot, and up to half of the store's size while a member catches up",
     unit: "bytes",
     default: 256 * 1024 * 1024,
   },
@@ -188,14 +188,14 @@ export const NODE_SETTINGS = {
   ballastBytes: {
     schema: integer(0, 2 ** 40),
     description:
-      "Size of a reserve file, which is deleted if a start finds the disk full. It is written once four times as much space is free. 0: no file",
+      "Size of a reserve file, which is deleted if a start finds the disk full. The file is written when the disk has four times this size free. 0: no file",
     unit: "bytes",
     default: 64 * 1024 * 1024,
   },
   voidEntry: {
     schema: integer(1, Number.MAX_SAFE_INTEGER).optional(),
     description:
-      "UNSAFE: index of a log entry that waits to be applied. Gives up its requests that the members can't apply, although a member that can't be asked may have acknowledged them",
+      "UNSAFE: index of a log entry that waits to be applied. Drops those requests of the entry that the members can't apply, although an unreachable member may have acknowledged them",
   },
 } as const;
 
@@ -267,7 +267,7 @@ const parse = defineOptions({
     logKeepEntries: {
       schema: integer(1, 100_000_000),
       description:
-        "Applied log entries that are kept for followers that lag; one that lags further gets a snapshot",
+        "Applied log entries that are kept for followers that lag. A follower that lags further gets a snapshot",
       default: 5000,
     },
     corruptCheckTime: {

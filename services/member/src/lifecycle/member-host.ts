@@ -234,9 +234,12 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
       return { kind: "done" };
     } catch (error) {
       if (!(error instanceof OtherNameError)) throw error;
-      logger.info("the members have different tokens, so this one takes the name of another", {
-        cluster: error.cluster,
-      });
+      logger.info(
+        "the members have different tokens, so this member takes the cluster name of another member",
+        {
+          cluster: error.cluster,
+        },
+      );
       return { kind: "renamed", cluster: error.cluster, gaveUpPreferredName: error.gaveUpPreferredName };
     }
   }

@@ -30,7 +30,7 @@ export const MEMBER_OPTIONS = {
   walDir: {
     schema: text().optional(),
     description:
-      "Directory of an etcd's log, for a member that takes over the data of that etcd. Its own log is in --data-dir",
+      "Directory of an etcd's log, for a member that takes over the data of that etcd. Quorate's own log is in --data-dir",
   },
   listenClientUrls: {
     schema: listOf(listenUrl),
@@ -70,7 +70,7 @@ export const MEMBER_OPTIONS = {
   join: {
     schema: listOf(listenUrl).optional(),
     description:
-      "Peer URLs of running members, in place of --initial-cluster. Without data, this member adds itself to their cluster, which needs --auto-heal. It is then on here, too",
+      "Peer URLs of running members, in place of --initial-cluster. Without data, this member adds itself to their cluster. Those members need --auto-heal, and --join turns it on for this member",
   },
   spare: {
     schema: onOrOff(),
@@ -81,7 +81,7 @@ export const MEMBER_OPTIONS = {
   memberFiles: {
     schema: text().optional(),
     description:
-      "For a StatefulSet with --auto-heal: directory with a file NAME.yaml for each pod. A pod with a file adds itself to the cluster, and one that has lost its file and is silent is removed",
+      "For a StatefulSet with --auto-heal: directory with a file NAME.yaml for each pod. A pod with a file adds itself to the cluster, and a silent member whose file is gone is removed",
   },
   kubernetesAccount: {
     schema: text().optional(),
@@ -125,13 +125,13 @@ export const MEMBER_OPTIONS = {
   initialClusterToken: {
     schema: matching(/.*/s, "any text"),
     description:
-      "Names a new cluster, and keeps clusters apart. It is part of every NATS subject; from a token with other characters than letters, digits, _ and -, or more than 64, a name is made, which the log shows",
+      "Names a new cluster, and keeps clusters apart. It is part of every NATS subject; a token with more than 64 characters, or others than letters, digits, _ and -, is turned into a name that the log shows",
     default: "etcd-cluster",
   },
   forceNewCluster: {
     schema: onOrOff(),
     description:
-      "UNSAFE, after a majority was lost for good: this survivor becomes the only member of a new cluster. Left in place, it does nothing",
+      "UNSAFE, after a majority was lost for good: this survivor becomes the only member of a new cluster. The flag acts only once: later starts ignore it",
     default: false,
   },
   listenNatsUrl: {
@@ -145,7 +145,7 @@ export const MEMBER_OPTIONS = {
   natsClients: {
     schema: text().optional(),
     description:
-      "Directory with the secrets of the applications that may use this member's broker, as quorate broker-config --clients writes them. It then refuses all others",
+      "Directory with the secrets of the applications that may use this member's broker, as quorate broker-config --clients writes them. The broker then refuses all other applications",
   },
   natsInboxes: {
     schema: oneOf("private", "shared"),
@@ -178,7 +178,7 @@ export const MEMBER_OPTIONS = {
   ...GATEWAY_SETTINGS,
   authTokenTtl: {
     schema: integer(1, 2_000_000),
-    description: "How long a simple token holds after its last use",
+    description: "How long a simple token stays valid after its last use",
     unit: "s",
     default: 300,
   },
@@ -207,7 +207,7 @@ export const MEMBER_OPTIONS = {
   snapshotCatchupEntries: {
     schema: integer(1, 100_000_000),
     description:
-      "Applied log entries that are kept for followers that lag; one that lags further gets a snapshot",
+      "Applied log entries that are kept for followers that lag. A follower that lags further gets a snapshot",
     default: 5000,
   },
   corruptCheckTime: {
@@ -241,11 +241,11 @@ export const MEMBER_OPTIONS = {
   },
   peerCertAllowedCn: {
     schema: listOf(text()).optional(),
-    description: "Common names of which the certificate of another member must have one",
+    description: "Allowed common names: the certificate of another member must have one of them",
   },
   peerCertAllowedHostname: {
     schema: listOf(text()).optional(),
-    description: "Host names of which the certificate of another member must have one",
+    description: "Allowed host names: the certificate of another member must have one of them",
   },
   peerCrlFile: {
     schema: text().optional(),

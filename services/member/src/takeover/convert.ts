@@ -256,7 +256,7 @@ export class Conversion implements AsyncDisposable {
       for (const path of [preparedDirectory(this.#given), preparedLock(this.#given)])
         rmSync(path, { recursive: true, force: true });
     } catch (error) {
-      this.dependencies.logger.warn("cannot delete the prepared data, which are needed no more", { error });
+      this.dependencies.logger.warn("cannot delete the prepared data, which are no longer needed", { error });
     }
   }
 }

@@ -240,7 +240,7 @@ export class FeedServer {
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       if (!this.#hasWarned)
-        this.dependencies.logger.warn("a fan-out gets no history", { why: error.message });
+        this.dependencies.logger.warn("cannot send history to a fan-out", { why: error.message });
       this.#hasWarned = true;
       return;
     }
