@@ -223,6 +223,35 @@ describe("the options of a call", () => {
     expect(warnings()).toEqual([expect.stringContaining(`There is no option "${name}Setting"`)]);
   });
 
+  it.each<[string, (options: object) => Promise<unknown>]>([
+    ["get", (options) => client.get("once", options)],
+    ["list", (options) => client.list(prefix("once"), options).next()],
+    ["put", (options) => client.put("once", "v", { ...options, ttlSeconds: 10 })],
+    ["create", (options) => client.create("once", "v", options)],
+    ["update", (options) => client.update("once", "v", 1, options)],
+    ["delete", (options) => client.delete("once", options)],
+    ["grantLease", (options) => client.grantLease(10, options)],
+    ["timeToLive", (options) => client.timeToLive(1n, options)],
+    ["session", async (options) => (await client.session(options)).close()],
+    [
+      "transact",
+      (options) => client.transact(async (tx) => tx.put("once", (await tx.get("once"))?.text ?? ""), options),
+    ],
+    ["history", (options) => client.history("once", { ...options, timeoutMs: 100 })],
+  ])("that don't exist give one warning, although %s uses other calls", async (name, call) => {
+    await bench.settled(call({ [`${name}Typo`]: 5 }).catch(() => undefined));
+    expect(warnings()).toEqual([expect.stringContaining(`"${name}Typo" of ${name},`)]);
+  });
+
+  it.each([
+    ["", "not a text of 0 characters"],
+    ["x".repeat(257), "not a text of 257 characters"],
+    ["\ud83d", "not a text with U+FFFD or half of a character"],
+    [7, "not 7"],
+  ])("say what is wrong with the id of a job (%#)", async (id, text) => {
+    await expect(client.queue("q").add("job", { id: id as string })).rejects.toThrow(text);
+  });
+
   it("that don't exist are ignored, with one warning that names what they probably mean", async () => {
     const meant = { ttl: "ttlSeconds", leese: "lease", singal: "signal", prevKv: "previous" };
     for (const wrong of [...Object.keys(meant), "ttl", "color"])

@@ -356,8 +356,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {KeyConflictError} ALREADY_EXISTS
    */
   async create(key: Bytes, value: Bytes, options: CreateOptions & CallOptions = {}): Promise<PutResult> {
-    checkOptions("create", options);
-    return this.#putIf({ key, revision: 0, verb: "create" }, value, options);
+    return this.#putIf({ key, revision: 0, verb: "create" }, value, checkOptions("create", options));
   }
 
   /**
@@ -372,14 +371,13 @@ export class QuorateClient implements AsyncDisposable {
     revision: number,
     options: CreateOptions & CallOptions = {},
   ): Promise<PutResult> {
-    checkOptions("update", options);
-    return this.#putIf({ key, revision, verb: "update" }, value, options);
+    return this.#putIf({ key, revision, verb: "update" }, value, checkOptions("update", options));
   }
 
   /** Reads one key. Returns `undefined` if it doesn't exist (at the requested revision). */
   async get(key: Bytes, options: ReadOptions & CallOptions = {}): Promise<KeyValue | undefined> {
-    checkOptions("get", options);
-    const { keyValues } = await this.range(exactly(key), options);
+    const known = checkOptions("get", options);
+    const { keyValues } = await this.range(exactly(key), known);
     return keyValues[0];
   }
 
@@ -423,9 +421,9 @@ export class QuorateClient implements AsyncDisposable {
     key: Bytes,
     options: DeleteOptions & { readonly revision?: number | undefined } & CallOptions = {},
   ): Promise<DeleteResult> {
-    checkOptions("delete", options);
-    if (!("revision" in options)) return this.deleteRange(exactly(key), options);
-    const { revision, previous = false, ...callOptions } = options;
+    const known = checkOptions("delete", options);
+    if (!("revision" in known)) return this.deleteRange(exactly(key), known);
+    const { revision, previous = false, ...callOptions } = known;
     if (revision === undefined)
       throw invalidArgument(
         "The option revision is undefined: give a whole number, or leave it out to delete any version",
@@ -473,10 +471,10 @@ export class QuorateClient implements AsyncDisposable {
     range: Bytes | KeyRange,
     options: ListOptions & CallOptions = {},
   ): AsyncGenerator<RangeResult, undefined> {
-    checkOptions("list", options);
+    const known = checkOptions("list", options, "range");
     const call: RangeCall = (part, rangeOptions) => this.range(part, rangeOptions);
-    for await (const page of rangePages(range, options, call)) {
-      if (page.count === 0 && typeof range === "string") await warnIfPrefix(range, options, call);
+    for await (const page of rangePages(range, known, call)) {
+      if (page.count === 0 && typeof range === "string") await warnIfPrefix(range, known, call);
       yield page;
     }
   }
@@ -628,12 +626,11 @@ export class QuorateClient implements AsyncDisposable {
     ttlSeconds: number,
     options: { readonly id?: bigint | undefined } & CallOptions = {},
   ): Promise<LeaseGrant> {
-    checkOptions("grantLease", options);
     if (Number.isNaN(Number(ttlSeconds)))
       throw invalidArgument(
         `A lease needs its TTL in seconds, such as lease(10), not ${described(ttlSeconds)}`,
       );
-    const { id = 0n, ...callOptions } = options;
+    const { id = 0n, ...callOptions } = checkOptions("grantLease", options);
     const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
     const request = LeaseGrantRequest.encode({
       TTL: givenWholeNumber("ttlSeconds", Math.ceil(ttlSeconds)),
@@ -672,8 +669,7 @@ export class QuorateClient implements AsyncDisposable {
     id: bigint,
     options: { readonly keys?: boolean | undefined } & CallOptions = {},
   ): Promise<LeaseTimeToLive | undefined> {
-    checkOptions("timeToLive", options);
-    const { keys = false, ...callOptions } = options;
+    const { keys = false, ...callOptions } = checkOptions("timeToLive", options);
     const { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } = etcdserverpb;
     const request = LeaseTimeToLiveRequest.encode({
       ID: wireId(givenId(id)),
@@ -745,8 +741,11 @@ export class QuorateClient implements AsyncDisposable {
    * `await using session = await client.session()`, then `session.mutex("locks/nightly").lock()`.
    */
   async session(options: RecipeOptions & CallOptions = {}): Promise<Session> {
-    checkOptions("session", options);
-    const { ttlSeconds = SESSION_TTL_SECONDS, ...callOptions } = options;
+    const { ttlSeconds = SESSION_TTL_SECONDS, ...callOptions } = checkOptions(
+      "session",
+      options,
+      "grantLease",
+    );
     const lease = await this.lease(ttlSeconds, callOptions);
     return new Session(lease, this.#transactDependencies());
   }

@@ -16,14 +16,6 @@ const AMOUNT: Check = [
   (value) => Number.isSafeInteger(value) && (value as number) > 0,
 ];
 const ID: Check = ["a bigint, such as lease.id", (value) => typeof value === "bigint"];
-const JOB_ID: Check = [
-  "a text of 1 to 256 characters",
-  (value) =>
-    typeof value === "string" &&
-    value.length > 0 &&
-    value.length <= 256 &&
-    !value.toWellFormed().includes("\uFFFD"),
-];
 const FUNCTION: Check = ["a function", (value) => typeof value === "function"];
 
 function oneOf(...allowed: readonly string[]): Check {
@@ -171,18 +163,27 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
  * Warns of options that a call doesn't have, because a typo would silently remove a lease, a limit or a condition. The call goes on,
  * because programs pass one object of settings to several calls. An option that is `undefined` counts as missing.
  *
+ * @param next The call that gets the result, if it has further options. Those stay, because programs may rely on their effect.
+ * @returns The options without the unknown ones. Pass these on to another call, which would otherwise warn again.
  * @throws {QuorateError} INVALID_ARGUMENT: an option has a value of the wrong kind.
  */
-export function checkOptions(call: CallName, options: object): void {
-  if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return;
+export function checkOptions<Options extends object>(call: CallName, options: Options, next = call): Options {
+  if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return options;
   mustBeObject(call, options);
   const names: readonly string[] = OPTIONS[call];
+  let hasUnknown = false;
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue;
-    if (names.includes(name))
-      checkValue(name as OptionName, value, call === "queue.add" && name === "id" ? JOB_ID : undefined);
-    else warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
+    if (call === "queue.add" && name === "id") checkJobId(value);
+    else if (names.includes(name)) checkValue(name as OptionName, value);
+    else {
+      warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
+      hasUnknown = true;
+    }
   }
+  if (!hasUnknown) return options;
+  const known = [...names, ...OPTIONS[next]].filter((name) => name in options);
+  return Object.fromEntries(known.map((name) => [name, options[name as keyof Options]])) as Options;
 }
 
 /** Checks the values of the options that every call has. */
@@ -247,9 +248,18 @@ function isAlike(given: string, known: string): boolean {
   return same >= 3 && Math.max(one.length, other.length) - same <= 2;
 }
 
-function checkValue(name: OptionName, value: unknown, [mustBe, test]: Check = CHECKS[name]): void {
+function checkValue(name: OptionName, value: unknown): void {
+  const [mustBe, test]: Check = CHECKS[name];
   if (value !== undefined && !test(value))
     throw invalidArgument(`The option ${name} must be ${mustBe}, not ${described(value)}`);
+}
+
+function checkJobId(id: unknown): void {
+  const refusal = (given: string): Error =>
+    invalidArgument(`The option id must be a text of 1 to 256 characters, not ${given}`);
+  if (typeof id !== "string") throw refusal(described(id));
+  if (id.length === 0 || id.length > 256) throw refusal(`a text of ${id.length} characters`);
+  if (id.toWellFormed().includes("\uFFFD")) throw refusal("a text with U+FFFD or half of a character");
 }
 
 function isSignal(value: unknown): boolean {
