@@ -10,6 +10,7 @@ import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts } from "../../output/output-format";
 import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
 import {
+  lacksPasswords,
   encodeHeader,
   encodeKey,
   encodeLease,
@@ -23,6 +24,7 @@ import { keyPages, type KeyPage } from "./key-pages";
 import { OutputFile, type Output } from "./output-file";
 import { readQuotas } from "./read-quotas";
 import { readUsers } from "./read-users";
+import { printWarning } from "../../output/print-warning";
 
 interface ExportFlags extends OutputFlags, KeyFlags {
   readonly rev?: string;
@@ -50,6 +52,11 @@ export function exportCommand(): Command {
         exportTo(flags, async (output) => {
           await mustAnswer(client);
           const users = key === undefined ? await readUsers(client) : undefined;
+          if (users !== undefined && lacksPasswords(users))
+            printWarning(
+              "the export has no passwords, so no imported user can log in with one. etcd doesn't give out passwords: " +
+                "to keep them, import a file of `etcdctl snapshot save` instead",
+            );
           const quotas = key === undefined ? await readQuotas(client) : [];
           return exportKeys(client, { range, revision, users, quotas }, output);
         }),

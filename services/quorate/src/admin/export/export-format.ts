@@ -192,6 +192,11 @@ export function decodeTypedKey(line: string): Pick<KeyValueFields, "key" | "valu
   return typedKey.parse(JSON.parse(line));
 }
 
+/** True if there are users, and none has a password. That is so in every export from an etcd, whose API doesn't tell the hashes. */
+export function lacksPasswords({ users }: ExportedUsers): boolean {
+  return users.length > 0 && users.every(({ passwordHash }) => passwordHash === undefined);
+}
+
 function lineOf(json: object): string {
   return `${printable(JSON.stringify(json))}\n`;
 }

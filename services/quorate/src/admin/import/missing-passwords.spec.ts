@@ -1,0 +1,82 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { withClient } from "../../connection/connection";
+import { exportCommand } from "../export/export-command";
+import { importCommand } from "./import-command";
+
+jest.mock("../../connection/connection");
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-passwords-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => jest.restoreAllMocks());
+
+/** The hash of each user's password. etcd answers as if no user had one. */
+type Users = Readonly<Record<string, string | undefined>>;
+
+/** Runs `export` or `import` against a cluster without keys. */
+async function run(
+  command: "export" | "import",
+  given: Users,
+): Promise<{ stderr: string; isEnabled: boolean }> {
+  const users = new Map(Object.entries(given));
+  const result = { stderr: "", isEnabled: command === "export" };
+  const client = {
+    members: () => [],
+    status: () => ({ clusterId: 1n, revision: 1 }),
+    range: () => ({ header: { clusterId: 1n }, revision: 1, count: 0, more: false, keyValues: [] }),
+    quotas: { list: () => Promise.resolve([]) },
+    auth: {
+      status: () => ({ enabled: result.isEnabled }),
+      enable: () => (result.isEnabled = true),
+      users: () => [...users.keys()],
+      roles: () => [],
+      rolesOf: (name: string) => (name === "root" ? ["root"] : []),
+      passwordHashOf: (name: string) => Promise.resolve(users.get(name)),
+      addUser: (name: string, password?: { hash: string }) => users.set(name, password?.hash),
+      grantRole: () => undefined,
+    },
+  };
+  jest.mocked(withClient).mockImplementation((_flags, work) => work(client as never, {} as never));
+  jest.spyOn(process.stdout, "write").mockReturnValue(true);
+  jest.spyOn(process.stderr, "write").mockImplementation((text) => {
+    result.stderr += Buffer.from(text as Uint8Array).toString();
+    return true;
+  });
+  const file = join(folder, "export.jsonl");
+  if (command === "export") await exportCommand().parseAsync(["--output", file, "--force"], { from: "user" });
+  else await importCommand().parseAsync([file], { from: "user" });
+  return result;
+}
+
+describe("an export without passwords, such as that of an etcd", () => {
+  const FROM_ETCD = { root: undefined, ann: undefined };
+
+  it("gives a warning", async () => {
+    expect((await run("export", FROM_ETCD)).stderr).toMatch(/warning: the export has no passwords/);
+  });
+
+  it.each([{}, FROM_ETCD])("leaves authentication off in a cluster with the users %j", async (users) => {
+    await run("export", FROM_ETCD);
+    const { stderr, isEnabled } = await run("import", users);
+    expect(isEnabled).toBe(false);
+    expect(stderr).toMatch(/the export has no passwords.*authentication stays OFF/s);
+  });
+
+  it("turns authentication on if the cluster's root has a password", async () => {
+    await run("export", FROM_ETCD);
+    const { stderr, isEnabled } = await run("import", { root: "hash" });
+    expect(isEnabled).toBe(true);
+    expect(stderr).toMatch(/the export has no passwords.*Authentication is on now/s);
+  });
+});
+
+describe("an export with passwords", () => {
+  it("turns authentication on, also if root logs in by a certificate", async () => {
+    expect((await run("export", { root: undefined, ann: "hash" })).stderr).toBe("");
+    expect(await run("import", {})).toEqual({
+      isEnabled: true,
+      stderr: "Authentication is on now, as it was in the file.\n",
+    });
+  });
+});
