@@ -1,8 +1,9 @@
 import { resolve } from "node:path";
-import { parseDurationMs, MEMORY_SETTINGS } from "@quorate/service";
+import { ConfigurationError } from "@quorate/service";
 import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/wire";
 import { usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
+import { parseNodeOptions } from "@quorate/raft-node";
 
 /** The flags of `quorate dev`, as text. */
 export interface DevFlags {
@@ -84,7 +85,9 @@ const MEMBERS_MAX = 7;
 const GATEWAYS_MAX = 16;
 const FANOUTS_DEFAULT = 1;
 const FANOUTS_MAX = 16;
-const LOG_KEEP_ENTRIES_MAX = 100_000_000;
+/** The raft-node's parser requires these flags. The real ones are chosen later. */
+const ANY_MEMBER =
+  "--name=n --member-id=1 --cluster=c --cluster-id=1 --data-dir=. --initial-cluster=n=1".split(" ");
 /** An eighth of a raft-node's default, because all members share the disk of a developer's machine. */
 const BALLAST_BYTES_DEFAULT = 8 * 1024 * 1024;
 
@@ -128,53 +131,26 @@ function autoHealOf({ autoHeal = true }: DevFlags): boolean {
 
 /** Checks the flags for the raft-nodes here, so that there is one error and not one from each member. @throws {CommandError} */
 function nodeFlagsOf(flags: DevFlags): Record<string, string> {
-  const { quotaBackendBytes, alarmClear, autoCompactionMode, autoCompactionRetention, logKeepEntries } =
-    flags;
-  if (quotaBackendBytes !== undefined && !/^-?\d{1,15}$/.test(quotaBackendBytes))
-    throw usageError(`--quota-backend-bytes needs a whole number, not "${quotaBackendBytes}".`);
-  if (alarmClear !== undefined && alarmClear !== "auto" && alarmClear !== "manual")
-    throw usageError(`--alarm-clear is auto or manual, not "${alarmClear}".`);
-  if (logKeepEntries !== undefined) count("--log-keep-entries", logKeepEntries, LOG_KEEP_ENTRIES_MAX);
-  const { ballastBytes = `${BALLAST_BYTES_DEFAULT}` } = flags;
-  if (!/^\d{1,12}$/.test(ballastBytes))
-    throw usageError(`--ballast-bytes needs a whole number, not "${ballastBytes}".`);
-  const limit = MEMORY_SETTINGS.memoryLimit.schema;
-  if (!limit.safeParse(flags.memoryLimit).success)
-    throw usageError(`--memory-limit needs ${limit.unwrap().description}, not "${flags.memoryLimit}".`);
-  checkAutoCompaction(flags);
-  checkInterval("--corrupt-check-time", flags.corruptCheckTime);
-  checkInterval("--scrub-interval", flags.scrubInterval);
+  const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
   // A retention alone means the mode "periodic". Alarms that are cleared by hand are for trying out etcd's full store.
   const isLikeEtcd = autoCompactionRetention !== undefined || alarmClear === "manual";
   const given = Object.entries({
-    "quota-backend-bytes": quotaBackendBytes,
+    "quota-backend-bytes": flags.quotaBackendBytes,
     "alarm-clear": alarmClear,
     "auto-compaction-mode": autoCompactionMode ?? (isLikeEtcd ? undefined : "space"),
     "auto-compaction-retention": autoCompactionRetention,
-    "log-keep-entries": logKeepEntries,
-    "ballast-bytes": ballastBytes,
+    "log-keep-entries": flags.logKeepEntries,
+    "ballast-bytes": flags.ballastBytes ?? `${BALLAST_BYTES_DEFAULT}`,
     "memory-limit": flags.memoryLimit,
     "corrupt-check-time": flags.corruptCheckTime,
     "scrub-interval": flags.scrubInterval,
-  });
-  return Object.fromEntries(given.filter((flag): flag is [string, string] => flag[1] !== undefined));
-}
-
-function checkAutoCompaction(flags: DevFlags): void {
-  const { autoCompactionMode: mode = "periodic", autoCompactionRetention: retention = "0" } = flags;
-  if (mode !== "periodic" && mode !== "revision" && mode !== "space") {
-    throw usageError(`--auto-compaction-mode is periodic, revision or space, not "${mode}".`);
+  }).filter((flag): flag is [string, string] => flag[1] !== undefined);
+  try {
+    parseNodeOptions([...ANY_MEMBER, ...given.map(([flag, value]) => `--${flag}=${value}`)], {});
+  } catch (error) {
+    throw error instanceof ConfigurationError ? usageError(error.message.split("\n")) : error;
   }
-  const isNumber = /^\d+$/.test(retention);
-  if (!isNumber && (mode === "revision" || parseDurationMs(retention) === undefined)) {
-    const needs = mode === "revision" ? "a number of revisions" : "a time such as 10m, or a number of hours";
-    throw usageError(`--auto-compaction-retention needs ${needs}, not "${retention}".`);
-  }
-}
-
-function checkInterval(flag: string, given = "0"): void {
-  if (given !== "0" && (parseDurationMs(given) ?? 0) < 1000)
-    throw usageError(`${flag} needs a time such as 30m or 24h, 1s at least, or 0 for never, not "${given}".`);
+  return Object.fromEntries(given);
 }
 
 function backupsOf({ backupTarget, backupSchedule }: DevFlags): BackupPlan | undefined {
