@@ -14,6 +14,13 @@ export function parseOutputFormat(text = "simple"): OutputFormat {
   throw usageError(`-w "${text}" is not one of ${FORMATS.join(", ")}.`);
 }
 
+/** For commands that print either JSON or a text for people. @throws {CommandError} The format is "fields", or unknown. */
+export function wantsJson({ writeOut }: { readonly writeOut?: string }): boolean {
+  const format = parseOutputFormat(writeOut);
+  if (format === "fields") throw usageError('-w "fields" is not one of simple, json, table.');
+  return format === "json";
+}
+
 export type Json = string | number | bigint | boolean | null | undefined | readonly Json[] | JsonObject;
 
 export interface JsonObject {

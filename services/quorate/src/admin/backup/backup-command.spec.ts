@@ -44,6 +44,10 @@ describe("quorate backup, with a store and no running cluster", () => {
     expect(await outputOf("verify", "--from", two, "--cluster", "stage")).toMatch(/is whole/);
   });
 
+  it("takes -w simple, which is the default", async () => {
+    expect(await outputOf("list", "--from", one, "-w", "simple")).toContain("full");
+  });
+
   it("names the clusters if it can't choose", async () => {
     await expect(outputOf("list", "--from", two)).rejects.toThrow(
       `There are backups of several clusters in ${two}: "prod", "stage". Choose one with --cluster.`,

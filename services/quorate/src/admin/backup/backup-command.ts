@@ -23,7 +23,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { clusterAddressOf } from "../../connection/connection";
-import { jsonLine, textLine, type JsonObject } from "../../output/output-format";
+import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/output-format";
 import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
@@ -66,7 +66,7 @@ function nowCommand(): Command {
     .option("--encryption-key-file <file>", "with --target: file with the encryption key")
     .action((flags: Flags) =>
       explained(async () => {
-        const isJson = isJsonWanted(flags);
+        const isJson = wantsJson(flags);
         const { target, full = false } = flags;
         if (target === undefined && flags.encryptionKeyFile !== undefined)
           throw usageError("--encryption-key-file needs --target. The agent has its own key.");
@@ -123,7 +123,7 @@ function listCommand(): Command {
     .description("list the backups of a cluster")
     .action((flags: StoreFlags) =>
       explained(async () => {
-        const isJson = isJsonWanted(flags);
+        const isJson = wantsJson(flags);
         const { manifests, problems } = await withRepository(flags, (repository) => repository.list());
         for (const { error } of problems) process.stderr.write(textLine(error.message));
         for (const note of jumpNotes(manifests)) process.stderr.write(textLine(note));
@@ -179,7 +179,7 @@ function statusCommand(): Command {
     .description("show the active backup agent, and the last and next backups")
     .action((flags: OutputFlags) =>
       explained(async () => {
-        const isJson = isJsonWanted(flags);
+        const isJson = wantsJson(flags);
         await using connection = await AgentConnection.open(flags);
         process.stdout.write(renderStatus(await connection.status(), Date.now(), isJson));
       }),
@@ -238,13 +238,6 @@ function showProgress(notice: BackupNotice): void {
   const done = notice.phase === "wait" ? "waiting" : notice.phase === "write" ? "written" : "read back";
   process.stderr.write(`\r${sizeText(notice.bytes)} ${done}\x1b[K`);
   if (notice.phase === "verify") process.stderr.write("\r");
-}
-
-/** @throws {CommandError} */
-function isJsonWanted({ writeOut = "table" }: OutputFlags): boolean {
-  if (writeOut !== "json" && writeOut !== "table")
-    throw usageError(`-w "${writeOut}" is not one of json, table.`);
-  return writeOut === "json";
 }
 
 /** Codes of errors that are shown without a stack. */

@@ -4,8 +4,8 @@ import { clockText, type ClusterEvent } from "@quorate/inspection";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { parseOutputFormat, table, textLines } from "../../output/output-format";
-import { explainLack, sinceTime, wantsJson } from "./inspection-flags";
+import { wantsJson, parseOutputFormat, table, textLines } from "../../output/output-format";
+import { explainLack, sinceTime } from "./inspection-flags";
 
 interface EventsFlags extends OutputFlags {
   readonly since?: string;

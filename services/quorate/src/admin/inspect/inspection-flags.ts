@@ -1,16 +1,7 @@
 import { QuorateError } from "@quorate/client";
 import { parseDurationMs } from "@quorate/service";
 import { CommandError, usageError } from "../../terminal/command-error";
-import type { OutputFlags } from "../../connection/cluster-command";
-import { parseOutputFormat } from "../../output/output-format";
 import { wholeNumber } from "../../client/range-flags";
-
-/** @throws {CommandError} The format is neither a table nor JSON. */
-export function wantsJson({ writeOut }: OutputFlags): boolean {
-  const format = parseOutputFormat(writeOut);
-  if (format === "fields") throw usageError('-w "fields" is not one of simple, json, table.');
-  return format === "json";
-}
 
 /** @throws {CommandError} */
 export function numberUpTo(flag: string, text: string, max: number): number {

@@ -19,8 +19,8 @@ import type { Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
-import { textLines } from "../../output/output-format";
+import { explainLack, numberUpTo } from "./inspection-flags";
+import { wantsJson, textLines } from "../../output/output-format";
 
 interface TopFlags extends OutputFlags {
   readonly once?: boolean;

@@ -19,10 +19,10 @@ import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { wordBytes } from "../../terminal/word-bytes";
 import { withClient } from "../../connection/connection";
-import { table, textLine } from "../../output/output-format";
+import { wantsJson, table, textLine } from "../../output/output-format";
 import { tellTerminal, withProgress } from "../../terminal/progress-line";
 import { readGauges } from "./quota-gauges";
-import { explainLack, numberUpTo, wantsJson } from "./inspection-flags";
+import { explainLack, numberUpTo } from "./inspection-flags";
 
 interface UsageFlags extends OutputFlags {
   readonly depth: string;

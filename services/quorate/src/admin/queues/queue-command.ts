@@ -4,10 +4,17 @@ import { shortened } from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { timeoutOf, withClient } from "../../connection/connection";
-import { jsonLine, parseOutputFormat, renderCounts, table, textLine } from "../../output/output-format";
+import {
+  wantsJson,
+  jsonLine,
+  parseOutputFormat,
+  renderCounts,
+  table,
+  textLine,
+} from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
-import { numberUpTo, wantsJson } from "../inspect/inspection-flags";
+import { numberUpTo } from "../inspect/inspection-flags";
 import { findQueues } from "./find-queues";
 
 const LIMIT_MAX = 10_000;
