@@ -27,6 +27,10 @@ export function quotaCommand(): Command {
     const { of, value, help } = LIMIT_FLAGS[name];
     set.option(`--${name} <${value}>`, `for a ${of.join(" or ")}: ${help}`);
   }
+  set.addHelpText(
+    "after",
+    "\nSizes: KB, MB, GB and TB are powers of 1000. KiB, MiB, GiB and TiB are powers of 1024.",
+  );
   const list = ownerCommand("list", (owner, flags) =>
     printCall(flags, ({ quotas }) => quotas.list(owner).catch(explainLack), renderQuotas),
   ).description("show quotas and their use: all, those within a prefix, or that of a user");
