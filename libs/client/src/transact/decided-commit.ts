@@ -118,7 +118,9 @@ async function moveMarkers(
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
-  const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${markers.prefixes[0]} --prefix`;
+  // The prefix holds the user's name, URI-encoded. That leaves these characters, which a shell would interpret.
+  const ownPrefix = markers.prefixes[0].replace(/['()*!]/g, "\\$&");
+  const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${ownPrefix} --prefix`;
   throw new AccessError(denial.reason, denial.code, message);
 }
 

@@ -2,6 +2,7 @@ import type { Credentials } from "@quorate/client";
 import { CommandError, usageError } from "../terminal/command-error";
 import { withTerminal } from "../terminal/prompt";
 import type { ConnectionFlags } from "./cluster-address";
+import { shellWord } from "../terminal/command-name";
 
 /** Ours come first. Those of etcdctl count for every cluster, too, also one that is reached through a broker. */
 const VARIABLES = {
@@ -47,7 +48,7 @@ async function askPassword(user: string): Promise<string> {
   const password = await withTerminal((terminal) => terminal.askSecret("Password: "));
   if (password !== undefined) return password;
   throw new CommandError(
-    `The password of ${user} is missing, and there is no terminal to ask for it. Give --user ${user}:PASSWORD, --password or QUORATE_PASSWORD.`,
+    `The password of ${user} is missing, and there is no terminal to ask for it. Give --user ${shellWord(user)}:PASSWORD, --password or QUORATE_PASSWORD.`,
     2,
   );
 }

@@ -1,10 +1,11 @@
 import { relative, resolve } from "node:path";
-import { commandName } from "../terminal/command-name";
+import { shellWord, commandName } from "../terminal/command-name";
 import { DATA_DIR_DEFAULT } from "./cluster-file";
 
 /** Returns the command line `quorate WORDS` for the development cluster in `dataDir`, as the user can paste it. */
 export function commandFor(dataDir: string, words: string, cwd = process.cwd()): string {
-  const flag = dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shownPath(dataDir, cwd)}`;
+  const flag =
+    dataDir === resolve(cwd, DATA_DIR_DEFAULT) ? "" : ` --data-dir ${shellWord(shownPath(dataDir, cwd))}`;
   return `${commandName()} ${words}${flag}`;
 }
 

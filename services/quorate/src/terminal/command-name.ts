@@ -28,3 +28,8 @@ export function programRoot(): string {
 export function flagOf(name: string): string {
   return `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
+
+/** Returns a value as one word of a command that the user can paste into a shell. */
+export function shellWord(value: string): string {
+  return /^[\w./@:+,=-]+$/.test(value) ? value : `'${value.replaceAll("'", String.raw`'\''`)}'`;
+}

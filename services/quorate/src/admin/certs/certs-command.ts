@@ -3,6 +3,7 @@ import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { CertificateFolder, type Owner } from "./certificate-folder";
+import { shellWord } from "../../terminal/command-name";
 
 interface FolderFlags {
   readonly dir: string;
@@ -192,14 +193,11 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
 /** Returns the command line that uses an owner's certificates. @param folder The owner's folder. */
 function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, folder: string): string {
   const [command, files] =
-    kind === "members" ? [`quorate member --name ${name}`, MEMBER_FILES] : ["etcdctl", CLIENT_FILES];
-  const options = files.map(([flag, file]) => `${flag} ${quoted(join(resolve(folder), file))}`);
+    kind === "members"
+      ? [`quorate member --name ${shellWord(name)}`, MEMBER_FILES]
+      : ["etcdctl", CLIENT_FILES];
+  const options = files.map(([flag, file]) => `${flag} ${shellWord(join(resolve(folder), file))}`);
   // Without it, the name in a certificate is no user.
   if (kind === "members") options.push("--client-cert-auth");
   return `${[command, ...options].join(" \\\n  ")}\n`;
-}
-
-/** For the shell. */
-function quoted(path: string): string {
-  return /^[\w./@:+-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
 }

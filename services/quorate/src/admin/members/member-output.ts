@@ -1,6 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { Member, MemberAddition, MembershipChange, MemberStatus, ResponseHeader } from "@quorate/client";
-import { commandName } from "../../terminal/command-name";
+import { shellWord, commandName } from "../../terminal/command-name";
 import { headerFields } from "../../output/kv-fields";
 import { headerJson } from "../../output/kv-json";
 import {
@@ -120,9 +120,9 @@ function startOf(name: string, added: NamedAddition): string[] {
   return [
     "",
     `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${token}:`,
-    `  ${commandName()} member --name ${name} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
-    `    --initial-advertise-peer-urls ${member.peerUrls.join()} --listen-peer-urls ${member.peerUrls.map(everywhere).join()} \\`,
-    `    --initial-cluster ${initialCluster(name, added)}`,
+    `  ${commandName()} member --name ${shellWord(name)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
+    `    --initial-advertise-peer-urls ${shellWord(member.peerUrls.join())} --listen-peer-urls ${shellWord(member.peerUrls.map(everywhere).join())} \\`,
+    `    --initial-cluster ${shellWord(initialCluster(name, added))}`,
   ];
 }
 

@@ -38,6 +38,7 @@ import { countOf } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
 import { holderOf, named, survey, surveyLines, type Finding } from "./survey";
+import { shellWord } from "../../terminal/command-name";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir"> {
   readonly dataDir?: readonly string[];
@@ -218,7 +219,7 @@ function choose({ copies, gaps }: Survey, use: string | undefined): FoundData {
   if (unasked.length > 0 && use === undefined)
     throw new CommandError(
       `${unasked.join(", ")} runs, and may have a fuller copy. Give --user, --cacert, --cert and --key to ask it, or start the member ` +
-        `here, which then asks it. To go on without it, give --use ${chosen.name}.`,
+        `here, which then asks it. To go on without it, give --use ${shellWord(chosen.name)}.`,
     );
   if (chosen.folder === undefined && chosen.name !== BACKUP)
     throw new CommandError(

@@ -4,7 +4,7 @@ import { hexId, parseHexId, messageOf } from "@quorate/base";
 import type { RestoredMember } from "@quorate/raft-node";
 import { parseClusterName } from "@quorate/wire";
 import { usageError } from "../../terminal/command-error";
-import { commandName, programRoot, flagOf } from "../../terminal/command-name";
+import { shellWord, commandName, programRoot, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
 import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
@@ -94,8 +94,8 @@ function memberLayout(flags: RestoreFlags): Layout {
 function startOf(name: string, dataDir: string, advertised: readonly string[]): string {
   const words = [
     `${commandName()} member`,
-    ...(name === "default" ? [] : [`--name ${name}`]),
-    ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${dataDir}`]),
+    ...(name === "default" ? [] : [`--name ${shellWord(name)}`]),
+    ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${shellWord(dataDir)}`]),
   ];
   const [own = PEER_URL_DEFAULT] = advertised;
   if (advertised.join() === PEER_URL_DEFAULT) return words.join(" ");
@@ -103,9 +103,9 @@ function startOf(name: string, dataDir: string, advertised: readonly string[]): 
   const client = `${protocol}//${hostname}:2379`;
   return [
     ...words,
-    `--initial-advertise-peer-urls ${advertised.join()}`,
+    `--initial-advertise-peer-urls ${shellWord(advertised.join())}`,
     `--listen-peer-urls ${protocol}//0.0.0.0:${port}`,
-    `--advertise-client-urls ${client} --listen-client-urls ${protocol}//0.0.0.0:2379`,
+    `--advertise-client-urls ${shellWord(client)} --listen-client-urls ${protocol}//0.0.0.0:2379`,
     ...(protocol === "https:" ? ["(and the flags for its certificates)"] : []),
   ].join(" ");
 }
@@ -140,7 +140,7 @@ function raftNodeLayout(flags: RestoreFlags): Layout {
     members: distinct(members),
     places: [{ memberId, directory: "." }],
     finish: () => undefined,
-    next: `node ${join(programRoot(), "services/raft-node/dist/main.js")} --name ${name} --member-id ${hexId(memberId)} --initial-cluster-state existing --data-dir ${flags.dataDir} with the cluster given here`,
+    next: `node ${shellWord(join(programRoot(), "services/raft-node/dist/main.js"))} --name ${shellWord(name)} --member-id ${hexId(memberId)} --initial-cluster-state existing --data-dir ${shellWord(flags.dataDir)} with the cluster given here`,
   };
 }
 

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { commandName, flagOf } from "../../terminal/command-name";
+import { shellWord, commandName, flagOf } from "../../terminal/command-name";
 import type { Layout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
@@ -25,5 +25,7 @@ export function commandsForOthers(
   const place = isDefault ? [] : ["--data-dir", dataDir];
   return members
     .filter((member) => member.name !== name)
-    .map((member) => [commandName(), "restore", ...words, "--name", member.name, ...place].join(" "));
+    .map((member) =>
+      [commandName(), "restore", ...[...words, "--name", member.name, ...place].map(shellWord)].join(" "),
+    );
 }
