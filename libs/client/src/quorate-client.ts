@@ -160,6 +160,17 @@ interface Namespace {
   readonly marginOf?: QuorateClient;
 }
 
+/** The parts that a client shares with all its namespaces. */
+interface SharedParts {
+  readonly login: Login | undefined;
+  readonly sender: CallSender;
+  readonly markers: Markers;
+  readonly turns: KeyTurns;
+  readonly expiring: ExpiringLeases;
+  readonly watchPace: WatchPace;
+  readonly starting: StartingWatches;
+}
+
 const TIMEOUT_MS = 5000;
 const SESSION_TTL_SECONDS = 10;
 const PENDING_CALLS_MAX = 65_536;
@@ -206,18 +217,12 @@ export class QuorateClient implements AsyncDisposable {
   readonly #inboxPrefix: string;
   /** Watches and informers that have not ended. */
   readonly #open: Set<AsyncDisposable>;
-  readonly #login: Login | undefined;
-  readonly #sender: CallSender;
   readonly #onClose: () => Promise<void>;
   /** The client that has the connection: this one, unless this is a namespace of it. */
   readonly #root: QuorateClient;
   readonly #marginOf: QuorateClient | undefined;
   readonly #keys: KeySpace;
-  readonly #markers: Markers;
-  readonly #turns: KeyTurns;
-  readonly #expiring: ExpiringLeases;
-  readonly #watchPace: WatchPace;
-  readonly #starting: StartingWatches;
+  readonly #shared: SharedParts;
   #closed = false;
 
   constructor(
@@ -242,23 +247,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#randomId = dependencies.randomId ?? (() => randomBytes(8).readBigUInt64BE());
     this.#inboxPrefix = dependencies.inboxPrefix ?? ANONYMOUS_INBOX;
     this.#onClose = onClose;
-    this.#markers =
-      namespace === undefined
-        ? new Markers(
-            () => this.#withMargin(),
-            this.#clock,
-            () => this.#login?.user,
-          )
-        : namespace.root.#markers;
-    this.#turns = namespace === undefined ? new KeyTurns(this.#scheduler) : namespace.root.#turns;
-    this.#expiring = namespace === undefined ? this.#newExpiringLeases() : namespace.root.#expiring;
-    this.#watchPace = namespace === undefined ? newWatchPace(this.#clock) : namespace.root.#watchPace;
-    this.#starting =
-      namespace === undefined
-        ? new StartingWatches(this.#clock, () => this.#readRevision())
-        : namespace.root.#starting;
-    this.#login = namespace === undefined ? this.#newLogin() : namespace.root.#login;
-    this.#sender = namespace === undefined ? this.#newSender() : namespace.root.#sender;
+    this.#shared = namespace === undefined ? this.#newSharedParts() : namespace.root.#shared;
   }
 
   /**
@@ -340,7 +329,7 @@ export class QuorateClient implements AsyncDisposable {
     const { ttlSeconds, ...others } = options;
     if (ttlSeconds !== undefined) {
       const [ownKey, ownValue] = [kept(key), kept(value)];
-      return this.#expiring.write({ ...others, ttlSeconds }, (leased) =>
+      return this.#shared.expiring.write({ ...others, ttlSeconds }, (leased) =>
         this.put(ownKey, ownValue, { ...others, ...leased }),
       );
     }
@@ -402,7 +391,7 @@ export class QuorateClient implements AsyncDisposable {
     const decode = (payload: Uint8Array): RangeResult =>
       rangeResult(this.#keys.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
     this.#mustBeOpen();
-    return this.#sender.batched(
+    return this.#shared.sender.batched(
       { kind: "range", bytes },
       { writes: false, decode },
       options,
@@ -499,7 +488,7 @@ export class QuorateClient implements AsyncDisposable {
       physical: options.physical ?? false,
     }).finish();
     this.#mustBeOpen();
-    return this.#sender.batched(
+    return this.#shared.sender.batched(
       { kind: "compact", bytes: request },
       { writes: true, decode: () => undefined },
       options,
@@ -520,7 +509,7 @@ export class QuorateClient implements AsyncDisposable {
     const watch = new Watch(ranges, options, this.#watchDependencies());
     if (watch.isEnded) return watch;
     this.#opened(watch);
-    if (watch.starting !== undefined) this.#starting.add(watch.starting);
+    if (watch.starting !== undefined) this.#shared.starting.add(watch.starting);
     return watch;
   }
 
@@ -614,8 +603,8 @@ export class QuorateClient implements AsyncDisposable {
       ...this.#transactDependencies(),
       workerClient: this.#withMargin(),
       wallClock: wallClockOf(this.#dependencies.clock),
-      expiring: this.#expiring,
-      sampledTrace: () => this.#sender.sampledTrace(),
+      expiring: this.#shared.expiring,
+      sampledTrace: () => this.#shared.sender.sampledTrace(),
       opened: (opened) => this.#opened(opened),
       ended: this.#watchDependencies().ended,
     });
@@ -791,7 +780,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#closed = true;
     for (const open of [...this.#open]) await open[Symbol.asyncDispose]();
     // A write that was made before may wait for one of the watches, which have ended now.
-    if (this.#root === this) await this.#starting.beforeWrite()?.catch(() => undefined);
+    if (this.#root === this) await this.#shared.starting.beforeWrite()?.catch(() => undefined);
     await this.#onClose();
   }
 
@@ -803,9 +792,9 @@ export class QuorateClient implements AsyncDisposable {
     return {
       client: this,
       keys: this.#keys,
-      markers: this.#markers,
+      markers: this.#shared.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
-      turns: this.#turns,
+      turns: this.#shared.turns,
       clock: this.#clock,
       randomId: this.#randomId,
     };
@@ -829,14 +818,14 @@ export class QuorateClient implements AsyncDisposable {
     return {
       transport: this.#transport,
       requests: this.#dependencies.requests,
-      pace: this.#watchPace,
+      pace: this.#shared.watchPace,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
       named: serviceHeaders(this.#options.name),
       clock: this.#clock,
       scheduler: this.#scheduler,
       randomId: this.#randomId,
-      login: this.#login,
+      login: this.#shared.login,
       keys: this.#keys,
       mustBeOpen: () => this.#mustBeOpen(),
       ended: (ended) => {
@@ -861,7 +850,7 @@ export class QuorateClient implements AsyncDisposable {
     const expected = givenWholeNumber("revision", revision);
     if (ttlSeconds !== undefined) {
       const [ownKey, ownValue] = [kept(key), kept(value)];
-      return this.#expiring.write({ ...options, ttlSeconds }, (leased) =>
+      return this.#shared.expiring.write({ ...options, ttlSeconds }, (leased) =>
         this.#putIf({ key: ownKey, revision, verb }, ownValue, leased),
       );
     }
@@ -878,14 +867,14 @@ export class QuorateClient implements AsyncDisposable {
     if (writes(plan)) return this.#write("txn", this.#marked(bytes), options, decode);
     this.#mustBeOpen();
     const waitsFor = isSerializable(plan) ? "one member" : "read index";
-    return this.#sender.batched({ kind: "txn", bytes }, { writes: false, decode }, options, waitsFor);
+    return this.#shared.sender.batched({ kind: "txn", bytes }, { writes: false, decode }, options, waitsFor);
   }
 
   /** An empty transaction tells the revision, and needs no permission. One member would answer it alone, so it has another inside, which takes it through the log. */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => headerOf(payload).revision;
-    return this.#sender.batched({ kind: "txn", bytes }, { writes: false, decode }, {}, "log");
+    return this.#shared.sender.batched({ kind: "txn", bytes }, { writes: false, decode }, {}, "log");
   }
 
   /** Sends a write in the batch of this turn. */
@@ -896,7 +885,7 @@ export class QuorateClient implements AsyncDisposable {
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     this.#mustBeOpen();
-    return this.#sender.batched({ kind, bytes }, { writes: true, decode }, options, "log");
+    return this.#shared.sender.batched({ kind, bytes }, { writes: true, decode }, options, "log");
   }
 
   /** Sends a call in a message of its own. */
@@ -909,7 +898,7 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<T> {
     checkOptions("this call", options);
     this.#mustBeOpen();
-    return this.#sender.single(subject, request, { writes: isWrite, decode }, options);
+    return this.#shared.sender.single(subject, request, { writes: isWrite, decode }, options);
   }
 
   /** Returns this client for the writes that are needed to work off a queue. They go on while the store is full. */
@@ -922,9 +911,21 @@ export class QuorateClient implements AsyncDisposable {
     return this.#marginOf === undefined ? request : withMarginMark(request);
   }
 
-  #newExpiringLeases(): ExpiringLeases {
-    const grant = (ttlSeconds: number): Promise<LeaseGrant> => this.grantLease(ttlSeconds);
-    return new ExpiringLeases(grant, this.#clock, this.#timeoutMs);
+  #newSharedParts(): SharedParts {
+    const login = this.#newLogin();
+    return {
+      login,
+      sender: this.#newSender(login),
+      markers: new Markers(
+        () => this.#withMargin(),
+        this.#clock,
+        () => login?.user,
+      ),
+      turns: new KeyTurns(this.#scheduler),
+      expiring: new ExpiringLeases((ttlSeconds) => this.grantLease(ttlSeconds), this.#clock, this.#timeoutMs),
+      watchPace: newWatchPace(this.#clock),
+      starting: new StartingWatches(this.#clock, () => this.#readRevision()),
+    };
   }
 
   #newLogin(): Login | undefined {
@@ -940,7 +941,7 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  #newSender(): CallSender {
+  #newSender(login: Login | undefined): CallSender {
     const { pendingCallsMax = PENDING_CALLS_MAX, traceparent } = this.#options;
     return new CallSender(
       {
@@ -954,9 +955,9 @@ export class QuorateClient implements AsyncDisposable {
         transport: this.#dependencies.requests ?? this.#transport,
         clock: this.#clock,
         scheduler: this.#scheduler,
-        login: this.#login,
+        login,
         isClosed: () => this.#closed,
-        beforeWrite: () => this.#starting.beforeWrite(),
+        beforeWrite: () => this.#shared.starting.beforeWrite(),
       },
     );
   }
