@@ -1,7 +1,7 @@
 import { binaryString, Deque } from "@quorate/base";
-import { deferred, type Deferred } from "../calls/deferred";
 import { handleEach } from "../calls/traces";
 import { eventsOf, type Change, type InformerEvent } from "./informer-event";
+import { EventReader } from "../calls/event-reader";
 
 export interface InformerEventsOptions {
   /** Changes that may wait one by one. Above it, changes of the same key are joined. */
@@ -21,8 +21,7 @@ export class InformerEvents<T>
   readonly #joined = new Map<string, Change<T>>();
   /** The remaining events of the last change taken. */
   readonly #events = new Deque<InformerEvent<T>>();
-  #waiting: Deferred<IteratorResult<InformerEvent<T>, undefined>> | undefined;
-  #end: { readonly error: Error | undefined } | undefined;
+  readonly #reader = new EventReader<InformerEvent<T>>(() => this.#take());
 
   constructor(
     private readonly options: InformerEventsOptions,
@@ -35,11 +34,7 @@ export class InformerEvents<T>
 
   /** Returns the next event. Await each call before the next one. @throws The error that ended the informer, once. */
   next(): Promise<IteratorResult<InformerEvent<T>, undefined>> {
-    const event = this.#take();
-    if (event !== undefined) return Promise.resolve({ done: false, value: event });
-    if (this.#end !== undefined) return this.#ending(this.#end.error);
-    this.#waiting ??= deferred();
-    return this.#waiting.promise;
+    return this.#reader.next();
   }
 
   /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
@@ -62,25 +57,18 @@ export class InformerEvents<T>
 
   /** Adds a change. Only for the informer. */
   push(change: Change<T>): void {
-    if (this.#end !== undefined) return;
+    if (this.#reader.isEnded) return;
     const isBehind = this.#joined.size > 0 || this.#changes.size >= this.options.pendingMax;
     if (isBehind) this.#join(change);
     else this.#changes.push(change);
-    if (this.#waiting === undefined) return;
-    const event = this.#take();
-    if (event !== undefined) this.#wake({ done: false, value: event });
+    this.#reader.wake();
   }
 
   /** Ends the events after the waiting ones. Only for the informer. Idempotent. */
   finish(error: Error | undefined): void {
-    if (this.#end !== undefined) return;
-    this.#end = { error };
+    if (this.#reader.isEnded) return;
+    this.#reader.end(error);
     this.dependencies.ended(this);
-    if (this.#waiting === undefined) return;
-    if (error === undefined) return this.#wake({ done: true, value: undefined });
-    this.#waiting.reject(error);
-    this.#waiting = undefined;
-    this.#end = { error: undefined };
   }
 
   #join(change: Change<T>): void {
@@ -106,16 +94,5 @@ export class InformerEvents<T>
       return change;
     }
     return undefined;
-  }
-
-  /** Throws the error once. Later calls report a normal end. */
-  #ending(error: Error | undefined): Promise<IteratorResult<InformerEvent<T>, undefined>> {
-    this.#end = { error: undefined };
-    return error === undefined ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(error);
-  }
-
-  #wake(result: IteratorResult<InformerEvent<T>, undefined>): void {
-    this.#waiting?.resolve(result);
-    this.#waiting = undefined;
   }
 }

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
 import { decodeMessage, mvccpb, type RevisionTraces } from "@quorate/wire";
 import type { WatchStream } from "../calls/client-transport";
-import { deferred, type Deferred } from "../calls/deferred";
+import { deferred } from "../calls/deferred";
 import { handleEach, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
@@ -16,6 +16,7 @@ import { wholeNumber } from "../values/whole-number";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "./new-watch-connection";
 import type { StartingWatch } from "./starting-watches";
 import { JsonError } from "../json";
+import { EventReader } from "../calls/event-reader";
 
 /** One range, or several that don't overlap. A string or bytes mean exactly this key. */
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
@@ -85,8 +86,7 @@ export class Watch
   readonly #settled = deferred<void>();
   readonly #deliveries = new Deque<Delivery>();
   readonly #started = deferred<number>();
-  #waiting: Deferred<IteratorResult<WatchEvent, undefined>> | undefined;
-  #end: { readonly error: Error | undefined } | undefined;
+  readonly #reader = new EventReader<WatchEvent>(() => this.#take());
 
   constructor(
     ranges: WatchedRanges,
@@ -103,7 +103,7 @@ export class Watch
     } catch (error) {
       // Like every failure it is thrown where the caller waits.
       this.#connection = NO_STREAM;
-      this.#end = { error: error as Error };
+      this.#reader.end(error as Error);
       this.#started.reject(error);
       return;
     }
@@ -124,7 +124,7 @@ export class Watch
 
   /** True after the watch has ended. Events may still wait. */
   get isEnded(): boolean {
-    return this.#end !== undefined;
+    return this.#reader.isEnded;
   }
 
   [Symbol.asyncIterator](): this {
@@ -133,11 +133,7 @@ export class Watch
 
   /** Returns the next event. Await each call before the next one. @throws {WatchCompactedError} */
   next(): Promise<IteratorResult<WatchEvent, undefined>> {
-    const event = this.#take();
-    if (event !== undefined) return Promise.resolve({ done: false, value: event });
-    if (this.#end !== undefined) return this.#ending(this.#end.error);
-    this.#waiting ??= deferred();
-    return this.#waiting.promise;
+    return this.#reader.next();
   }
 
   /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
@@ -201,8 +197,7 @@ export class Watch
       else if (item.kind === "compacted") compacted = item.compactRevision;
     }
     this.#deliveries.push({ number: delivery, events, traces, next: 0 });
-    const event = this.#waiting === undefined ? undefined : this.#take();
-    if (event !== undefined) this.#wake({ done: false, value: event });
+    this.#reader.wake();
     this.#skipEmpty();
     if (compacted !== undefined) this.#finish(new WatchCompactedError(compacted));
   }
@@ -227,31 +222,13 @@ export class Watch
   }
 
   #finish(error: Error | undefined): void {
-    if (this.#end !== undefined) return;
-    this.#end = { error };
+    if (this.#reader.isEnded) return;
+    this.#reader.end(error);
     this.#settle();
     if (error !== undefined) this.#started.reject(error);
     this.#connection.close();
     this.dependencies.ended(this);
     this.options.signal?.removeEventListener("abort", this.#abort);
-    if (this.#waiting === undefined) return;
-    if (error === undefined) this.#wake({ done: true, value: undefined });
-    else {
-      this.#waiting.reject(error);
-      this.#waiting = undefined;
-      this.#end = { error: undefined };
-    }
-  }
-
-  /** Throws the error once. Later calls report a normal end. */
-  #ending(error: Error | undefined): Promise<IteratorResult<WatchEvent, undefined>> {
-    this.#end = { error: undefined };
-    return error === undefined ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(error);
-  }
-
-  #wake(result: IteratorResult<WatchEvent, undefined>): void {
-    this.#waiting?.resolve(result);
-    this.#waiting = undefined;
   }
 }
 
