@@ -14,7 +14,7 @@ const TTL_SECONDS = 10;
 const REVOKE_MS = 1000;
 
 /** The name of a lock or election, and the value that the contender's key gets. */
-export interface ClaimRequest extends RecipeOptions, WaitOptions {
+interface ClaimRequest extends RecipeOptions {
   readonly name: Bytes;
   readonly value: Bytes;
 }
@@ -22,46 +22,26 @@ export interface ClaimRequest extends RecipeOptions, WaitOptions {
 /**
  * Waits until the caller holds the lock or leads.
  *
+ * @param mayWait If false, returns `undefined` instead of waiting for others.
  * @throws {ClaimLostError} The lease was lost while waiting, or somebody deleted the key.
  * @throws {QuorateError} CANCELLED: the signal was aborted.
  */
 export async function acquireClaim(
-  request: ClaimRequest,
-  dependencies: RecipeDependencies,
-): Promise<ClaimFields> {
-  const claim = await acquire(request, true, dependencies);
-  return claim!;
-}
-
-/** Like {@link acquireClaim}, but returns `undefined` instead of waiting for others. */
-export function tryAcquireClaim(
-  request: ClaimRequest,
-  dependencies: RecipeDependencies,
-): Promise<ClaimFields | undefined> {
-  return acquire(request, false, dependencies);
-}
-
-/** Checks the arguments, and calls `acquire` with the caller's signal and deadline. */
-export async function acquireInTime<T>(
-  acquire: (request: ClaimRequest, dependencies: RecipeDependencies) => Promise<T>,
-  request: Omit<ClaimRequest, keyof WaitOptions>,
+  { name, value, ...recipe }: ClaimRequest,
   options: WaitOptions,
   dependencies: RecipeDependencies,
-): Promise<T> {
-  const { name, value, ...recipe } = request;
+  { mayWait } = { mayWait: true },
+): Promise<ClaimFields | undefined> {
   checkOptions("mutex", recipe);
   checkOptions("lock", options);
-  const [nameBytes, valueBytes] = [bytesOf(name, "name"), bytesOf(kept(value))];
+  const request = { ...recipe, name: bytesOf(name, "name"), value: bytesOf(kept(value)) };
   return withDeadline(options, dependencies, (signal) =>
-    acquire(
-      { ...recipe, name: nameBytes, value: valueBytes, ...(signal !== undefined && { signal }) },
-      dependencies,
-    ),
+    acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
   );
 }
 
 async function acquire(
-  { name, value, ttlSeconds = TTL_SECONDS, signal }: ClaimRequest,
+  { name, value, ttlSeconds = TTL_SECONDS, signal }: ClaimRequest & WaitOptions,
   mayWait: boolean,
   dependencies: RecipeDependencies,
 ): Promise<ClaimFields | undefined> {
@@ -115,9 +95,8 @@ class OwnLeases implements ClaimSource {
 
   async start({ ttlSeconds, signal }: ClaimOptions): Promise<ClaimStart> {
     const { client, clock } = this.dependencies;
-    const options = signal === undefined ? {} : { signal };
     // It is safe to repeat: a lease whose answer was lost has no keys and expires.
-    const grant = (): Promise<Lease> => client.lease(ttlSeconds, options);
+    const grant = (): Promise<Lease> => client.lease(ttlSeconds, { signal });
     const lease = await repeat(grant, { clock, signal, forMs: GRANT_MS });
     return {
       lease,

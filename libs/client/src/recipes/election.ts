@@ -4,7 +4,7 @@ import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { checkOptions } from "../calls/options";
 import { repeat } from "../calls/repeat";
-import { acquireClaim, acquireInTime } from "./acquire-claim";
+import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
 import { contenderKeys, FIRST_CONTENDER, valueChange } from "./contender-queue";
 import { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./leader-events";
@@ -33,8 +33,8 @@ export class Election {
    */
   async campaign(value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
     const request = { ...this.options, name: this.#name, value };
-    const claim = await acquireInTime(acquireClaim, request, options, this.dependencies);
-    return new Leadership(claim, this.dependencies);
+    const claim = await acquireClaim(request, options, this.dependencies);
+    return new Leadership(claim!, this.dependencies);
   }
 
   /** Returns the leader's key with its value, or `undefined` if there is no leader. */

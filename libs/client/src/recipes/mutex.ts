@@ -1,5 +1,5 @@
 import { kept, type Bytes } from "../values/bytes";
-import { acquireClaim, acquireInTime, tryAcquireClaim, type ClaimRequest } from "./acquire-claim";
+import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
 import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
 
@@ -27,21 +27,18 @@ export class Mutex {
    * @throws {QuorateError} CANCELLED: the signal was aborted. The contender's key is deleted, at the latest after the TTL.
    */
   async lock(options: WaitOptions = {}): Promise<HeldLock> {
-    return new HeldLock(await this.#acquire(acquireClaim, options), this.dependencies);
+    return (await this.#acquire(options, { mayWait: true }))!;
   }
 
   /** Returns `undefined` if another contender has the lock or waits for it. */
   async tryLock(options: WaitOptions = {}): Promise<HeldLock | undefined> {
-    const claim = await this.#acquire(tryAcquireClaim, options);
-    return claim === undefined ? undefined : new HeldLock(claim, this.dependencies);
+    return this.#acquire(options, { mayWait: false });
   }
 
-  async #acquire<T>(
-    acquire: (request: ClaimRequest, dependencies: RecipeDependencies) => Promise<T>,
-    options: WaitOptions,
-  ): Promise<T> {
+  async #acquire(options: WaitOptions, waiting: { mayWait: boolean }): Promise<HeldLock | undefined> {
     const request = { ...this.options, name: this.#name, value: "" };
-    return acquireInTime(acquire, request, options, this.dependencies);
+    const claim = await acquireClaim(request, options, this.dependencies, waiting);
+    return claim && new HeldLock(claim, this.dependencies);
   }
 }
 
