@@ -1,5 +1,5 @@
 import { QuorateError, type Outcome, type QuorateErrorCode } from "../errors";
-import { quotaErrorOf } from "./quota-error";
+import { QuotaError, quotaErrorOf } from "./quota-error";
 
 /**
  * - `permission-denied`: the user may not do this
@@ -20,20 +20,6 @@ export class AccessError extends QuorateError {
     super(code, message, "definite", options);
   }
 }
-
-/** A refusal that the library handles itself. */
-export class RefusalError extends QuorateError {
-  constructor(
-    readonly reason: RefusalReason,
-    code: QuorateErrorCode,
-    message: string,
-    options?: ErrorOptions,
-  ) {
-    super(code, message, "definite", options);
-  }
-}
-
-type RefusalReason = "auth-not-enabled" | "too-many-operations";
 
 /** etcd tells these errors apart only by their texts, because they share their status codes with others. Only refusals by quotas are read elsewhere. */
 const ACCESS_REASONS: readonly (readonly [text: string, reason: AccessErrorReason])[] = [
@@ -83,6 +69,12 @@ export function failureOf(message: string): Failure | undefined {
   );
 }
 
+/** Returns whether the cluster has refused a call with this one of etcd's errors. A quota's error may quote any text. */
+export function isRefusal(error: unknown, failure: Failure): boolean {
+  if (!(error instanceof QuorateError) || error instanceof QuotaError) return false;
+  return error.outcome === "definite" && failureOf(error.message) === failure;
+}
+
 /** Returns why the cluster refuses a user, or `undefined` if the text is that of another error. */
 export function accessReasonOf(message: string): AccessErrorReason | undefined {
   return ACCESS_REASONS.find(([text]) => message.includes(text))?.[1];
@@ -106,9 +98,6 @@ export function callError(
     if (overQuota !== undefined) return overQuota;
     const access = accessReasonOf(message);
     if (access !== undefined) return new AccessError(access, code, message, options);
-    const refusal = failureOf(message);
-    if (refusal === "auth-not-enabled" || refusal === "too-many-operations")
-      return new RefusalError(refusal, code, message, options);
   }
   return new QuorateError(code, message, outcome, options);
 }

@@ -14,7 +14,7 @@ import {
   type RequestLogin,
 } from "../calls/login-session";
 import { described } from "../values/bytes";
-import { RefusalError } from "../calls/access-error";
+import { isRefusal } from "../calls/access-error";
 
 /** A user of the cluster with the password, or a token that `authenticate` has returned or that you have signed yourself. */
 export type Credentials =
@@ -167,7 +167,7 @@ export class Login implements RequestLogin {
     try {
       return await call.promise;
     } catch (error) {
-      if (error instanceof RefusalError && error.reason === "auth-not-enabled") return undefined;
+      if (isRefusal(error, "auth-not-enabled")) return undefined;
       throw error;
     }
   }

@@ -2,7 +2,7 @@ import { binaryString, type Timer, backOffMs, BackOff } from "@quorate/base";
 import { QuorateError } from "../errors";
 import type { KeyRange } from "../values/key-range";
 import type { RangeResult, ResponseHeader } from "../values/results";
-import { RefusalError } from "../calls/access-error";
+import { isRefusal } from "../calls/access-error";
 import type { CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
 import type { KeySpace } from "../kv/key-space";
@@ -99,7 +99,7 @@ export class Attempts<T> {
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (error.code === "UNAVAILABLE") return this.#failed(error);
-      throw hasTooManyOperations(error) ? tooLarge(scope, error) : error;
+      throw isRefusal(error, "too-many-operations") ? tooLarge(scope, error) : error;
     }
   }
 
@@ -172,7 +172,7 @@ export class Attempts<T> {
         reservation.around(scope.plan, keys, marker, reserveMs);
       return await decidedCommit(plan, options, this.dependencies);
     } catch (error) {
-      if (!hasTooManyOperations(error)) throw error;
+      if (!isRefusal(error, "too-many-operations")) throw error;
       this.#reservation = undefined;
       return this.#commit(scope, keys);
     }
@@ -205,10 +205,6 @@ export class Attempts<T> {
     const { start, end } = this.dependencies.keys.range(range);
     return `${start.length}:${binaryString(start)}${end === undefined ? "" : `:${binaryString(end)}`}`;
   }
-}
-
-function hasTooManyOperations(error: unknown): boolean {
-  return error instanceof RefusalError && error.reason === "too-many-operations";
 }
 
 function tooLarge({ plan }: TransactionScope, cause: QuorateError): QuorateError {
