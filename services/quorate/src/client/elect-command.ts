@@ -3,12 +3,13 @@ import { type QuorateClient, Election } from "@quorate/client";
 import type { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
-import { clusterCommand, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
+import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { mustBeThere } from "../connection/retries";
 import { interruptible } from "../terminal/interruption";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { hold, printKeys } from "./lock-command";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface ElectFlags extends OutputFlags {
   readonly listen?: boolean;
@@ -25,7 +26,7 @@ export function electCommand(): Command {
     .option("--ttl <seconds>", "time until another leader is elected if this process crashes", "10")
     .action(async (name: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const ttlSeconds = ttlSecondsOf("--ttl", flags.ttl);
+      const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
       if ((value === undefined) !== (flags.listen === true)) {
         throw usageError("elect takes either a value to campaign with, or --listen.");
       }

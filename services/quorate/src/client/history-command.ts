@@ -16,8 +16,8 @@ import {
   type OutputFormat,
 } from "../output/output-format";
 import { periodText, timeCell, timeJson } from "../output/revision-times";
-import { wholeNumber } from "./range-flags";
 import { hexOption, shownBy, type HexFlags } from "../output/simple-text";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface HistoryFlags extends OutputFlags, HexFlags {
   readonly limit?: string;

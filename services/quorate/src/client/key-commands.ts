@@ -6,10 +6,11 @@ import { withClient } from "../connection/connection";
 import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
 import { parseOutputFormat } from "../output/output-format";
 import { putOptions, type PutFlags } from "./put-flags";
-import { keyRange, rangeOptions, wholeNumber, type GetFlags, type KeyFlags } from "./range-flags";
+import { keyRange, rangeOptions, type GetFlags, type KeyFlags } from "./range-flags";
 import { hexOption, shownBy, valueLines, type HexFlags } from "../output/simple-text";
 import { readTransaction, readValue } from "./standard-input";
 import { parseTransaction } from "./txn-text";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface KvFlags extends OutputFlags, HexFlags {
   readonly prevKv?: boolean;

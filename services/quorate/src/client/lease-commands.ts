@@ -1,6 +1,6 @@
 import { pause } from "@quorate/base";
 import { Command } from "commander";
-import { clusterCommand, leaseIdOf, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
+import { clusterCommand, leaseIdOf, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import {
   leaseText,
@@ -12,6 +12,7 @@ import {
 import { parseOutputFormat } from "../output/output-format";
 import { printCall, withHeader } from "../connection/printed-call";
 import { RelayedError } from "../terminal/command-error";
+import { wholeNumber } from "../terminal/whole-number";
 
 /** `quorate lease …`, with the commands of `etcdctl lease`. */
 export function leaseCommand(): Command {
@@ -29,7 +30,7 @@ function grantCommand(): Command {
     .description("grant a lease; it expires unless it is renewed")
     .argument("<ttl>", "seconds")
     .action((ttl: string, flags: OutputFlags) => {
-      const seconds = ttlSecondsOf("TTL", ttl);
+      const seconds = wholeNumber("TTL", ttl, { min: -Infinity });
       return printCall(flags, (client, options) => client.grantLease(seconds, options), renderGrant);
     });
 }

@@ -4,13 +4,14 @@ import { exactly, type HeldLock, type QuorateClient, type RangeResult } from "@q
 import type { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
-import { clusterCommand, ttlSecondsOf, type OutputFlags } from "../connection/cluster-command";
+import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { runCommand } from "./run-command";
 import { interruptible } from "../terminal/interruption";
 import { renderRange } from "../output/kv-output";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { shownBy } from "../output/simple-text";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface LockFlags extends OutputFlags {
   readonly ttl: string;
@@ -25,7 +26,7 @@ export function lockCommand(): Command {
     .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
     .action(async (name: Uint8Array, words: readonly string[], flags: LockFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const ttlSeconds = ttlSecondsOf("--ttl", flags.ttl);
+      const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
       process.exitCode = await withClient(flags, (client) =>
         interruptible(async (signal) => {
           await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });

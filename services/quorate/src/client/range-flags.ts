@@ -9,6 +9,7 @@ import {
   type SortTarget,
 } from "@quorate/client";
 import { usageError } from "../terminal/command-error";
+import { wholeNumber } from "../terminal/whole-number";
 
 export interface KeyFlags {
   readonly prefix?: boolean;
@@ -81,12 +82,4 @@ function isSerializable(consistency = "l"): boolean {
     throw usageError(`--consistency "${consistency}" is neither l (linearizable) nor s (serializable).`);
   }
   return consistency === "s";
-}
-
-export function wholeNumber(flag: string, text: string | undefined): number {
-  if (text === undefined) return 0;
-  const value = Number(text);
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(value))
-    throw usageError(`${flag} "${text}" is not a whole number.`);
-  return value;
 }

@@ -14,6 +14,7 @@ import { leaseIdOf } from "../connection/cluster-command";
 import { putOptions, type PutFlags } from "./put-flags";
 import { keyRange, rangeOptions, type GetFlags } from "./range-flags";
 import { trimmed, unquoted, words } from "./txn-words";
+import { wholeNumber } from "../terminal/whole-number";
 
 /** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
 export function transactionText(bytes: Buffer): string {
@@ -83,13 +84,13 @@ function parseCondition(line: string): Condition {
   switch (target.toLowerCase()) {
     case "ver":
     case "version":
-      return compare.version(key, operator, wholeNumber(value));
+      return compare.version(key, operator, wholeNumber("The value", value, { min: -Infinity }));
     case "c":
     case "create":
-      return compare.createRevision(key, operator, wholeNumber(value));
+      return compare.createRevision(key, operator, wholeNumber("The value", value, { min: -Infinity }));
     case "m":
     case "mod":
-      return compare.modRevision(key, operator, wholeNumber(value));
+      return compare.modRevision(key, operator, wholeNumber("The value", value, { min: -Infinity }));
     case "val":
     case "value":
       return compare.value(key, operator, wordBytes(value));
@@ -103,13 +104,6 @@ function parseCondition(line: string): Condition {
 /** etcdctl takes Go's backquotes in conditions, but not in operations. */
 function operand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquoted(text);
-}
-
-function wholeNumber(text: string): number {
-  const value = Number(text);
-  if (!/^[+-]?\d+$/.test(text) || !Number.isSafeInteger(value))
-    throw usageError(`"${text}" is not a whole number.`);
-  return value;
 }
 
 /** Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`. */

@@ -1,6 +1,6 @@
 import { WatchCompactedError, type WatchEvent } from "@quorate/client";
 import { Command } from "commander";
-import { CommandError, usageError } from "../terminal/command-error";
+import { CommandError } from "../terminal/command-error";
 import { type OutputFlags, rangeArguments, clusterCommand, keyOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { mustBeThere } from "../connection/retries";
@@ -18,6 +18,7 @@ import {
 } from "../output/output-format";
 import { keyRange, type KeyFlags } from "./range-flags";
 import { hexOption, shownBy, type HexFlags } from "../output/simple-text";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
   readonly rev?: string;
@@ -33,7 +34,7 @@ export function watchCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const shown = shownBy(flags, format);
       const range = keyRange(key, flags, end);
-      const fromRevision = revisionOf(flags.rev);
+      const fromRevision = wholeNumber("--rev", flags.rev?.trim() || "0");
       const onInterrupted = (): void =>
         void process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
       const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted };
@@ -92,10 +93,4 @@ function eventJson({ type, keyValue, previous }: WatchEvent): JsonObject {
     kv: keyValueJson(keyValue),
     prev_kv: previous === undefined ? undefined : keyValueJson(previous),
   };
-}
-
-function revisionOf(text: string | undefined): number {
-  const revision = text === undefined ? 0 : Number(text);
-  if (!Number.isSafeInteger(revision) || revision < 0) throw usageError(`--rev "${text}" is not a revision.`);
-  return revision;
 }

@@ -67,12 +67,3 @@ export function leaseIdOf(what: string, text: string): bigint {
     throw usageError(`${what} "${text}" is not a lease id in hexadecimal.`);
   }
 }
-
-/** @throws {CommandError} */
-export function ttlSecondsOf(what: string, text: string): number {
-  const seconds = Number(text);
-  if (!/^-?\d+$/.test(text) || !Number.isSafeInteger(seconds)) {
-    throw usageError(`${what} "${text}" is not a whole number of seconds.`);
-  }
-  return seconds;
-}

@@ -69,7 +69,7 @@ describe("parseDevOptions", () => {
 
   it.each<[DevFlags, RegExp]>([
     [{ backupSchedule: "* * * * *" }, /--backup-schedule needs --backup-target/],
-    [{ members: "0" }, /--members needs a whole number from 1 to 7, not "0"/],
+    [{ members: "0" }, /--members "0" is not a whole number from 1 to 7/],
     [{ members: "3.5" }, /--members/],
     [{ gateways: "many" }, /--gateways/],
     [{ logKeepEntries: "0" }, /--log-keep-entries/],

@@ -4,6 +4,7 @@ import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/wire";
 import { usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import { parseNodeOptions } from "@quorate/raft-node";
+import { wholeNumber } from "../terminal/whole-number";
 
 /** The flags of `quorate dev`, as text. */
 export interface DevFlags {
@@ -104,15 +105,23 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
       "--broker-port is for a new broker, and --nats-url for one that runs already. Give only one of them.",
     );
   return {
-    members: flags.members === undefined ? undefined : count("--members", flags.members, MEMBERS_MAX),
+    members:
+      flags.members === undefined
+        ? undefined
+        : wholeNumber("--members", flags.members, { min: 1, max: MEMBERS_MAX }),
     clientUrls: clientUrlsOf(flags),
-    fanouts: flags.fanouts === undefined ? FANOUTS_DEFAULT : count("--fanouts", flags.fanouts, FANOUTS_MAX),
+    fanouts:
+      flags.fanouts === undefined
+        ? FANOUTS_DEFAULT
+        : wholeNumber("--fanouts", flags.fanouts, { min: 1, max: FANOUTS_MAX }),
     eventSubjects: eventSubjectsOf(flags),
     eventPrefixes: eventPrefixesOf(flags),
     dataDir: resolve(flags.dataDir ?? DATA_DIR_DEFAULT),
     natsUrl: flags.natsUrl,
     brokerPort:
-      flags.brokerPort === undefined ? undefined : count("--broker-port", flags.brokerPort, PORT_MAX),
+      flags.brokerPort === undefined
+        ? undefined
+        : wholeNumber("--broker-port", flags.brokerPort, { min: 1, max: PORT_MAX }),
     openBroker: flags.openBroker ?? false,
     cluster: flags.cluster,
     autoHeal: autoHealOf(flags),
@@ -179,7 +188,9 @@ function eventSubjectsOf({ eventSubjects = "on" }: DevFlags): EventSubjects {
 
 function clientUrlsOf(flags: DevFlags): string[] {
   const gateways =
-    flags.gateways === undefined ? undefined : count("--gateways", flags.gateways, GATEWAYS_MAX);
+    flags.gateways === undefined
+      ? undefined
+      : wholeNumber("--gateways", flags.gateways, { min: 1, max: GATEWAYS_MAX });
   if (flags.clientUrls === undefined) {
     return Array.from({ length: gateways ?? 1 }, (_, at) => `http://127.0.0.1:${FIRST_CLIENT_PORT + at}`);
   }
@@ -204,12 +215,4 @@ function checkNatsUrl(text: string): void {
   if (url === undefined || !["nats:", "tls:"].includes(url.protocol) || url.hostname === "") {
     throw usageError(`--nats-url: "${text}" is not like nats://127.0.0.1:4222.`);
   }
-}
-
-function count(flag: string, text: string, max: number): number {
-  const value = Number(text);
-  if (!/^\d+$/.test(text) || value < 1 || value > max) {
-    throw usageError(`${flag} needs a whole number from 1 to ${max}, not "${text}".`);
-  }
-  return value;
 }

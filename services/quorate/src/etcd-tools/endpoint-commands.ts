@@ -2,7 +2,6 @@ import { copyOf, messageOf, utf8 } from "@quorate/base";
 import { GrpcCode, type GrpcAddress } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb } from "@quorate/wire";
 import { Command } from "commander";
-import { wholeNumber } from "../client/range-flags";
 import { withClient } from "../connection/connection";
 import { BATCHED, METHODS } from "../endpoints/endpoint-operations";
 import { parseOutputFormat, textLine } from "../output/output-format";
@@ -17,6 +16,7 @@ import {
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
 import { accessOf, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface MemberFlags extends Omit<EtcdctlFlags, "cluster"> {
   readonly cluster?: boolean;

@@ -14,12 +14,12 @@ import {
 } from "@quorate/member";
 import { Command, Option } from "commander";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
-import { wholeNumber } from "../client/range-flags";
 import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
 import { renderSnapshotStatus } from "./etcdctl-output";
 import { writeRestoredFolder } from "./restored-folder";
+import { wholeNumber } from "../terminal/whole-number";
 
 interface RestoreFlags {
   readonly dataDir?: string;

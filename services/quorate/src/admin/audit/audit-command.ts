@@ -6,13 +6,13 @@ import { AgentConnection } from "../backup/agent-connection";
 import { wordBytes } from "../../terminal/word-bytes";
 import { usageError } from "../../terminal/command-error";
 import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
-import { wholeNumber } from "../../client/range-flags";
 import { entryLine } from "./audit-output";
 import { type AuditSource, fileSource } from "./sources";
 import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
 import { sinceTime } from "../inspect/inspection-flags";
 import { textLine } from "../../output/output-format";
+import { wholeNumber } from "../../terminal/whole-number";
 
 interface Flags extends Omit<OutputFlags, "key"> {
   readonly key?: Uint8Array;

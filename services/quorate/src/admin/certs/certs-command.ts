@@ -4,6 +4,7 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { CertificateFolder, type Owner } from "./certificate-folder";
 import { shellWord } from "../../terminal/command-name";
+import { wholeNumber } from "../../terminal/whole-number";
 
 interface FolderFlags {
   readonly dir: string;
@@ -18,7 +19,7 @@ interface CreateFlags extends FolderFlags {
 
 const DAYS = "365";
 const AUTHORITY_DAYS = "3650";
-const DAYS_MAX = 36_500;
+const DAYS_ALLOWED = { min: 1, max: 36_500 };
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
 const PURPOSE =
@@ -48,7 +49,10 @@ function createCommand(): Command {
     .option("--days <days>", "how long new certificates are valid", DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", AUTHORITY_DAYS)
     .action((flags: CreateFlags) => {
-      const [days, caDays] = [daysOf("--days", flags.days), daysOf("--ca-days", flags.caDays)];
+      const [days, caDays] = [
+        wholeNumber("--days", flags.days, DAYS_ALLOWED),
+        wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED),
+      ];
       const owners = plannedOwners(flags);
       const folder = new CertificateFolder(flags.dir);
       for (const owner of owners) checkHosts(owner, folder);
@@ -68,7 +72,7 @@ function renewCommand(): Command {
     .argument("[names...]", "members and clients; all unless given")
     .option("--days <days>", "how long the new certificates are valid", DAYS)
     .action((names: readonly string[], flags: FolderFlags & { readonly days: string }) => {
-      const days = daysOf("--days", flags.days);
+      const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
       const folder = existing(flags);
       for (const name of names) ownerNamed(name, folder.owners);
       for (const owner of folder.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
@@ -92,7 +96,7 @@ function renewAuthorityCommand(): Command {
         folder.finishNewAuthorities();
         return print("Only the new CAs are trusted. Copy the folders to their machines.");
       }
-      folder.beginNewAuthorities(daysOf("--ca-days", flags.caDays));
+      folder.beginNewAuthorities(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
       print(
         "Old and new CAs are trusted. Copy the folders to their machines, then run quorate certs renew, copy them again, and end with " +
           "quorate certs renew-ca --finish.",
@@ -162,12 +166,6 @@ function checkHosts(owner: Owner, folder: CertificateFolder): void {
   throw new CommandError(
     `${owner.name} has a certificate already, without ${missing.join(", ")}. To replace it, first move ${folder.folderOf(owner)} away.`,
   );
-}
-
-function daysOf(flag: string, text: string): number {
-  const days = Number(text);
-  if (Number.isInteger(days) && days > 0 && days <= DAYS_MAX) return days;
-  throw usageError(`${flag} "${text}" is not a number of days up to ${DAYS_MAX}.`);
 }
 
 function print(text: string): void {

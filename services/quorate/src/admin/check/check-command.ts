@@ -18,6 +18,7 @@ import {
   runChecks,
 } from "@quorate/member";
 import { exitCodeOf, formatOf, renderFindings } from "./check-output";
+import { wholeNumber } from "../../terminal/whole-number";
 
 const SYNC_MS = 1000;
 
@@ -62,7 +63,7 @@ export function checkProgram(): Command {
     .argument("[process and its flags...]")
     .action(async (words: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
       const format = formatOf(flags.output);
-      const syncMs = syncMsOf(flags.syncMs);
+      const syncMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
       const [first = ""] = words;
       const isNamed = Object.keys(PLANS).includes(first);
       const service = isNamed ? (first as CheckPlan["service"]) : "member";
@@ -87,10 +88,4 @@ function planned(service: CheckPlan["service"], argv: readonly string[]): Planne
 
 function understood(plan: CheckPlan): Planned {
   return { plan, findings: [ok("options", "understood")] };
-}
-
-function syncMsOf(text: string): number {
-  const given = Number(text);
-  if (Number.isInteger(given) && given >= 0 && given <= 60_000) return given;
-  throw usageError(`--sync-ms "${text}" is not a number of milliseconds up to 60000.`);
 }

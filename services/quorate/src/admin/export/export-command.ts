@@ -8,7 +8,7 @@ import { ProgressLine } from "../../terminal/progress-line";
 import { clusterCommand, keyOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts } from "../../output/output-format";
-import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
+import { keyRange, type KeyFlags } from "../../client/range-flags";
 import {
   lacksPasswords,
   encodeHeader,
@@ -25,6 +25,7 @@ import { OutputFile, type Output } from "./output-file";
 import { readQuotas } from "./read-quotas";
 import { readUsers } from "./read-users";
 import { printWarning } from "../../output/print-warning";
+import { wholeNumber } from "../../terminal/whole-number";
 
 interface ExportFlags extends OutputFlags, KeyFlags {
   readonly rev?: string;

@@ -1,14 +1,6 @@
 import { QuorateError } from "@quorate/client";
 import { parseDurationMs } from "@quorate/service";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { wholeNumber } from "../../client/range-flags";
-
-/** @throws {CommandError} */
-export function numberUpTo(flag: string, text: string, max: number): number {
-  const value = wholeNumber(flag, text);
-  if (value < 1 || value > max) throw usageError(`${flag} must be from 1 to ${max}.`);
-  return value;
-}
 
 /** Reads `--since`, and returns milliseconds since 1970. @throws {CommandError} */
 export function sinceTime(text: string, now: number): number {

@@ -19,8 +19,9 @@ import type { Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { explainLack, numberUpTo } from "./inspection-flags";
+import { explainLack } from "./inspection-flags";
 import { wantsJson, textLines } from "../../output/output-format";
+import { wholeNumber } from "../../terminal/whole-number";
 
 interface TopFlags extends OutputFlags {
   readonly once?: boolean;
@@ -38,7 +39,7 @@ export function topCommand(): Command {
     .option("--limit <count>", "lines of each table", "5")
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
-      const rowsMax = numberUpTo("--limit", flags.limit, ROWS_MAX);
+      const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });
       const look = async (client: QuorateClient): Promise<string[]> => {
         const overview = await client.inspection.overview().catch(explainLack);
         if (overview.details === undefined)

@@ -22,7 +22,8 @@ import { withClient } from "../../connection/connection";
 import { wantsJson, table, textLine } from "../../output/output-format";
 import { tellTerminal, withProgress } from "../../terminal/progress-line";
 import { readGauges } from "./quota-gauges";
-import { explainLack, numberUpTo } from "./inspection-flags";
+import { explainLack } from "./inspection-flags";
+import { wholeNumber } from "../../terminal/whole-number";
 
 interface UsageFlags extends OutputFlags {
   readonly depth: string;
@@ -48,8 +49,8 @@ export function usageCommand(): Command {
     .action(async (prefix: Uint8Array | undefined, flags: UsageFlags) => {
       const isJson = wantsJson(flags);
       const options = {
-        depthMax: numberUpTo("--depth", flags.depth, DEPTH_MAX),
-        entriesMax: numberUpTo("--limit", flags.limit, LIMIT_MAX),
+        depthMax: wholeNumber("--depth", flags.depth, { min: 1, max: DEPTH_MAX }),
+        entriesMax: wholeNumber("--limit", flags.limit, { min: 1, max: LIMIT_MAX }),
         order: flags.sortBy,
       };
       const wait = (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: ANSWER_MS } : {};

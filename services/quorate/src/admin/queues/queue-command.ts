@@ -14,8 +14,8 @@ import {
 } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
-import { numberUpTo } from "../inspect/inspection-flags";
 import { findQueues } from "./find-queues";
+import { wholeNumber } from "../../terminal/whole-number";
 
 const LIMIT_MAX = 10_000;
 
@@ -33,7 +33,10 @@ export function queueCommand(): Command {
     .argument("<queue>")
     .option("--limit <count>", "the most jobs to show", "100")
     .action((name: string, flags: OutputFlags & { readonly limit: string }) => {
-      const options = { isJson: wantsJson(flags), limit: numberUpTo("--limit", flags.limit, LIMIT_MAX) };
+      const options = {
+        isJson: wantsJson(flags),
+        limit: wholeNumber("--limit", flags.limit, { min: 1, max: LIMIT_MAX }),
+      };
       return withClient(flags, (client) => printDeadJobs(name, options, client));
     });
   const retry = clusterCommand("retry")

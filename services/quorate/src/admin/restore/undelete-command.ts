@@ -16,9 +16,10 @@ import {
   type OutputFormat,
 } from "../../output/output-format";
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
-import { keyRange, wholeNumber, type KeyFlags } from "../../client/range-flags";
+import { keyRange, type KeyFlags } from "../../client/range-flags";
 import { bringBack, endedLeases, needsLease } from "./undelete-writes";
 import { missingKeys } from "./missing-keys";
+import { wholeNumber } from "../../terminal/whole-number";
 
 interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
   readonly rev?: string;

@@ -1,0 +1,10 @@
+import { usageError } from "./command-error";
+
+/** Reads the value of a flag or an argument. A missing flag counts as 0. @throws {CommandError} */
+export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity } = {}): number {
+  // `Number` reads a blank text as 0, but it most likely comes from a variable that isn't set.
+  const value = text.trim() === "" ? NaN : Number(text);
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
+  const range = max < Infinity ? ` from ${min} to ${max}` : min > -Infinity ? ` of at least ${min}` : "";
+  throw usageError(`${flag} "${text}" is not a whole number${range}.`);
+}
