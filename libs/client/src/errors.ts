@@ -84,6 +84,11 @@ export function invalidArgument(message: string): QuorateError {
   return new QuorateError("INVALID_ARGUMENT", message, "definite");
 }
 
+/** Returns the error for work that ends, or can't begin, because its client was closed. */
+export function clientClosed(): QuorateError {
+  return new QuorateError("CANCELLED", "the client was closed", "definite");
+}
+
 /** Returns the name of a gRPC status code. "UNKNOWN" stands for unknown numbers and for 0, which is no error. */
 export function errorCodeOf(status: number): QuorateErrorCode {
   const code = CODES[status];

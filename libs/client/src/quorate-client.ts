@@ -32,7 +32,7 @@ import { checkConnectOptions } from "./connection/connect-options";
 import { CheckedRequests } from "./connection/checked-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
-import { invalidArgument, QuorateError } from "./errors";
+import { clientClosed, invalidArgument, QuorateError } from "./errors";
 import { ExpiringLeases, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { deletedKeysOf, type DeletedKeys } from "./history/deleted-keys";
 import { historyOf, type HistoryOptions, type KeyHistory, type Past } from "./history/key-history";
@@ -811,7 +811,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #mustBeOpen(): void {
-    if (this.#isClosed) throw new QuorateError("CANCELLED", "the client was closed", "definite");
+    if (this.#isClosed) throw clientClosed();
   }
 
   #watchDependencies(): WatchDependencies {

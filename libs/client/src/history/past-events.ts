@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
 import { deferred } from "../calls/deferred";
-import { QuorateError } from "../errors";
+import { clientClosed, QuorateError } from "../errors";
 import type { KeyRange } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
 import type { RangeOptions } from "../kv/requests";
@@ -81,7 +81,7 @@ export class PastEvents implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    this.#fail(new QuorateError("CANCELLED", "the client was closed", "definite"));
+    this.#fail(clientClosed());
     return Promise.resolve();
   }
 

@@ -14,10 +14,7 @@ export async function withTimes<T extends { readonly revision: number; readonly 
 ): Promise<readonly T[]> {
   const revisions = [...new Set(changes.map(({ revision }) => revision))];
   try {
-    const times = await inspection.revisionTimes(revisions, {
-      timeoutMs: ANSWER_MS,
-      ...(signal && { signal }),
-    });
+    const times = await inspection.revisionTimes(revisions, { timeoutMs: ANSWER_MS, signal });
     return changes.map((change) => {
       const time = times.get(change.revision);
       return time === undefined ? change : withJson({ ...change, time });

@@ -59,7 +59,7 @@ export class ExpiringLeases {
     return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (ended) => {
       const attempt = async (): Promise<T> => {
         const id = await untilAborted(this.#leaseFor(Math.ceil(ttlSeconds)), ended);
-        return write({ ...options, ...(ended !== undefined && { signal: ended }), timeoutMs, lease: id });
+        return write({ ...options, signal: ended, timeoutMs, lease: id });
       };
       try {
         return await attempt();

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import type { Timer } from "@quorate/base";
-import { QuorateError } from "../errors";
+import { clientClosed } from "../errors";
 import type { Lease } from "../kv/lease";
 import type { QueueContext } from "./queue-context";
 
@@ -60,7 +60,7 @@ export class WorkerLease implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    this.end(new QuorateError("CANCELLED", "the client was closed", "definite"));
+    this.end(clientClosed());
     return Promise.resolve();
   }
 

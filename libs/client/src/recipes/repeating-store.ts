@@ -1,4 +1,4 @@
-import { QuorateError } from "../errors";
+import { clientClosed } from "../errors";
 import { exactly } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
 import { cancelled, repeat } from "../calls/repeat";
@@ -44,7 +44,7 @@ export class RepeatingStore implements ContenderStore {
       throw error;
     }
     if (signal.aborted) throw cancelled(signal);
-    throw new QuorateError("CANCELLED", "the client was closed", "definite");
+    throw clientClosed();
   }
 }
 

@@ -1,4 +1,4 @@
-import { copyOf, hexId } from "@quorate/base";
+import { EMPTY_BYTES, copyOf, hexId } from "@quorate/base";
 import {
   alarmsFromWire,
   decodeMessage,
@@ -239,16 +239,14 @@ function operationResult(response: etcdserverpb.ResponseOp.$Properties): Operati
 /** Decodes a key-value and copies its bytes. */
 export function keyValueOf(kv: mvccpb.KeyValue.$Properties): KeyValue {
   return new KeyValue({
-    key: copyOf(kv.key ?? EMPTY),
-    value: copyOf(kv.value ?? EMPTY),
+    key: copyOf(kv.key ?? EMPTY_BYTES),
+    value: copyOf(kv.value ?? EMPTY_BYTES),
     createRevision: numberOf(kv.createRevision),
     modRevision: numberOf(kv.modRevision),
     version: numberOf(kv.version),
     lease: signedId(kv.lease ?? 0),
   });
 }
-
-const EMPTY = new Uint8Array(0);
 
 interface Answer {
   readonly header?: etcdserverpb.ResponseHeader.$Properties | null;

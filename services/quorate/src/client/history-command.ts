@@ -34,9 +34,7 @@ export function historyCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
-      const history = await withClient(flags, (client) =>
-        client.history(key, { times: true, ...(limit !== undefined && { limit }) }),
-      );
+      const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
       const versions = history.versions.map(shownBy(flags, format));
       // Scripts read the simple format, so there its lines stay as they were.
       const isForScript = format === "simple" && !process.stdout.isTTY;

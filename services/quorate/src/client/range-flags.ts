@@ -65,8 +65,8 @@ export function rangeOptions(flags: GetFlags): RangeOptions {
     keysOnly: flags.keysOnly ?? false,
     countOnly: flags.countOnly ?? false,
     serializable: isSerializable(flags.consistency),
-    ...(sortBy === undefined ? {} : { sortBy }),
-    ...(order === undefined ? {} : { order }),
+    sortBy,
+    order,
   };
 }
 

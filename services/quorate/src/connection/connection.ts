@@ -63,7 +63,7 @@ async function withEndpoints<T>(
   await pool.connection();
   // Requests to a client address have no use for the cluster's name.
   await using client = new QuorateClient(
-    { cluster: "endpoints", timeoutMs, ...(credentials !== undefined && { credentials }) },
+    { cluster: "endpoints", timeoutMs, credentials },
     { transport: new EndpointTransport(pool) },
   );
   return await work(client, { servers: [], isDevelopment: false });
@@ -204,13 +204,9 @@ async function connect(
         checkCluster: false, // a command that gets no answer looks for the reason itself
         name: "quorate-cli",
         timeoutMs,
-        ...(credentials !== undefined && { credentials }),
-        ...(brokerCredentials !== undefined && { credentialsFile: brokerCredentials }),
-        tls: {
-          ...(brokerTrustedCaFile !== undefined && { trustedCaFile: brokerTrustedCaFile }),
-          ...(brokerCertFile !== undefined && { certFile: brokerCertFile }),
-          ...(brokerKeyFile !== undefined && { keyFile: brokerKeyFile }),
-        },
+        credentials,
+        credentialsFile: brokerCredentials,
+        tls: { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile },
         onDenied: (subject) => denied.notice(subject),
       });
     });

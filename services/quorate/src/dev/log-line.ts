@@ -1,5 +1,6 @@
 import { brokerLogLine } from "@quorate/broker";
 import { printable } from "@quorate/base";
+import { shortened } from "@quorate/inspection";
 
 export interface LogLineOptions {
   readonly color: boolean;
@@ -76,17 +77,16 @@ function shownFields(fields: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(fields)
     .filter(([key, value]) => !OMITTED_FIELDS.has(key) && value !== undefined && value !== null)
     .slice(0, FIELDS_MAX)
-    .map(([key, value]) => `${key}=${shortened(typeof value === "string" ? value : JSON.stringify(value))}`);
+    .map(
+      ([key, value]) =>
+        `${key}=${shortened(typeof value === "string" ? value : JSON.stringify(value), FIELD_CHARACTERS_MAX)}`,
+    );
 }
 
 /** An error is shown in full, but without its stack. */
 function errorText(error: unknown): string {
   if (error === undefined || error === null) return "";
   return `error=${JSON.stringify((error as Partial<Error>).message ?? error)}`;
-}
-
-function shortened(text: string): string {
-  return text.length <= FIELD_CHARACTERS_MAX ? text : `${text.slice(0, FIELD_CHARACTERS_MAX - 1)}…`;
 }
 
 function timeOfDay(time: number): string {

@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import type { ResponseHeader } from "@quorate/client";
+import { responseHeader } from "@quorate/client";
 import { saturatingNumber, unsignedId, type etcdserverpb } from "@quorate/wire";
 import { headerFields } from "../output/kv-fields";
 import { headerJson } from "../output/kv-json";
@@ -66,7 +66,7 @@ export function renderStatuses(
 ): Uint8Array {
   const shown = all.map(({ endpoint, answer }) => ({
     endpoint,
-    header: headerOf(answer.header),
+    header: responseHeader(answer),
     version: answer.version,
     dbSize: saturatingNumber(answer.dbSize),
     leader: unsignedId(answer.leader),
@@ -120,7 +120,7 @@ export function renderHashes(
       all.map(({ endpoint, answer }) => ({
         Endpoint: endpoint,
         HashKV: withoutZeros({
-          header: headerJson(headerOf(answer.header)),
+          header: headerJson(responseHeader(answer)),
           hash: answer.hash,
           compact_revision: saturatingNumber(answer.compactRevision),
           hash_revision: saturatingNumber(answer.hashRevision),
@@ -130,7 +130,7 @@ export function renderHashes(
   if (format === "fields")
     return Buffer.concat(
       all.flatMap(({ endpoint, answer }) => [
-        fieldLines([...headerFields(headerOf(answer.header)), ["Endpoint", endpoint], ["Hash", answer.hash]]),
+        fieldLines([...headerFields(responseHeader(answer)), ["Endpoint", endpoint], ["Hash", answer.hash]]),
         textLine(""),
       ]),
     );
@@ -139,15 +139,6 @@ export function renderHashes(
     all.map(({ endpoint, answer }) => [endpoint, answer.hash]),
     format,
   );
-}
-
-function headerOf(header: etcdserverpb.StatusResponse["header"]): ResponseHeader {
-  return {
-    clusterId: unsignedId(header?.clusterId ?? 0),
-    memberId: unsignedId(header?.memberId ?? 0),
-    revision: saturatingNumber(header?.revision ?? 0),
-    term: saturatingNumber(header?.raftTerm ?? 0),
-  };
 }
 
 function timeText(milliseconds: number): string {

@@ -2,6 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { hexId, hexOf, parseHexId, printable } from "@quorate/base";
 import type { KeyValueFields } from "@quorate/client";
 import * as z from "zod";
+import { base64 } from "../../output/kv-json";
 
 /**
  * The file has lines of JSON. The first line is the header. If there are users or roles, the second line has all of them. A line for
@@ -25,7 +26,7 @@ const id = z.string().transform((text, context) => {
   }
 });
 const count = z.int().nonnegative();
-const base64 = z.base64().transform((text) => new Uint8Array(Buffer.from(text, "base64")));
+const inBase64 = z.base64().transform((text) => new Uint8Array(Buffer.from(text, "base64")));
 const text = z
   .string("must be text in quotes")
   .refine((value) => value.isWellFormed(), "has half of a character")
@@ -46,9 +47,9 @@ const lease = z.object({
 });
 const keyAndValue = {
   key: text.optional(),
-  keyBase64: base64.optional(),
+  keyBase64: inBase64.optional(),
   value: text.optional(),
-  valueBase64: base64.optional(),
+  valueBase64: inBase64.optional(),
 };
 const history = { createRevision: count, modRevision: count, version: count };
 
@@ -158,8 +159,8 @@ export function encodeLease({ id: leaseId, grantedTtl, remainingTtl }: ExportedL
 export function encodeKey(kv: KeyValueFields): string {
   const { createRevision, modRevision, version } = kv;
   return lineOf({
-    ...(isUtf8(kv.key) ? { key: Buffer.from(kv.key).toString() } : { keyBase64: base64Of(kv.key) }),
-    ...(isUtf8(kv.value) ? { value: Buffer.from(kv.value).toString() } : { valueBase64: base64Of(kv.value) }),
+    ...(isUtf8(kv.key) ? { key: Buffer.from(kv.key).toString() } : { keyBase64: base64(kv.key) }),
+    ...(isUtf8(kv.value) ? { value: Buffer.from(kv.value).toString() } : { valueBase64: base64(kv.value) }),
     createRevision,
     modRevision,
     version,
@@ -199,8 +200,4 @@ export function lacksPasswords({ users }: ExportedUsers): boolean {
 
 function lineOf(json: object): string {
   return `${printable(JSON.stringify(json))}\n`;
-}
-
-function base64Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("base64");
 }

@@ -10,18 +10,14 @@ export async function readUsers({ auth }: QuorateClient): Promise<ExportedUsers 
     for (const name of await withRetries((options) => auth.users(options))) {
       const passwordHash = await withRetries((options) => auth.passwordHashOf(name, options));
       const roles = await withRetries((options) => auth.rolesOf(name, options));
-      users.push({ name, roles, ...(passwordHash !== undefined && { passwordHash }) });
+      users.push({ name, roles, passwordHash });
     }
     const roles: ExportedUsers["roles"] = [];
     for (const name of await withRetries((options) => auth.roles(options))) {
       const permissions = await withRetries((options) => auth.permissionsOf(name, options));
       roles.push({
         name,
-        permissions: permissions.map(({ access, range: { start, end } }) => ({
-          access,
-          start,
-          ...(end && { end }),
-        })),
+        permissions: permissions.map(({ access, range: { start, end } }) => ({ access, start, end })),
       });
     }
     return users.length + roles.length > 0 ? { authentication, users, roles } : undefined;

@@ -79,7 +79,7 @@ function usersIn(reader: DatabaseReader): ExportedUsers | undefined {
       permissions: permissions.map(({ access, key: start, rangeEnd: end }) => ({
         access: ACCESS[access],
         start,
-        ...(end && { end }),
+        end,
       })),
     })),
   };
