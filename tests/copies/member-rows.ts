@@ -3,7 +3,7 @@ import { systemClock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { metaRowOf } from "@quorate/state-machine";
 import { StateChunks } from "@quorate/state-source";
-import { AgentConnection } from "../../services/quorate/src/admin/backup/agent-connection";
+import { BrokerConnection } from "../../services/quorate/src/admin/backup/broker-connection";
 
 const CHUNKS = { since: 0, bytesPerSecondMax: 2 ** 30, windowChunks: 4, answerMs: 2000, giveUpMs: 20_000 };
 
@@ -13,9 +13,9 @@ export type Rows = ReadonlyMap<string, readonly string[]>;
 /** Reads the store of one member. A client's read may be answered by any member. */
 export async function rowsOf(
   member: bigint,
-  broker: Parameters<typeof AgentConnection.open>[0],
+  broker: Parameters<typeof BrokerConnection.open>[0],
 ): Promise<Rows> {
-  await using connection = await AgentConnection.open(broker, "backup");
+  await using connection = await BrokerConnection.open(broker, "backup");
   const { transport, subjects } = connection;
   const options = { ...CHUNKS, member: member as MemberId, transfer: randomInt(2 ** 40) };
   using state = new StateChunks(options, { transport, subjects, clock: systemClock });

@@ -14,7 +14,7 @@ import {
   withMarginMark,
 } from "@quorate/wire";
 import { ClusterAuth } from "./admin/cluster-auth";
-import { described, kept, type Bytes } from "./values/bytes";
+import { described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import type { Schema } from "./bucket/schema";
 import { CallSender } from "./calls/call-sender";
@@ -29,13 +29,13 @@ import {
   type SharedConnectionOptions,
 } from "./connection/connect";
 import { checkConnectOptions } from "./connection/connect-options";
-import { CheckedRequests } from "./connection/checked-requests";
+import { PingAfterSilence } from "./connection/ping-after-silence";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
 import { clientClosed, invalidArgument, QuorateError } from "./errors";
 import { ExpiringLeases, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { deletedKeysOf, type DeletedKeys } from "./history/deleted-keys";
-import { historyOf, type HistoryOptions, type KeyHistory, type Past } from "./history/key-history";
+import { historyOf, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
 import { withTimes } from "./history/with-times";
 import { PastEvents } from "./history/past-events";
 import { Informer, type InformerOptions } from "./informer/informer";
@@ -102,8 +102,8 @@ import {
   writes,
   type TransactionPlan,
 } from "./kv/transaction";
-import { newWatchPace } from "./watch/new-watch-connection";
-import type { WatchPace } from "./calls/watch-connection";
+import { newWatchThrottles } from "./watch/new-watch-connection";
+import type { WatchThrottles } from "./calls/watch-connection";
 import { StartingWatches } from "./watch/starting-watches";
 import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
 import { givenId, givenWholeNumber } from "./values/whole-number";
@@ -167,7 +167,7 @@ interface SharedParts {
   readonly markers: Markers;
   readonly turns: KeyTurns;
   readonly expiring: ExpiringLeases;
-  readonly watchPace: WatchPace;
+  readonly watchThrottles: WatchThrottles;
   readonly starting: StartingWatches;
 }
 
@@ -286,7 +286,7 @@ export class QuorateClient implements AsyncDisposable {
     }
     const { cluster, denials, ...connected } = found;
     const { transport } = connected;
-    const requests = new CheckedRequests(
+    const requests = new PingAfterSilence(
       denials.guard(transport),
       transport,
       dependencies.clock ?? systemClock,
@@ -328,7 +328,7 @@ export class QuorateClient implements AsyncDisposable {
     const request = putRequest(key, value, options);
     const { ttlSeconds, ...others } = options;
     if (ttlSeconds !== undefined) {
-      const [ownKey, ownValue] = [kept(key), kept(value)];
+      const [ownKey, ownValue] = [copyIfBytes(key), copyIfBytes(value)];
       return this.#shared.expiring.write({ ...others, ttlSeconds }, (leased) =>
         this.put(ownKey, ownValue, { ...others, ...leased }),
       );
@@ -745,7 +745,7 @@ export class QuorateClient implements AsyncDisposable {
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
     checkOptions("history", options);
-    const history = await historyOf(key, options, this.#past());
+    const history = await historyOf(key, options, this.#historySource());
     if (options.times !== true) return history;
     return { ...history, versions: await withTimes(history.versions, this.inspection, options.signal) };
   }
@@ -758,15 +758,15 @@ export class QuorateClient implements AsyncDisposable {
    */
   async deletedKeys(range: Bytes | KeyRange, options: HistoryOptions = {}): Promise<DeletedKeys> {
     checkOptions("deletedKeys", options);
-    const deleted = await deletedKeysOf(rangeOf(range), options, this.#past());
+    const deleted = await deletedKeysOf(rangeOf(range), options, this.#historySource());
     if (options.times !== true) return deleted;
     return { ...deleted, keys: await withTimes(deleted.keys, this.inspection, options.signal) };
   }
 
-  #past(): Past {
+  #historySource(): HistorySource {
     this.#mustBeOpen();
-    const range: Past["range"] = (wanted, options) => this.range(wanted, options);
-    const read: Past["read"] = (options, receiver) => {
+    const range: HistorySource["range"] = (wanted, options) => this.range(wanted, options);
+    const read: HistorySource["read"] = (options, receiver) => {
       const past = new PastEvents(options, receiver, { ...this.#watchDependencies(), range });
       if (!past.isEnded) this.#opened(past);
       return past;
@@ -818,7 +818,7 @@ export class QuorateClient implements AsyncDisposable {
     return {
       transport: this.#transport,
       requests: this.#dependencies.requests,
-      pace: this.#shared.watchPace,
+      pace: this.#shared.watchThrottles,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
       named: serviceHeaders(this.#options.name),
@@ -849,7 +849,7 @@ export class QuorateClient implements AsyncDisposable {
     const write = operation.put(key, value, lease === undefined ? {} : { lease });
     const expected = givenWholeNumber("revision", revision);
     if (ttlSeconds !== undefined) {
-      const [ownKey, ownValue] = [kept(key), kept(value)];
+      const [ownKey, ownValue] = [copyIfBytes(key), copyIfBytes(value)];
       return this.#shared.expiring.write({ ...options, ttlSeconds }, (leased) =>
         this.#putIf({ key: ownKey, revision, verb }, ownValue, leased),
       );
@@ -923,7 +923,7 @@ export class QuorateClient implements AsyncDisposable {
       ),
       turns: new KeyTurns(this.#scheduler),
       expiring: new ExpiringLeases((ttlSeconds) => this.grantLease(ttlSeconds), this.#clock, this.#timeoutMs),
-      watchPace: newWatchPace(this.#clock),
+      watchThrottles: newWatchThrottles(this.#clock),
       starting: new StartingWatches(this.#clock, () => this.#readRevision()),
     };
   }

@@ -14,7 +14,7 @@ import { renderRange } from "./output/kv-output";
 import { renderTimeToLive } from "./output/lease-output";
 import { renderAddition, renderMembers, renderStatus } from "./admin/members/member-output";
 import type { OutputFormat } from "./output/output-format";
-import { shownBy } from "./output/simple-text";
+import { resultEscaper } from "./output/simple-text";
 import { renderDeleted } from "./admin/restore/undelete-command";
 import { renderEvent } from "./client/watch-command";
 import { renderDone, renderNames, renderRole, renderUser } from "./admin/users/auth-output";
@@ -34,7 +34,7 @@ const status = {
   version: CHOSEN,
   errors: [CHOSEN],
 } as unknown as MemberStatus;
-const atTerminal = (format: OutputFormat) => shownBy({ hex: false }, format, true);
+const atTerminal = (format: OutputFormat) => resultEscaper({ hex: false }, format, true);
 
 const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | string | undefined>> = {
   get: (format) => renderRange(atTerminal(format)(range), format),
@@ -80,7 +80,7 @@ describe("text that users chose", () => {
   it("reaches a pipe byte for byte from get and watch, as from etcdctl", () => {
     const binary = new KeyValue({ key: bytes, value: Buffer.of(0xff, 0x1b), ...numbers });
     const lines = Buffer.concat([bytes, Buffer.of(10, 0xff, 0x1b, 10)]);
-    const piped = shownBy({ hex: false }, "simple", false);
+    const piped = resultEscaper({ hex: false }, "simple", false);
     expect(renderRange(piped({ ...range, keyValues: [binary] }), "simple")).toEqual(lines);
     expect(renderEvent(piped({ ...event, keyValue: binary, previous: undefined }), "simple")).toEqual(
       Buffer.concat([Buffer.from("PUT\n"), lines]),

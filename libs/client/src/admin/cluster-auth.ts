@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/wire";
 import { described, type Bytes } from "../values/bytes";
-import type { SecrecyCheck } from "../connection/broker-privacy";
+import type { PrivacyCheck } from "../connection/broker-privacy";
 import { invalidArgument } from "../errors";
 import { isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
 import { withJson } from "../json";
@@ -46,11 +46,11 @@ const UNBOUNDED = new Uint8Array([0]);
  */
 export class ClusterAuth {
   readonly #send: SendAuth;
-  readonly #secrecy: SecrecyCheck;
+  readonly #privacyError: PrivacyCheck;
 
-  constructor(dependencies: { readonly send: SendAuth; readonly secrecy: SecrecyCheck }) {
+  constructor(dependencies: { readonly send: SendAuth; readonly secrecy: PrivacyCheck }) {
     this.#send = dependencies.send;
-    this.#secrecy = dependencies.secrecy;
+    this.#privacyError = dependencies.secrecy;
   }
 
   /** Makes every request need a user. There must be a user `root` with the role `root`. */
@@ -96,7 +96,7 @@ export class ClusterAuth {
   /** Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has none. Only for root. */
   async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
     const request = { name: nameOf("user", user), withHashedPassword: true };
-    this.#mustBeUnheard();
+    this.#requirePrivateTransport();
     const bytes = etcdserverpb.AuthUserGetRequest.encode(request).finish();
     return this.#send("userget", bytes, options, false, (payload) => {
       const { AuthUserGetResponse } = etcdserverpb;
@@ -116,7 +116,7 @@ export class ClusterAuth {
   ): Promise<void> {
     const name = nameOf("user", user);
     const secret = password === undefined ? { options: { noPassword: true } } : secretOf(password);
-    if (password !== undefined) this.#mustBeUnheard();
+    if (password !== undefined) this.#requirePrivateTransport();
     return this.#change("useradd", etcdserverpb.AuthUserAddRequest, { name, ...secret }, options);
   }
 
@@ -128,7 +128,7 @@ export class ClusterAuth {
   /** Changes a password, and ends the tokens that the user has. */
   async changePassword(user: string, password: string, options: CallOptions = {}): Promise<void> {
     const request = { name: nameOf("user", user), password: passwordOf(password) };
-    this.#mustBeUnheard();
+    this.#requirePrivateTransport();
     return this.#change("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
   }
 
@@ -194,8 +194,8 @@ export class ClusterAuth {
     );
   }
 
-  #mustBeUnheard(): void {
-    const exposed = this.#secrecy();
+  #requirePrivateTransport(): void {
+    const exposed = this.#privacyError();
     if (exposed !== undefined) throw exposed;
   }
 

@@ -32,7 +32,7 @@ import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
-import type { RequestLine } from "./request-line";
+import type { RequestThrottle } from "./request-throttle";
 import { attemptResultOf } from "./transport-failure";
 
 export interface WatchConnectionOptions {
@@ -57,7 +57,7 @@ export interface WatchConnectionOptions {
 }
 
 /** Opens and heartbeats wait apart, so that a flood of new watches doesn't delay the heartbeats of those that work. */
-export type WatchPace = Readonly<Record<"open" | "heartbeat", RequestLine>>;
+export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrottle>>;
 
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
@@ -66,7 +66,7 @@ export interface WatchConnectionDependencies {
   /** Hears why a stream could not be opened. */
   readonly outage?: OutageWarning | undefined;
   /** Shared by all streams of a client. Default: requests are sent at once. */
-  readonly pace?: WatchPace | undefined;
+  readonly pace?: WatchThrottles | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
@@ -233,7 +233,7 @@ export class WatchConnection {
   }
 
   /** Calls `send` when it is the turn of this stream. One request of each kind waits at most, and it is made when it leaves. */
-  #inTurn(kind: keyof WatchPace, send: () => void): void {
+  #inTurn(kind: keyof WatchThrottles, send: () => void): void {
     const line = this.dependencies.pace?.[kind];
     if (line === undefined) return send();
     if (this.#isWaiting[kind]) return;

@@ -11,14 +11,14 @@ export interface BrokerGreeting {
 }
 
 /** Returns why a password or token must not be sent at the moment, or `undefined` if it may. */
-export type SecrecyCheck = () => QuorateError | undefined;
+export type PrivacyCheck = () => QuorateError | undefined;
 
 /**
  * Refuses secrets where another client of the broker could hear them, or the answers to them.
  *
  * @param hasOwnInbox Whether the connection logs in to the broker, and receives at the inbox of its user.
  */
-export function secrecyError(
+export function privacyError(
   broker: BrokerGreeting | undefined,
   hasOwnInbox: boolean,
 ): QuorateError | undefined {

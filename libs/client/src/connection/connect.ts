@@ -3,7 +3,7 @@ import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, Subjects } from "@quorate/wire";
 import { ApplicationLink } from "./application-link";
-import { secrecyError, type BrokerGreeting, type SecrecyCheck } from "./broker-privacy";
+import { privacyError, type BrokerGreeting, type PrivacyCheck } from "./broker-privacy";
 import { Denials } from "./denials";
 import type { NatsConnectionLike } from "./nats-connection";
 
@@ -61,7 +61,7 @@ export type AnyConnectOptions = InboxOptions & (BrokerOptions | SharedConnection
 export interface Connected {
   readonly transport: Transport;
   readonly inboxPrefix: string;
-  readonly secrecy: SecrecyCheck;
+  readonly secrecy: PrivacyCheck;
   readonly denials: Denials;
   /** Returns the prefix that this client would have in a cluster, or without knowing one. */
   readonly inboxPrefixIn: (cluster: string | undefined) => string;
@@ -128,7 +128,7 @@ async function connectToBroker(
     inboxPrefix,
     inboxPrefixIn,
     denials,
-    secrecy: () => secrecyError(broker, login !== undefined),
+    secrecy: () => privacyError(broker, login !== undefined),
     brokerCluster: () => clusterOf(broker),
   };
 }
@@ -166,7 +166,7 @@ function shareConnection(
     inboxPrefix,
     inboxPrefixIn,
     denials,
-    secrecy: () => secrecyError(connection.info, hasOwnInbox),
+    secrecy: () => privacyError(connection.info, hasOwnInbox),
     brokerCluster: () => clusterOf(connection.info),
   };
 }

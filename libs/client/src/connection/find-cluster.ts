@@ -46,7 +46,7 @@ export async function connectToCluster(
     found = await (cluster === undefined ? search.only() : search.confirmed(cluster, options));
     if (
       connected.inboxPrefixIn(found) === connected.inboxPrefix &&
-      (cluster !== undefined || !search.isDeaf)
+      (cluster !== undefined || !search.isInboxDenied)
     ) {
       connected.denials.collected = undefined;
       return { ...connected, cluster: found };
@@ -73,7 +73,7 @@ class ClusterSearch {
   }
 
   /** True if the broker has refused the subscription for answers. */
-  get isDeaf(): boolean {
+  get isInboxDenied(): boolean {
     const start = `${this.connected.inboxPrefix}.`;
     return [...this.#denied].some((subject) => subject.startsWith(start) && subject.endsWith(".*.*"));
   }
@@ -100,7 +100,7 @@ class ClusterSearch {
   /** Returns `cluster`, unless the name is wrong or no answer of it could arrive. */
   async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
     const calls = new Subjects(parseClusterName(cluster)).api("kv", "batch");
-    if ((await this.#mayBeHeardAt(calls)) && !this.isDeaf) return cluster;
+    if ((await this.#mayBeHeardAt(calls)) && !this.isInboxDenied) return cluster;
     const clusters = await this.#clusters(ROUNDS.named, cluster);
     const reportMissing = (others: string): void => {
       const message = `There was no cluster "${cluster}" on the broker when this client connected. ${others}`;
@@ -115,7 +115,7 @@ class ClusterSearch {
       reportMissing("There was another, whose name this account can't ask for");
     const { inboxPrefix, secrecy, denials } = this.connected;
     // A client that may not send its password learns that, and what to do, from its first call.
-    if (!this.isDeaf || (credentials !== undefined && secrecy() !== undefined)) return cluster;
+    if (!this.isInboxDenied || (credentials !== undefined && secrecy() !== undefined)) return cluster;
     throw invalidArgument(
       `The broker doesn't let this connection receive answers at ${inboxPrefix}.>. Is "${cluster}" the cluster's name? ` +
         `A connection of your own that logs in needs the inboxPrefix of its user: quorate.${cluster}.inbox.USER. ${denials.whyNobodyAnswers ?? ""}`.trim(),
@@ -135,7 +135,7 @@ class ClusterSearch {
     const services = SERVICES.filter((_, at) => mayAnswer[at]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
     let { inboxPrefix } = this.connected;
-    if (this.isDeaf) {
+    if (this.isInboxDenied) {
       // The brokers of members have the name of their cluster, and let a user receive only there.
       const other = inboxPrefixIn(brokerCluster());
       if (other === inboxPrefix) return [];

@@ -2,7 +2,7 @@ import { binaryString, compareBytes, pushAll, successorOf } from "@quorate/base"
 import type { RevisionTime } from "@quorate/inspection";
 import { between, exactly, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
-import type { HistoryOptions, Past } from "./key-history";
+import type { HistoryOptions, HistorySource } from "./key-history";
 import { withJson } from "../json";
 
 /** A key that was deleted, and doesn't exist now. */
@@ -35,7 +35,7 @@ const LOOKUPS = 1000;
 export async function deletedKeysOf(
   wanted: KeyRange,
   { limit = LIMIT, ...options }: HistoryOptions,
-  { read, range }: Past,
+  { read, range }: HistorySource,
 ): Promise<DeletedKeys> {
   /** In the order of the last deletions. */
   const found = new Map<string, DeletedKey>();
@@ -78,7 +78,7 @@ export async function deletedKeysOf(
 /** @param keys In their order. */
 async function stillMissing(
   keys: readonly DeletedKey[],
-  range: Past["range"],
+  range: HistorySource["range"],
 ): Promise<readonly DeletedKey[]> {
   const countIn = async (part: KeyRange): Promise<number> => (await range(part, { countOnly: true })).count;
   // After the deletion of a range, one request tells that all its keys are still gone.

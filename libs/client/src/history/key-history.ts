@@ -39,7 +39,7 @@ export interface KeyHistory {
 }
 
 /** The parts of the client that read what has happened. */
-export interface Past extends Pick<PastEventsDependencies, "range"> {
+export interface HistorySource extends Pick<PastEventsDependencies, "range"> {
   /** Starts to read events. */
   readonly read: (options: PastEventsOptions, receiver: PastEventsReceiver) => PastEvents;
 }
@@ -50,7 +50,7 @@ const LIMIT = 1000;
 export async function historyOf(
   key: Bytes,
   { limit = LIMIT, ...options }: HistoryOptions,
-  { read, range }: Past,
+  { read, range }: HistorySource,
 ): Promise<KeyHistory> {
   const wanted = exactly(key);
   let versions: KeyVersion[] = [];

@@ -1,5 +1,5 @@
 import { textOf } from "@quorate/base";
-import { bytesOf, kept, type Bytes } from "../values/bytes";
+import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import type { OperationResult, TransactionResult } from "../values/results";
@@ -29,7 +29,7 @@ export async function writeIf<Kind extends OperationResult["kind"]>(
   options: CallOptions,
   client: { txn(): TransactionBuilder<CallOptions, TransactionResult> },
 ): Promise<Extract<OperationResult, { readonly kind: Kind }>> {
-  const bytes = bytesOf(kept(key), "key");
+  const bytes = bytesOf(copyIfBytes(key), "key");
   const { header, succeeded, results } = await client
     .txn()
     .if(compare.modRevision(bytes, "=", revision))

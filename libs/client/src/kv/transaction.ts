@@ -1,5 +1,5 @@
 import { etcdserverpb, wireId } from "@quorate/wire";
-import { bytesOf, described, kept, type Bytes } from "../values/bytes";
+import { bytesOf, described, copyIfBytes, type Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
 import { checkOptions } from "../calls/options";
@@ -72,7 +72,7 @@ export const compare = {
       modRevision: givenWholeNumber("revision", revision),
     }),
   value: (keys: Bytes | KeyRange, operator: CompareOperator, value: Bytes): Condition =>
-    condition(keys, operator, { target: CompareTarget.VALUE, value: bytesOf(kept(value)) }),
+    condition(keys, operator, { target: CompareTarget.VALUE, value: bytesOf(copyIfBytes(value)) }),
   lease: (keys: Bytes | KeyRange, operator: CompareOperator, lease: bigint): Condition =>
     condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(givenId(lease)) }),
   exists: (key: Bytes): Condition => compare.createRevision(key, ">", 0),
@@ -87,7 +87,10 @@ export const compare = {
 export const operation = {
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Operation => {
     checkOptions("operation.put", options);
-    return { message: { requestPut: putRequest(kept(key), kept(value), options) }, writes: true };
+    return {
+      message: { requestPut: putRequest(copyIfBytes(key), copyIfBytes(value), options) },
+      writes: true,
+    };
   },
   get: (key: Bytes, options: RangeOptions = {}): Operation => operation.range(exactly(key), options),
   range: (range: Bytes | KeyRange, options: RangeOptions = {}): Operation => {

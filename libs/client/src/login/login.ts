@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import type { Headers } from "@quorate/transport";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/wire";
 import type { ClientTransport } from "../calls/client-transport";
-import type { SecrecyCheck } from "../connection/broker-privacy";
+import type { PrivacyCheck } from "../connection/broker-privacy";
 import { QuorateError, invalidArgument } from "../errors";
 import { PendingCall } from "../calls/pending-call";
 import { attempt } from "../calls/transport-failure";
@@ -86,7 +86,7 @@ export class Login implements RequestLogin {
     private readonly options: LoginOptions,
     private readonly transport: Pick<ClientTransport, "request">,
     private readonly clock: Clock,
-    private readonly secrecy?: SecrecyCheck,
+    private readonly secrecy?: PrivacyCheck,
   ) {}
 
   get session(): LoginSession {

@@ -4,7 +4,7 @@ import { between } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { OperationResult, TransactionResult } from "../values/results";
 import type { QueueContext } from "./queue-context";
-import { ALONE, attemptsOf, countOf, isExhausted, keysRead } from "./queue-keys";
+import { CRASH_SUSPECT, attemptsOf, countOf, isExhausted, keysRead } from "./queue-keys";
 
 const PAGE_JOBS = 256;
 
@@ -66,7 +66,7 @@ async function returnOne(
     attempts: attemptsOf(job),
   };
   const { succeeded } = await write(
-    whole === undefined ? keys.toReady(id, ALONE) : keys.toDead(id, whole.value, cause),
+    whole === undefined ? keys.toReady(id, CRASH_SUSPECT) : keys.toDead(id, whole.value, cause),
   ).catch((error: unknown) => {
     if (!isExhausted(error)) throw error;
     return write(whole === undefined ? keys.toReady(id) : keys.toDead(id, whole.value));

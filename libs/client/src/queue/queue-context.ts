@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { ExpiringLeases } from "../kv/expiring-leases";
 import type { RecipeClient } from "../recipes/recipe-dependencies";
-import type { CommitDependencies } from "../transact/decided-commit";
+import type { CommitDependencies } from "../transact/commit-with-known-outcome";
 import type { TransactOptions } from "../transact/transact";
 import type { Transaction } from "../transact/transaction-scope";
 import type { QueueKeys } from "./queue-keys";

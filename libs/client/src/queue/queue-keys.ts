@@ -9,7 +9,7 @@ import type { OperationResult } from "../values/results";
  * The keys of a job are `NAME/PART/ID`:
  *
  * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the attempts.
- * - `ready` exists while it waits. Until the first take it holds the trace context of a sampled `add`, and after a crash {@link ALONE}.
+ * - `ready` exists while it waits. Until the first take it holds the trace context of a sampled `add`, and after a crash {@link CRASH_SUSPECT}.
  * - `taken` exists while a worker has it, and is attached to that worker's lease.
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
  * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that workers of earlier releases
@@ -21,8 +21,8 @@ import type { OperationResult } from "../values/results";
  */
 export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "ids";
 
-/** Marks a job whose worker has ended while it had the job. The job may be the reason. */
-export const ALONE = "alone";
+/** Marks a job whose worker ended while it had the job. The job may have caused that crash. */
+export const CRASH_SUSPECT = "alone";
 
 /** Why a job was given up. `time` is in ISO 8601. */
 export interface Cause {

@@ -6,7 +6,7 @@ import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { during, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
-import { bytesOf, kept, type Bytes } from "../values/bytes";
+import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { DeadJob } from "./dead-job";
 import type { Job } from "./job";
 import { JobIds, shownIdOf, withChosenId } from "./job-ids";
@@ -251,5 +251,5 @@ export class Queue {
 function payloadBytes(payload: Payload): Uint8Array {
   // JSON would make `{}` of a Map or of a promise, so these are refused.
   const isJson = Array.isArray(payload) || Object.prototype.toString.call(payload) === "[object Object]";
-  return bytesOf(isJson ? JSON.stringify(payload) : kept(payload as Bytes));
+  return bytesOf(isJson ? JSON.stringify(payload) : copyIfBytes(payload as Bytes));
 }

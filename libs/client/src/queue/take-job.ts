@@ -1,7 +1,7 @@
 import { QuorateError } from "../errors";
 import { operation } from "../kv/transaction";
 import { RepeatingStore } from "../recipes/repeating-store";
-import { decidedCommit } from "../transact/decided-commit";
+import { commitWithKnownOutcome } from "../transact/commit-with-known-outcome";
 import type { KeyValue } from "../values/key-value";
 import { Job } from "./job";
 import type { QueueContext } from "./queue-context";
@@ -21,7 +21,7 @@ export async function takeJob(
   const options = { timeoutMs: ANSWER_MS, signal: lease.over, decideMs: Infinity };
   let isApplied = false;
   try {
-    const decision = await decidedCommit(plan, options, context);
+    const decision = await commitWithKnownOutcome(plan, options, context);
     if (decision.kind === "never") return undefined;
     isApplied = true;
     const [ready, job] = decision.kind === "answered" ? decision.result.results.flatMap(keysRead) : [];

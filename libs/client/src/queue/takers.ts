@@ -9,7 +9,7 @@ import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import { IdleWait } from "./idle-wait";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
-import { ALONE, isExhausted, keysRead } from "./queue-keys";
+import { CRASH_SUSPECT, isExhausted, keysRead } from "./queue-keys";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
@@ -157,7 +157,7 @@ export class Takers {
   async #takeReady(ready: readonly KeyValue[], signal: AbortSignal): Promise<void> {
     const ids = ready.map((key) => this.context.keys.idOf("ready", key)!);
     if ([...this.#takers].some(({ kind }) => kind !== "work")) return this.#takeAmong(ids, false, signal);
-    const suspects = new Set(ids.filter((_, at) => ready[at]!.text === ALONE));
+    const suspects = new Set(ids.filter((_, at) => ready[at]!.text === CRASH_SUSPECT));
     const allowed = this.#hasBegun("suspect", SUSPECTS_APART_MS)
       ? ids.filter((id) => !suspects.has(id))
       : ids;

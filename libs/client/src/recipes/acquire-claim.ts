@@ -1,4 +1,4 @@
-import { bytesOf, kept, type Bytes } from "../values/bytes";
+import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { FirstAbort, withDeadline } from "../calls/abort";
 import { checkOptions } from "../calls/options";
 import { cancelled, repeat } from "../calls/repeat";
@@ -34,7 +34,7 @@ export async function acquireClaim(
 ): Promise<ClaimFields | undefined> {
   checkOptions("mutex", recipe);
   checkOptions("lock", options);
-  const request = { ...recipe, name: bytesOf(name, "name"), value: bytesOf(kept(value)) };
+  const request = { ...recipe, name: bytesOf(name, "name"), value: bytesOf(copyIfBytes(value)) };
   return withDeadline(options, dependencies, (signal) =>
     acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
   );

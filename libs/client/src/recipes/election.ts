@@ -1,5 +1,5 @@
 import { QuorateError } from "../errors";
-import { kept, type Bytes } from "../values/bytes";
+import { copyIfBytes, type Bytes } from "../values/bytes";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { checkOptions } from "../calls/options";
@@ -20,7 +20,7 @@ export class Election {
     private readonly options: RecipeOptions,
     private readonly dependencies: RecipeDependencies,
   ) {
-    this.#name = kept(name);
+    this.#name = copyIfBytes(name);
   }
 
   /**

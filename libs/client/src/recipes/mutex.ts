@@ -1,4 +1,4 @@
-import { kept, type Bytes } from "../values/bytes";
+import { copyIfBytes, type Bytes } from "../values/bytes";
 import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
 import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
@@ -17,7 +17,7 @@ export class Mutex {
     private readonly options: RecipeOptions,
     private readonly dependencies: RecipeDependencies,
   ) {
-    this.#name = kept(name);
+    this.#name = copyIfBytes(name);
   }
 
   /**

@@ -6,7 +6,7 @@ import { RepeatingStore } from "../recipes/repeating-store";
 import { repeat } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import { operation, type TransactionPlan } from "../kv/transaction";
-import { decidedCommit, type CommitDependencies } from "../transact/decided-commit";
+import { commitWithKnownOutcome, type CommitDependencies } from "../transact/commit-with-known-outcome";
 import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
@@ -87,7 +87,7 @@ class SharedLease implements ClaimLease {
     const options = { timeoutMs: ANSWER_MS, signal: this.lost, decideMs: Infinity };
     for (;;) {
       // If it stays undecided, its marker has expired, so it can't take effect any more.
-      const decision = await repeat(() => decidedCommit(plan, options, this.dependencies), {
+      const decision = await repeat(() => commitWithKnownOutcome(plan, options, this.dependencies), {
         clock,
         signal: this.lost,
       });

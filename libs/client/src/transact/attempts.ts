@@ -8,7 +8,12 @@ import { repeat } from "../calls/repeat";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
 import type { TransactionPlan } from "../kv/transaction";
-import { decidedCommit, type CommitClient, type CommitDependencies, type Decision } from "./decided-commit";
+import {
+  commitWithKnownOutcome,
+  type CommitClient,
+  type CommitDependencies,
+  type Decision,
+} from "./commit-with-known-outcome";
 import type { KeyTurns, Turn } from "./key-turns";
 import type { Marker } from "./markers";
 import { Reservation, type ReservationKeys } from "./reservation";
@@ -163,14 +168,14 @@ export class Attempts<T> {
   async #commit(scope: TransactionScope, keys: ReservationKeys): Promise<Decision> {
     const reservation = this.#reservation;
     const options = { timeoutMs: this.#answerMs, ...this.#aborted };
-    if (reservation === undefined) return decidedCommit(scope.plan, options, this.dependencies);
+    if (reservation === undefined) return commitWithKnownOutcome(scope.plan, options, this.dependencies);
     // A call that has lost with a reservation loses to plain writes. It must not keep the others waiting.
     const reserves = this.#losses >= PAUSE_COMMITS.length && !reservation.isHeld;
     const reserveMs = reserves ? 2 * (this.#functionMs + this.#commitMs) : undefined;
     try {
       const plan = (marker: Marker): TransactionPlan =>
         reservation.around(scope.plan, keys, marker, reserveMs);
-      return await decidedCommit(plan, options, this.dependencies);
+      return await commitWithKnownOutcome(plan, options, this.dependencies);
     } catch (error) {
       if (!isRefusal(error, "too-many-operations")) throw error;
       this.#reservation = undefined;

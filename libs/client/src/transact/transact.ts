@@ -29,7 +29,7 @@ const NAMED_KEYS = 3;
  * Calls `run`, and writes what it wants to write if nothing has changed that it has read. Otherwise it calls `run` again.
  *
  * The writes take effect once and at one revision, or not at all. That also holds if answers are lost:
- * see decided-commit.ts. Calls of one client that meet on a key take turns (key-turns.ts). Calls of different clients pause,
+ * see commit-with-known-outcome.ts. Calls of one client that meet on a key take turns (key-turns.ts). Calls of different clients pause,
  * and one that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(

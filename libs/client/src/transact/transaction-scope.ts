@@ -1,6 +1,6 @@
 import { binaryString, bytesOfBinaryString, compareBytes, concatBytes, textOf } from "@quorate/base";
 import { QuorateError } from "../errors";
-import { bytesOf, kept, type Bytes } from "../values/bytes";
+import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { between, exactly, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
@@ -104,14 +104,14 @@ export class TransactionScope implements Transaction {
 
   put(key: Bytes, value: Bytes, options: { readonly lease?: bigint | undefined } = {}): void {
     checkOptions("tx.put", options);
-    const written = { key: bytesOf(kept(key), "key"), value: bytesOf(kept(value)) };
+    const written = { key: bytesOf(copyIfBytes(key), "key"), value: bytesOf(copyIfBytes(value)) };
     const after = { ...written, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
     this.#write(written.key, operation.put(written.key, written.value, options), new KeyValue(after));
   }
 
   delete(key: Bytes, options?: unknown): void {
     checkNoOptions("tx.delete", options);
-    const deleted = bytesOf(kept(key), "key");
+    const deleted = bytesOf(copyIfBytes(key), "key");
     this.#write(deleted, operation.delete(deleted), undefined);
   }
 

@@ -24,7 +24,7 @@ export function bytesOf(value: Bytes, what = "value"): Uint8Array {
 }
 
 /** Copies a key or value that a call uses later, because the caller may reuse its buffer. What isn't bytes stays as it is. */
-export function kept(value: Bytes): Bytes {
+export function copyIfBytes(value: Bytes): Bytes {
   const bytes = viewOf(value);
   return bytes === undefined ? value : copyOf(bytes);
 }

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { afterPrefix } from "@quorate/base";
-import { bytesOf, described, kept, type Bytes } from "./bytes";
+import { bytesOf, described, copyIfBytes, type Bytes } from "./bytes";
 import { invalidArgument } from "../errors";
 
 /**
@@ -50,12 +50,12 @@ function prefixAdvice(key: string): string {
 
 /** Returns the range of a single key. */
 export function exactly(key: Bytes): KeyRange {
-  return { start: bytesOf(kept(key), "key") };
+  return { start: bytesOf(copyIfBytes(key), "key") };
 }
 
 /** Returns the range of all keys that start with `text`. An empty prefix means every key. */
 export function prefix(text: Bytes): KeyRange {
-  const start = bytesOf(kept(text), "prefix");
+  const start = bytesOf(copyIfBytes(text), "prefix");
   return start.length === 0 ? everyKey() : { start, end: afterPrefix(start) ?? UNBOUNDED };
 }
 
@@ -80,5 +80,5 @@ export function isUnbounded(end: Uint8Array): boolean {
 }
 
 function boundOf(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
-  return bytesOf(kept(key), `${name} of a range`);
+  return bytesOf(copyIfBytes(key), `${name} of a range`);
 }

@@ -1,9 +1,9 @@
 import { VirtualTime } from "@quorate/base";
-import { newWatchPace } from "./new-watch-connection";
+import { newWatchThrottles } from "./new-watch-connection";
 
 it("slows the heartbeats of 20,000 watches to what a fan-out answers, and no stream is silent for 6 s", () => {
   const time = new VirtualTime();
-  const { heartbeat: line } = newWatchPace(time);
+  const { heartbeat: line } = newWatchThrottles(time);
   const answerMs = 1 / 7;
   let [busyUntil, slowestAnswerMs, longestSilenceMs] = [0, 0, 0];
   const beat = (heardAt: number): void =>

@@ -5,16 +5,16 @@ import type { Subjects } from "@quorate/wire";
 import type { ClientTransport, WatchListener, WatchStream } from "../calls/client-transport";
 import type { RequestLogin } from "../calls/login-session";
 import { OutageWarning } from "../calls/outage-warning";
-import { RequestLine } from "../calls/request-line";
+import { RequestThrottle } from "../calls/request-throttle";
 import type { KeySpace } from "../kv/key-space";
-import { WatchConnection, type WatchPace } from "../calls/watch-connection";
+import { WatchConnection, type WatchThrottles } from "../calls/watch-connection";
 
 /** The client's parts that a watch uses. */
 export interface WatchPorts {
   readonly transport: ClientTransport;
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Pick<ClientTransport, "request"> | undefined;
-  readonly pace?: WatchPace | undefined;
+  readonly pace?: WatchThrottles | undefined;
   readonly subjects: Subjects;
   /** The keys that the watcher sees. */
   readonly keys: KeySpace;
@@ -47,8 +47,8 @@ const ANSWER_MS = 1000;
 /** Heartbeats slow down when a fan-out can't answer them all. The wait has a limit, because a fan-out closes a stream after 6 s of silence. */
 const HEARTBEAT_WAIT_MS_MAX = 3000;
 
-export function newWatchPace(clock: Clock): WatchPace {
-  return { open: new RequestLine(clock), heartbeat: new RequestLine(clock, HEARTBEAT_WAIT_MS_MAX) };
+export function newWatchThrottles(clock: Clock): WatchThrottles {
+  return { open: new RequestThrottle(clock), heartbeat: new RequestThrottle(clock, HEARTBEAT_WAIT_MS_MAX) };
 }
 
 /** Opens a watch stream: at the client address, or on the subjects that applications may use. */

@@ -5,7 +5,7 @@ import { CommandError, usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
-import { mustBeThere } from "../connection/retries";
+import { requireReachable } from "../connection/retries";
 import { interruptible } from "../terminal/interruption";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { hold, printKeys } from "./lock-command";
@@ -59,7 +59,7 @@ async function listen(
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<number> {
-  await mustBeThere(client);
+  await requireReachable(client);
   for await (const leader of client.election(name).observe({ signal })) {
     const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
     const result = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };

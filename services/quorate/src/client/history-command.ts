@@ -16,7 +16,7 @@ import {
   type OutputFormat,
 } from "../output/output-format";
 import { periodText, timeCell, timeJson } from "../output/revision-times";
-import { hexOption, shownBy, type HexFlags } from "../output/simple-text";
+import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface HistoryFlags extends OutputFlags, HexFlags {
@@ -35,7 +35,7 @@ export function historyCommand(): Command {
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
-      const versions = history.versions.map(shownBy(flags, format));
+      const versions = history.versions.map(resultEscaper(flags, format));
       // Scripts read the simple format, so there its lines stay as they were.
       const isForScript = format === "simple" && !process.stdout.isTTY;
       const shown = isForScript ? versions.map(({ time: _, ...version }) => version) : versions;

@@ -7,7 +7,7 @@ import { renderDelete, renderPut, renderRange, renderTransaction } from "../outp
 import { parseOutputFormat } from "../output/output-format";
 import { putOptions, type PutFlags } from "./put-flags";
 import { keyRange, rangeOptions, type GetFlags, type KeyFlags } from "./range-flags";
-import { hexOption, shownBy, valueLines, type HexFlags } from "../output/simple-text";
+import { hexOption, resultEscaper, valueLines, type HexFlags } from "../output/simple-text";
 import { readTransaction, readValue } from "./standard-input";
 import { parseTransaction } from "./txn-text";
 import { wholeNumber } from "../terminal/whole-number";
@@ -31,7 +31,7 @@ export function putCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const content = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
       const result = await withClient(flags, (client) => client.put(key, content, options));
-      process.stdout.write(renderPut(shownBy(flags, format)(result), format));
+      process.stdout.write(renderPut(resultEscaper(flags, format)(result), format));
     });
 }
 
@@ -55,7 +55,7 @@ export function getCommand(): Command {
       const range = keyRange(key, flags, end);
       const options = rangeOptions(flags);
       const result = await withClient(flags, (client) => client.range(range, options));
-      const shown = shownBy(flags, format)(result);
+      const shown = resultEscaper(flags, format)(result);
       process.stdout.write(
         onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true),
       );
@@ -72,7 +72,7 @@ export function delCommand(): Command {
       const result = await withClient(flags, (client) =>
         client.deleteRange(range, { previous: flags.prevKv ?? false }),
       );
-      process.stdout.write(renderDelete(shownBy(flags, format)(result), format));
+      process.stdout.write(renderDelete(resultEscaper(flags, format)(result), format));
     });
 }
 
@@ -94,7 +94,7 @@ export function txnCommand(): Command {
           .else(...plan.otherwise)
           .commit(),
       );
-      process.stdout.write(renderTransaction(shownBy(flags, format)(result), format));
+      process.stdout.write(renderTransaction(resultEscaper(flags, format)(result), format));
     });
 }
 

@@ -10,7 +10,7 @@ import { runCommand } from "./run-command";
 import { interruptible } from "../terminal/interruption";
 import { renderRange } from "../output/kv-output";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
-import { shownBy } from "../output/simple-text";
+import { resultEscaper } from "../output/simple-text";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface LockFlags extends OutputFlags {
@@ -53,7 +53,7 @@ export async function hold(
 }
 
 export function printKeys(result: RangeResult, format: OutputFormat): void {
-  process.stdout.write(renderRange(shownBy({ hex: false }, format)(result), format));
+  process.stdout.write(renderRange(resultEscaper({ hex: false }, format)(result), format));
 }
 
 /** Sets etcdctl's variables for the command. The fencing token is additional: the command can pass it on to protect other systems. */

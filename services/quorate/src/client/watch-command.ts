@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 import { type OutputFlags, rangeArguments, clusterCommand, keyOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
-import { mustBeThere } from "../connection/retries";
+import { requireReachable } from "../connection/retries";
 import { keyValueFields } from "../output/kv-fields";
 import { keyValueJson } from "../output/kv-json";
 import { keyValueLines } from "../output/kv-output";
@@ -17,7 +17,7 @@ import {
   type OutputFormat,
 } from "../output/output-format";
 import { keyRange, type KeyFlags } from "./range-flags";
-import { hexOption, shownBy, type HexFlags } from "../output/simple-text";
+import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
@@ -32,14 +32,14 @@ export function watchCommand(): Command {
     .option("--prev-kv", "also print the key and value before each change")
     .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const shown = shownBy(flags, format);
+      const shown = resultEscaper(flags, format);
       const range = keyRange(key, flags, end);
       const fromRevision = wholeNumber("--rev", flags.rev?.trim() || "0");
       const onInterrupted = (): void =>
         void process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
       const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted };
       await withClient(flags, async (client) => {
-        await mustBeThere(client);
+        await requireReachable(client);
         try {
           for await (const event of client.watch(range, options)) {
             process.stdout.write(renderEvent(shown(event), format));

@@ -24,12 +24,12 @@ export async function forEachConcurrently<T>(
 }
 
 /** Fails by the command's deadline if the cluster doesn't serve. Only work that has begun is worth the long retries. */
-export async function mustAnswer(client: Pick<QuorateClient, "members">): Promise<void> {
+export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }
 
-/** The same for a watch, which needs no majority, and would try to open for ever. Other failures are left to the watch. */
-export async function mustBeThere(client: Pick<QuorateClient, "status">): Promise<void> {
+/** Fails by the command's deadline if no member answers. A watch needs no majority, but would try to open for ever. It reports other failures itself. */
+export async function requireReachable(client: Pick<QuorateClient, "status">): Promise<void> {
   await client.status().catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
       throw error;

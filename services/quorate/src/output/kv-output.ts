@@ -13,7 +13,7 @@ import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./outp
 
 const NEWLINE = Buffer.from("\n");
 
-/** Writes the result of a read. "simple" has the bytes of keys and values as they are given: see `shownBy`. */
+/** Writes the result of a read. "simple" has the bytes of keys and values as they are given: see `resultEscaper`. */
 export function renderRange(result: RangeResult, format: OutputFormat, countOnly = false): Uint8Array {
   switch (format) {
     case "json":

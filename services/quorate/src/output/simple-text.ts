@@ -28,19 +28,19 @@ export function hexOption(command: Command): Command {
  * Returns the function that prepares results for the output. As in etcdctl, a pipe gets the bytes of keys and values, and the other
  * formats ignore `--hex`. A terminal gets no control characters.
  */
-export function shownBy(
+export function resultEscaper(
   { hex = goBoolean(process.env["ETCDCTL_HEX"] ?? "") ?? false }: HexFlags,
   format: OutputFormat,
   isTerminal = process.stdout.isTTY,
 ): <T extends AnyResult>(result: T) => T {
   if (format !== "simple" || !(hex || isTerminal)) return (result) => result;
-  return (result) => spelled(result, hex ? inHex : forTerminal);
+  return (result) => escapeResult(result, hex ? inHex : forTerminal);
 }
 
-type Spelling = (kv: KeyValue) => { readonly key: string; readonly value: string };
+type Escaping = (kv: KeyValue) => { readonly key: string; readonly value: string };
 
-function spelled<T extends AnyResult>(result: T, spelling: Spelling): T {
-  const one = (kv: KeyValue | undefined): KeyValue | undefined => kv && spelledKeyValue(kv, spelling);
+function escapeResult<T extends AnyResult>(result: T, escaping: Escaping): T {
+  const one = (kv: KeyValue | undefined): KeyValue | undefined => kv && escapeKeyValue(kv, escaping);
   return {
     ...result,
     ...("keyValue" in result && { keyValue: one(result.keyValue) }),
@@ -48,7 +48,7 @@ function spelled<T extends AnyResult>(result: T, spelling: Spelling): T {
     ...("previous" in result && {
       previous: isList(result.previous) ? result.previous.map(one) : one(result.previous),
     }),
-    ...("results" in result && { results: result.results.map((inner) => spelled(inner, spelling)) }),
+    ...("results" in result && { results: result.results.map((inner) => escapeResult(inner, escaping)) }),
   };
 }
 
@@ -58,21 +58,21 @@ export function valueLines({ keyValues }: RangeResult): Uint8Array {
   return Buffer.concat(keyValues.flatMap(({ value }) => [value, newline]));
 }
 
-function spelledKeyValue(kv: KeyValue, spelling: Spelling): KeyValue {
-  const { key, value } = spelling(kv);
+function escapeKeyValue(kv: KeyValue, escaping: Escaping): KeyValue {
+  const { key, value } = escaping(kv);
   const { createRevision, modRevision, version, lease } = kv;
   const bytes = { key: Buffer.from(key), value: Buffer.from(value) };
   return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
 }
 
 /** A value may be a document, so it keeps its lines and tabs. */
-const forTerminal: Spelling = ({ keyText, text }) => ({
+const forTerminal: Escaping = ({ keyText, text }) => ({
   key: printable(keyText),
   value: text.replace(/[^\n\t]+/g, printable),
 });
 
 /** As `etcdctl --hex` prints them: `\x61\x62`. */
-const inHex: Spelling = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
+const inHex: Escaping = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
 
 function hexOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { keyText } from "@quorate/inspection";
 import type { AuditQuery } from "@quorate/kv-gateway";
 import { Command, Option } from "commander";
-import { AgentConnection } from "../backup/agent-connection";
+import { BrokerConnection } from "../backup/broker-connection";
 import { wordBytes } from "../../terminal/word-bytes";
 import { usageError } from "../../terminal/command-error";
 import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
@@ -59,7 +59,7 @@ async function withSource<T>(flags: Flags, work: (source: AuditSource) => Promis
   if (flags.file !== undefined) return await work(fileSource(flags.file.map((path) => resolve(path))));
   // Here, --user is no login: the broker knows its administrator by a secret.
   const { user: _user, key: _key, ...connectionFlags } = flags;
-  await using connection = await AgentConnection.open(connectionFlags);
+  await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;
   const source = gatewaySource({ transport, subjects, newInbox: () => connection.newInbox() });
   return await denied.orResultOf(work(source));

@@ -27,7 +27,7 @@ import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/out
 import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
-import { AgentConnection } from "./agent-connection";
+import { BrokerConnection } from "./broker-connection";
 import { renderBackups, renderStatus, summaryText } from "./backup-output";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
@@ -70,7 +70,10 @@ function nowCommand(): Command {
         const { target, full = false } = flags;
         if (target === undefined && flags.encryptionKeyFile !== undefined)
           throw usageError("--encryption-key-file needs --target. The agent has its own key.");
-        await using connection = await AgentConnection.open(flags, target === undefined ? "admin" : "backup");
+        await using connection = await BrokerConnection.open(
+          flags,
+          target === undefined ? "admin" : "backup",
+        );
         const notice =
           target === undefined
             ? await connection.backUp(full, showProgress)
@@ -87,7 +90,7 @@ function nowCommand(): Command {
 }
 
 async function backUpHere(
-  { transport, cluster, denied }: AgentConnection,
+  { transport, cluster, denied }: BrokerConnection,
   target: string,
   full: boolean,
   keyFile: string | undefined,
@@ -180,7 +183,7 @@ function statusCommand(): Command {
     .action((flags: OutputFlags) =>
       explained(async () => {
         const isJson = wantsJson(flags);
-        await using connection = await AgentConnection.open(flags);
+        await using connection = await BrokerConnection.open(flags);
         process.stdout.write(renderStatus(await connection.status(), Date.now(), isJson));
       }),
     );
@@ -225,7 +228,7 @@ async function clusterOf(store: BlobStore, flags: StoreFlags): Promise<string> {
 }
 
 async function targetOfAgent(flags: OutputFlags): Promise<string> {
-  await using connection = await AgentConnection.open(flags).catch((cause: unknown) => {
+  await using connection = await BrokerConnection.open(flags).catch((cause: unknown) => {
     if (!(cause instanceof CommandError) || cause.exitCode === 2) throw cause;
     const message = `${cause.message} Without a cluster, name the store of the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`;
     throw new CommandError(message, cause.exitCode, { cause });

@@ -11,7 +11,7 @@ import {
 } from "@quorate/inspection";
 import type { Command } from "commander";
 import { checkClocks, type Finding } from "@quorate/member";
-import { AgentConnection } from "../backup/agent-connection";
+import { BrokerConnection } from "../backup/broker-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
@@ -178,7 +178,7 @@ function examineMember(member: Member, { answers, status: { clusterId }, overvie
 async function backupsOf(flags: OutputFlags, reached: ReachedCluster): Promise<ClusterFacts["backups"]> {
   if (reached.servers.length === 0 || reached.isDevelopment) return undefined;
   try {
-    await using agents = await AgentConnection.open(flags);
+    await using agents = await BrokerConnection.open(flags);
     return await agents.status();
   } catch (error) {
     if (error instanceof CommandError) return { silence: error.message.replace(/\.$/, "") };

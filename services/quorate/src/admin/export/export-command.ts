@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { everyKey, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
-import { mustAnswer, withRetries, forEachConcurrently } from "../../connection/retries";
+import { requireQuorum, withRetries, forEachConcurrently } from "../../connection/retries";
 import { wordBytes } from "../../terminal/word-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
 import { clusterCommand, keyOptions, type OutputFlags } from "../../connection/cluster-command";
@@ -51,7 +51,7 @@ export function exportCommand(): Command {
       const revision = wholeNumber("--rev", flags.rev);
       await withClient(flags, (client) =>
         exportTo(flags, async (output) => {
-          await mustAnswer(client);
+          await requireQuorum(client);
           const users = key === undefined ? await readUsers(client) : undefined;
           if (users !== undefined && lacksPasswords(users))
             printWarning(

@@ -11,7 +11,7 @@ import { systemReason } from "@quorate/service";
 import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
-import { withRetries, mustAnswer, forEachConcurrently } from "../../connection/retries";
+import { withRetries, requireQuorum, forEachConcurrently } from "../../connection/retries";
 import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
 import { lacksPasswords } from "../export/export-format";
@@ -67,7 +67,7 @@ async function importContents(
 ): Promise<void> {
   const target = new ImportTarget(client);
   const { keyCount, leases, users, quotas = [] } = contents;
-  await mustAnswer(client);
+  await requireQuorum(client);
   const before = await target.firstKeyCount();
   if (before > 0 && flags.intoNonEmpty !== true) {
     throw new CommandError(

@@ -32,12 +32,12 @@ import { Command } from "commander";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { AgentConnection } from "../backup/agent-connection";
+import { BrokerConnection } from "../backup/broker-connection";
 import { membershipIn } from "../restore/former-members";
 import { countOf } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
-import { holderOf, named, survey, surveyLines, type Finding } from "./survey";
+import { holderOf, named, survey, surveyLines, type SurveyAnswer } from "./survey";
 import { shellWord } from "../../terminal/command-name";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir"> {
@@ -161,7 +161,7 @@ async function findBackup(
   folders: readonly string[],
   flags: RecoverFlags,
   stack: AsyncDisposableStack,
-): Promise<{ readonly finding: Finding; readonly point?: OpenRestorePoint }> {
+): Promise<{ readonly finding: SurveyAnswer; readonly point?: OpenRestorePoint }> {
   const from = flags.from ?? (await agentTarget(folders));
   if (from === undefined)
     return { finding: { gap: { name: BACKUP, why: "no agent answers; give the store with --from" } } };
@@ -199,7 +199,7 @@ async function findBackup(
 
 async function agentTarget(folders: readonly string[]): Promise<string | undefined> {
   for (const login of folders.flatMap((folder) => memberLogin(folder, "admin", "inner") ?? [])) {
-    await using agents = await AgentConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
+    await using agents = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
     const status = await agents?.status().catch(() => undefined);
     if (status !== undefined) return targetAddressOf(status);
   }

@@ -9,14 +9,14 @@ import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
 import { CommandError } from "../../terminal/command-error";
-import { AgentConnection } from "../backup/agent-connection";
+import { BrokerConnection } from "../backup/broker-connection";
 import { timeText } from "../restore/point-notes";
 import { runningCopy } from "../running-copy";
 
 const ANSWER_MS = 2000;
 
-/** What one folder, member or store has told. */
-export interface Finding {
+/** The answer of one folder, member or store of backups. */
+export interface SurveyAnswer {
   readonly copy?: FoundData;
   readonly gap?: Gap;
   readonly members?: readonly KnownMember[];
@@ -28,10 +28,10 @@ export interface Finding {
 /** Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed. */
 export async function survey(
   folders: readonly string[],
-  backup: Finding,
+  backup: SurveyAnswer,
   flags: ConnectionFlags,
 ): Promise<Survey> {
-  const found: Finding[] = [];
+  const found: SurveyAnswer[] = [];
   for (const folder of folders) pushAll(found, await askFolder(folder));
   const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
@@ -82,11 +82,11 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
 }
 
 /** `undefined` for the backup. */
-function idOf({ copy, gap }: Finding): bigint | undefined {
+function idOf({ copy, gap }: SurveyAnswer): bigint | undefined {
   return (copy ?? gap)?.memberId;
 }
 
-async function askFolder(folder: string): Promise<Finding[]> {
+async function askFolder(folder: string): Promise<SurveyAnswer[]> {
   const dataDir = ownDirectoryIn(folder);
   const nodeDir = join(dataDir, "member");
   const stored = readMember(dataDir);
@@ -94,7 +94,9 @@ async function askFolder(folder: string): Promise<Finding[]> {
   const { name, memberId } = stored;
   const statuses = await askBroker(folder, memberId);
   if (statuses.length > 0)
-    return statuses.map((status) => findingOf(status, status.memberId === memberId ? folder : undefined));
+    return statuses.map((status) =>
+      answerOfStatus(status, status.memberId === memberId ? folder : undefined),
+    );
   const holder = holderOf(folder);
   if (holder !== undefined)
     return [
@@ -132,7 +134,7 @@ async function askFolder(folder: string): Promise<Finding[]> {
 async function askBroker(folder: string, self: bigint): Promise<NodeStatus[]> {
   const login = memberLogin(folder, "admin", "inner");
   if (login === undefined) return [];
-  await using broker = await AgentConnection.open(login).catch(() => undefined);
+  await using broker = await BrokerConnection.open(login).catch(() => undefined);
   if (broker === undefined) return [];
   const ask = (member: bigint): Promise<NodeStatus[]> =>
     new Promise((resolve) => {
@@ -146,7 +148,7 @@ async function askBroker(folder: string, self: bigint): Promise<NodeStatus[]> {
   return [...own, ...(await Promise.all(others.map(({ id }) => ask(id)))).flat()];
 }
 
-function findingOf(status: NodeStatus, folder: string | undefined): Finding {
+function answerOfStatus(status: NodeStatus, folder: string | undefined): SurveyAnswer {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(named);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
@@ -183,7 +185,7 @@ export function named(member: KnownMember): KnownMember {
 async function askAddresses(
   { id, name, peerUrls, clientUrls }: KnownMember,
   flags: ConnectionFlags,
-): Promise<Finding> {
+): Promise<SurveyAnswer> {
   if (!(await anyListens(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
   // A stopped copy lacks the addresses of members that have first started after it has stopped. These may well be a living cluster.

@@ -15,7 +15,7 @@ import { brokerError } from "../../connection/unreachable-broker";
 const SILENCE_MS = 330_000;
 
 /** A connection to the broker of a cluster with permissions for backups, or those of an administrator. */
-export class AgentConnection implements AsyncDisposable {
+export class BrokerConnection implements AsyncDisposable {
   #inboxes = 0;
 
   private constructor(
@@ -29,7 +29,7 @@ export class AgentConnection implements AsyncDisposable {
   ) {}
 
   /** @param role "admin" to ask the agent; "backup" to read the state of members. @throws {CommandError} The broker can't be reached. */
-  static async open(given: ConnectionFlags, role: BrokerRole = "admin"): Promise<AgentConnection> {
+  static async open(given: ConnectionFlags, role: BrokerRole = "admin"): Promise<BrokerConnection> {
     const address = await clusterAddressOf(given, role === "backup" ? "backup" : "admin");
     const denied = new DeniedRequest();
     try {
@@ -43,7 +43,7 @@ export class AgentConnection implements AsyncDisposable {
           { clock: systemClock },
         );
         const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}.r.0`;
-        return new AgentConnection(transport, cluster, denied, new Subjects(name), inbox, timeoutMs);
+        return new BrokerConnection(transport, cluster, denied, new Subjects(name), inbox, timeoutMs);
       });
     } catch (cause) {
       throw brokerError(address, cause);

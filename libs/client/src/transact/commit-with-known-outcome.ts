@@ -61,7 +61,7 @@ const ANSWER_MS_MAX = 8000;
  *
  * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
  */
-export async function decidedCommit(
+export async function commitWithKnownOutcome(
   planOf: TransactionPlan | ((marker: Marker) => TransactionPlan),
   options: CommitOptions,
   dependencies: CommitDependencies,
@@ -98,7 +98,7 @@ export async function decidedCommit(
       await moveMarkers(error, marker, options, dependencies);
     }
     if (isRepeated) throw error;
-    return decidedCommit(planOf, options, dependencies, true);
+    return commitWithKnownOutcome(planOf, options, dependencies, true);
   }
 }
 

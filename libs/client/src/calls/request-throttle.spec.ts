@@ -1,15 +1,15 @@
 import { VirtualTime } from "@quorate/base";
-import { RequestLine } from "./request-line";
+import { RequestThrottle } from "./request-throttle";
 
 function start(waitMsMax?: number) {
   const time = new VirtualTime();
-  const line = new RequestLine(time, waitMsMax);
+  const line = new RequestThrottle(time, waitMsMax);
   const ends: (() => void)[] = [];
   for (let count = 0; count < 20_000; count += 1) line.whenFree(() => ends.push(line.take()));
   return { time, ends };
 }
 
-describe("RequestLine", () => {
+describe("RequestThrottle", () => {
   it("sends the next request for each one that has ended", () => {
     const { ends } = start();
     expect(ends).toHaveLength(128);

@@ -11,7 +11,7 @@ type Request = Parameters<Transport["request"]>;
  * Pings the broker before a request that follows a long silence. After a pause of the application, the broker may have closed the
  * connection, and Node doesn't know it yet. A write that was sent then would have an unknown outcome, so it waits for the new connection.
  */
-export class CheckedRequests implements Pick<Transport, "request"> {
+export class PingAfterSilence implements Pick<Transport, "request"> {
   #heardAt: number;
   /** Set while a ping is under way. */
   #waiting: { readonly request: Request; readonly endsAt: number }[] | undefined;

@@ -8,7 +8,7 @@ const PLACE_MS = 50;
  * Lets only a few requests be under way at once. If tens of thousands of watches sent theirs together, the answers would come after
  * the timeout. Every watch would then ask again, and none would ever be served.
  */
-export class RequestLine {
+export class RequestThrottle {
   readonly #waiting = new Deque<{ readonly send: () => void; readonly dueAt: number }>();
   readonly #places = new Set<object>();
   #timer: Timer | undefined;

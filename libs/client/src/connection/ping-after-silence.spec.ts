@@ -1,14 +1,14 @@
 import { EMPTY_BYTES, VirtualTime } from "@quorate/base";
 import type { RequestResult } from "@quorate/transport";
 import { deferred } from "../calls/deferred";
-import { CheckedRequests } from "./checked-requests";
+import { PingAfterSilence } from "./ping-after-silence";
 
 function start() {
   const time = new VirtualTime();
   const ping = deferred<void>();
   const sent: ((result: RequestResult) => void)[] = [];
   const results: string[] = [];
-  const requests = new CheckedRequests(
+  const requests = new PingAfterSilence(
     { request: (_subject, _payload, _options, callback) => void sent.push(callback) },
     { flush: () => ping.promise },
     time,
@@ -18,7 +18,7 @@ function start() {
   return { time, ping, sent, results, ask, requests };
 }
 
-describe("CheckedRequests", () => {
+describe("PingAfterSilence", () => {
   it("sends nothing after a pause if the connection turns out to be closed, also if an old answer arrives", async () => {
     const { time, ping, sent, results, ask } = start();
     ask();
