@@ -38,7 +38,7 @@ function grantCommand(): Command {
 function revokeCommand(): Command {
   return clusterCommand("revoke")
     .description("revoke a lease, and delete the keys attached to it")
-    .argument("<lease>", "its id in hexadecimal")
+    .argument("<lease>", "the lease's id in hexadecimal")
     .action(async (lease: string, flags: OutputFlags) => {
       const id = leaseIdOf("lease", lease);
       await withClient(flags, (client) => client.revokeLease(id));
@@ -49,7 +49,7 @@ function revokeCommand(): Command {
 function keepAliveCommand(): Command {
   return clusterCommand("keep-alive")
     .description("renew a lease until it expires or until Ctrl-C")
-    .argument("<lease>", "its id in hexadecimal")
+    .argument("<lease>", "the lease's id in hexadecimal")
     .option("--once", "renew the lease only once")
     .action(async (lease: string, flags: OutputFlags & { readonly once?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
@@ -73,7 +73,7 @@ function keepAliveCommand(): Command {
 function timeToLiveCommand(): Command {
   return clusterCommand("timetolive")
     .description("show the remaining time of a lease")
-    .argument("<lease>", "its id in hexadecimal")
+    .argument("<lease>", "the lease's id in hexadecimal")
     .option("--keys", "also show the keys attached to the lease")
     .action(async (lease: string, flags: OutputFlags & { readonly keys?: boolean }) => {
       const id = leaseIdOf("lease", lease);

@@ -29,7 +29,10 @@ export function devProgram(): Command {
     .option("--backup-target <url>", "run a backup agent that stores backups in this directory, or s3://…")
     .option("--backup-schedule <cron>", "when the agent makes an incremental backup (*/5 * * * *)")
     .option("--event-subjects <on|off>", "also publish each change as a plain NATS message (on)")
-    .option("--event-prefixes <list>", "publish only the changes below these prefixes, also with users on")
+    .option(
+      "--event-prefixes <list>",
+      "publish only the changes below these prefixes, even while authentication is on",
+    )
     .option("--log-keep-entries <count>", "applied log entries that are kept for members that lag (5000)")
     .option(
       "--client-urls <urls>",
@@ -49,7 +52,7 @@ export function devProgram(): Command {
     .option("--broker-port <port>", "port of the new broker (4222, or any free one)")
     .option(
       "--open-broker",
-      "let everybody hear and use all subjects of the new broker, past users and roles",
+      "let everybody hear and use all subjects of the new broker, which bypasses users and roles",
     )
     .option("--cluster <name>", "the cluster's name (dev)")
     .option("--quota-backend-bytes <bytes>", "size of the data at which writes are refused (0: 8 GiB)")

@@ -26,16 +26,18 @@ interface MemberFlags extends Omit<EtcdctlFlags, "cluster"> {
 /** `etcdctl endpoint health`, `status` and `hashkv`. */
 export function endpointCommand(): Command {
   return new Command("endpoint")
-    .description("ask each of --endpoints about itself")
+    .description("show the health, status or hash of each member at --endpoints")
     .addCommand(
       eachMemberCommand("health")
-        .description("check that each can read with a majority, and has no alarm")
+        .description("check that each member can read with a majority, and has no alarm")
         .action(printHealth),
     )
-    .addCommand(eachMemberCommand("status").description("show the status of each").action(printStatuses))
+    .addCommand(
+      eachMemberCommand("status").description("show the status of each member").action(printStatuses),
+    )
     .addCommand(
       eachMemberCommand("hashkv")
-        .description("show the hash of the keys of each")
+        .description("show the hash of the keys of each member")
         .option("--rev <revision>", "hash up to this revision (the newest)")
         .action(printHashes),
     );
@@ -43,7 +45,7 @@ export function endpointCommand(): Command {
 
 export function defragCommand(): Command {
   return eachMemberCommand("defrag")
-    .description("free the unused space of each of --endpoints")
+    .description("free the unused space of each member at --endpoints")
     .action(async (flags: MemberFlags) => {
       await askEach(
         flags,

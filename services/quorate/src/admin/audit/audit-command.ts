@@ -33,9 +33,15 @@ export function auditCommand(): Command {
     .option("--key <key>", "only requests for this key, and the end of its lease", wordBytes)
     .option("--prefix <key>", "only requests for keys that begin like this", wordBytes)
     .option("--user <name>", "only requests of this user")
-    .option("--operation <name>", "only this operation, such as DeleteRange, or all that delete or put")
+    .option(
+      "--operation <name>",
+      "only this operation, such as DeleteRange; delete or put: all operations that do so",
+    )
     .option("--denied", "only requests that were refused for lack of permission")
-    .option("--since <time>", "only later ones: 30m, 2h, or a time such as 2026-01-31T12:00:00Z")
+    .option(
+      "--since <time>",
+      "only what happened since this time: 30m, 2h, or a time such as 2026-01-31T12:00:00Z",
+    )
     .option("--limit <count>", "largest number of entries; the newest are shown", "1000")
     .option("--json", "print the entries as they are in the log")
     .option("--file <files...>", "read these audit logs on this machine, with the files FILE.1, FILE.2, …")

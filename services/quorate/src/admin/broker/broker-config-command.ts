@@ -79,7 +79,7 @@ export function brokerConfigCommand(): Command {
     )
     .option(
       "--events <list>",
-      "who hears which changes: NAME=PREFIX,... with a client, admin or account. Others then hear none. Later runs keep this, until --events all lifts it",
+      "who hears which changes: NAME=PREFIX,... with a client, admin or account. Users who are not named hear no changes. Later runs keep the list, until you give --events all",
     )
     .action((flags: Flags) => {
       process.stdout.write(writeBrokerConfig(flags, (line) => void process.stderr.write(`${line}\n`)));

@@ -69,7 +69,7 @@ function createCommand(): Command {
 function renewCommand(): Command {
   return withFolder(new Command("renew"))
     .description("replace the certificates and keys of members and clients, by new ones for the same hosts")
-    .argument("[names...]", "members and clients; all unless given")
+    .argument("[names...]", "names of members and clients; default: all")
     .option("--days <days>", "how long the new certificates are valid", DAYS)
     .action((names: readonly string[], flags: FolderFlags & { readonly days: string }) => {
       const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
@@ -86,9 +86,9 @@ function renewCommand(): Command {
 function renewAuthorityCommand(): Command {
   return withFolder(new Command("renew-ca"))
     .description(
-      "replace the CAs: run it, then `quorate certs renew`, then this with --finish, and copy all folders after each",
+      "replace the CAs in three steps: this command, `quorate certs renew`, and this command with --finish. Copy all folders to their machines after each step",
     )
-    .option("--finish", "trust the old CAs no longer")
+    .option("--finish", "stop trusting the old CAs")
     .option("--ca-days <days>", "how long the new CAs are valid", AUTHORITY_DAYS)
     .action((flags: FolderFlags & { readonly finish?: boolean; readonly caDays: string }) => {
       const folder = existing(flags);

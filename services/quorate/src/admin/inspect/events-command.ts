@@ -22,8 +22,11 @@ export function eventsCommand(): Command {
     .description(
       "show what has happened: elections, members, healings, alarms, compactions, backups, refusals",
     )
-    .option("--since <time>", "only later ones: 30m, 2h, or a time such as 2026-01-31T12:00:00Z")
-    .option("-f, --follow", "go on printing new ones, until Ctrl-C; with -w json, one event a line")
+    .option(
+      "--since <time>",
+      "only what happened since this time: 30m, 2h, or a time such as 2026-01-31T12:00:00Z",
+    )
+    .option("-f, --follow", "go on printing new events, until Ctrl-C; with -w json, one event a line")
     .action(async (flags: EventsFlags) => {
       const isJson = wantsJson(flags);
       const since = flags.since === undefined ? 0 : sinceTime(flags.since, Date.now());

@@ -36,7 +36,7 @@ export function topCommand(): Command {
   return clusterCommand("top")
     .description("show who loads the cluster: requests by client, service, user and prefix, until Ctrl-C")
     .option("--once", "print once and end; the default outside of a terminal, and with -w json")
-    .option("--limit <count>", "lines of each table", "5")
+    .option("--limit <count>", "largest number of lines in each table", "5")
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
       const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });

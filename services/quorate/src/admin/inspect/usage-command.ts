@@ -41,8 +41,8 @@ export function usageCommand(): Command {
   return clusterCommand("usage")
     .description("show what fills the store: size, number of keys and growth of the largest prefixes")
     .argument("[prefix]", "default: all keys", wordBytes)
-    .option("--depth <levels>", "levels of prefixes", "3")
-    .option("--limit <count>", "lines for the parts of each prefix", "10")
+    .option("--depth <levels>", "how many levels of prefixes to show", "3")
+    .option("--limit <count>", "largest number of lines below each prefix", "10")
     .addOption(
       new Option("--sort-by <what>", "order of the lines").choices(Object.keys(USAGE_ORDERS)).default("size"),
     )

@@ -22,7 +22,7 @@ const LIMIT_MAX = 10_000;
 /** `quorate queue list`, `dead` and `retry`. */
 export function queueCommand(): Command {
   const list = clusterCommand("list")
-    .description("show the queues that have jobs, and count these")
+    .description("show the queues that have jobs, and the number of jobs in each")
     .argument("[prefix]", "default: all keys", wordBytes)
     .action((start: Uint8Array | undefined, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
@@ -31,7 +31,7 @@ export function queueCommand(): Command {
   const dead = clusterCommand("dead")
     .description("show the jobs that were given up, oldest first, and why")
     .argument("<queue>")
-    .option("--limit <count>", "the most jobs to show", "100")
+    .option("--limit <count>", "largest number of jobs to show", "100")
     .action((name: string, flags: OutputFlags & { readonly limit: string }) => {
       const options = {
         isJson: wantsJson(flags),
@@ -40,7 +40,7 @@ export function queueCommand(): Command {
       return withClient(flags, (client) => printDeadJobs(name, options, client));
     });
   const retry = clusterCommand("retry")
-    .description("let dead jobs wait again, and count their attempts anew")
+    .description("put dead jobs back into the queue, and reset their count of attempts")
     .argument("<queue>")
     .argument("[ids...]")
     .option("--all", "all dead jobs of the queue")
@@ -62,7 +62,7 @@ export function queueCommand(): Command {
       });
     });
   return new Command("queue")
-    .description("show work queues and their dead jobs, and put those back")
+    .description("show work queues and their dead jobs, and retry dead jobs")
     .addCommand(list)
     .addCommand(dead)
     .addCommand(retry);

@@ -67,7 +67,7 @@ export function recoverCommand(): Command {
       (dir: string, others: readonly string[] | undefined) => [...(others ?? []), dir],
     )
     .option("--from <url>", "store of the backups (that of the running backup agent)")
-    .option("--cluster-of <name>", "name of the cluster that was backed up (that of the members)")
+    .option("--cluster-of <name>", "name of the cluster that was backed up (the members' cluster name)")
     .option("--encryption-key-file <file>", "file with the key of the backups")
     .option(
       "--name <name>",
@@ -78,10 +78,13 @@ export function recoverCommand(): Command {
     .option("--dry-run", "only show the copies, and what would be done")
     .option("--yes", "don't ask")
     .option("--user <name[:password]>", "user for asking other members at their client addresses")
-    .option("--cacert <file>", "file with the CA of the certificates there (env ETCDCTL_CACERT)")
+    .option(
+      "--cacert <file>",
+      "file with the CA of the certificates at the other members' client addresses (env ETCDCTL_CACERT)",
+    )
     .option("--cert <file>", "file with this user's certificate (env ETCDCTL_CERT)")
     .option("--key <file>", "file with the key of that certificate (env ETCDCTL_KEY)")
-    .option("--timeout <seconds>", "longest wait for an answer there (5)")
+    .option("--timeout <seconds>", "longest wait for an answer from another member (5)")
     .action(recover);
 }
 

@@ -38,7 +38,10 @@ export function undeleteCommand(): Command {
       "--rev <revision>",
       "all keys that were deleted after this revision, in place of the last deletion",
     )
-    .option("--from <url>", "store of backups: all keys that its newest backup has and the cluster lacks")
+    .option(
+      "--from <url>",
+      "store of backups; brings back the keys that its newest backup has and the cluster lacks",
+    )
     .option("--backup <id>", "with --from: this backup")
     .option("--to-revision <revision>", "with --from: the state at this revision")
     .option("--to-time <time>", "with --from: the state at this time, such as 2026-01-31T12:00:00Z")

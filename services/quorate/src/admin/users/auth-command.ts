@@ -10,15 +10,15 @@ const ROOT = "root";
 /** `quorate auth …`, with the commands of `etcdctl auth`. */
 export function authCommand(): Command {
   return new Command("auth")
-    .description("turn on and off whether requests need a user")
+    .description("turn authentication on or off")
     .addCommand(
       changeCommand("enable", "Authentication Enabled", enable).description(
-        "let only users in; there must be a user root, who gets the role root",
+        "turn authentication on; there must be a user root, who gets the role root",
       ),
     )
     .addCommand(
       changeCommand("disable", "Authentication Disabled", (auth) => auth.disable()).description(
-        "let everybody in again; users and roles stay",
+        "turn authentication off; users and roles stay",
       ),
     )
     .addCommand(
