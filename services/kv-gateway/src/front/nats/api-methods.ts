@@ -3,6 +3,7 @@ import { batchOperation } from "../../middleware/audit/described-operations";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
 import { guardedMethod } from "../../middleware/auth/guards";
 import type { Login } from "../../middleware/auth/login";
+import type { Permission } from "../../middleware/auth/permissions";
 import { type ApiMethod, limited } from "../../call/api-method";
 import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
 import type { Gateway } from "../../gateway";
@@ -52,9 +53,9 @@ export function natsMethods(
     return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name), rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
-    const method = checkedAgain(kv.methodOf(kind), login);
-    const audited = audit?.method(batchOperation(kind), method) ?? method;
-    return rates.method(batchOperation(kind), limited(audited, messageBytesMax));
+    const name = batchOperation(kind);
+    const method = guardedInBatch(OPERATIONS[name]!.permission, kv.methodOf(kind), login);
+    return rates.method(name, limited(audit?.method(name, method) ?? method, messageBytesMax));
   };
   const batch = checkedMethod(
     BATCH,
@@ -67,12 +68,13 @@ export function natsMethods(
 }
 
 /**
- * A batch is checked as a whole, by the users that the gateway knows. If they were just turned on, it passes without its user, and each
- * of its calls must be able to try again.
+ * Checks one call of a batch for its own permission. The batch as a whole is only checked for "keys", by the users that the gateway
+ * knows. If authentication was just turned on, the batch passes without a caller, so its calls are checked for "keys" again.
  */
-function checkedAgain(method: ApiMethod, login: Login | undefined): ApiMethod {
+function guardedInBatch(permission: Permission, method: ApiMethod, login: Login | undefined): ApiMethod {
   if (login === undefined) return method;
-  const guarded = guardedMethod("keys", method, login);
+  const guarded = guardedMethod(permission, method, login);
+  if (permission !== "keys") return guarded;
   return (request, context, done) =>
     (context.caller === undefined ? guarded : method)(request, context, done);
 }

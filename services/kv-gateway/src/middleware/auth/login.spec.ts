@@ -199,6 +199,31 @@ describe("a batch of the client library", () => {
     bench.time.advance(50);
     expect(answers).toMatchObject([{ ok: true }]);
   });
+
+  describe.each([
+    ["knows that users are on", ON],
+    ["still takes users for off", NO_AUTH],
+    ["has not read the users yet", undefined],
+  ])("at a gateway that %s", (_view, known) => {
+    it.each([
+      ["a caller without a user", NOBODY, []],
+      ["a user who is not root", ANN, []],
+      ["root", { ...NOBODY, certifiedName: "root" }, ["root"]],
+    ])("compacts only for root: %s", (_who, context, proposedFor) => {
+      const bench = new Bench(known);
+      const { gateway, nodes } = bench.parts;
+      bench.acknowledged = ON;
+      if (known === undefined) bench.applied = ON;
+      const batch = natsMethods(gateway, gateway.login, 1000).find(({ method }) => method === "batch")!;
+      const bytes = etcdserverpb.CompactionRequest.encode({ revision: 2 }).finish();
+      const done = jest.fn();
+      batch.call(encodeBatchRequest([{ kind: "compact", bytes }]), context, done);
+      bench.time.advance(50);
+      expect(done).toHaveBeenCalledTimes(1);
+      const commands = nodes[0].proposals.flatMap((proposal) => proposal.commands);
+      expect(commands.map(({ caller }) => caller?.user ?? "no caller")).toEqual(proposedFor);
+    });
+  });
 });
 
 describe("an open watch", () => {
