@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { OPERATIONS } from "../../operations/operations";
 import { definite, unknownOutcome } from "../../call/request-failure";
-import type { StreamSink } from "../../call/stream-method";
+import { ENDED, type StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { AuditFilter, type AuditFilterOptions } from "./audit-filter";
 import type { NewEntry } from "./audit-log";
@@ -185,6 +185,40 @@ describe("the audit of requests", () => {
     expect(bench.call("etcdserverpb.KV/Range", range, PUT_OK)).toBe(PUT_OK);
     bench.isBehind = false;
     expect(bench.call("etcdserverpb.KV/Put", PUT, PUT_OK)).toBe(PUT_OK);
+  });
+
+  it.each([
+    ["etcdserverpb.Maintenance/Snapshot", "admin"],
+    ["etcdserverpb.KV/RangeStream", "read"],
+    ["etcdserverpb.Watch/Watch", "read"],
+  ])("refuses the stream %s while the log is behind, but only if it is audited", (name, kind) => {
+    const open = (requests: readonly string[], refuses: boolean, isBehind: boolean): unknown => {
+      const bench = Object.assign(new Bench({ requests }, refuses), { isBehind });
+      const [method, end] = [jest.fn(() => ENDED), jest.fn()];
+      const sink = { end } as unknown as StreamSink;
+      bench.audit.stream(name, method)({ timeoutMs: 1, requireLeader: false }, sink);
+      return { opened: method.mock.calls.length, ends: end.mock.calls };
+    };
+    expect(open([kind], true, true)).toEqual({ opened: 0, ends: [[definite("audit-log-behind")]] });
+    const served = { opened: 1, ends: [] };
+    expect(open(["write", "denied"], true, true)).toEqual(served);
+    expect(open([kind], false, true)).toEqual(served);
+    expect(open([kind], true, false)).toEqual(served);
+  });
+
+  it("ends an open watch stream that asks for a new watcher while the log is behind", () => {
+    const bench = new Bench({}, true);
+    const inner = { ...ENDED, receive: jest.fn(), cancel: jest.fn() };
+    const end = jest.fn();
+    const open = bench.audit.stream("etcdserverpb.Watch/Watch", () => inner);
+    const stream = open({ timeoutMs: 1, requireLeader: false }, { end } as unknown as StreamSink);
+    bench.isBehind = true;
+    stream.receive(etcdserverpb.WatchRequest.encode({ progressRequest: {} }).finish());
+    expect(end).not.toHaveBeenCalled();
+    stream.receive(etcdserverpb.WatchRequest.encode({ createRequest: { key: utf8("a") } }).finish());
+    expect(end.mock.calls).toEqual([[definite("audit-log-behind")]]);
+    expect(inner.receive).toHaveBeenCalledTimes(1);
+    expect(inner.cancel).toHaveBeenCalledTimes(1);
   });
 
   it("gives each call of a batch an entry, or the batch one if it is refused as a whole", () => {

@@ -3,7 +3,7 @@ import { traceIdsOf } from "@quorate/service";
 import type { KeyRange } from "@quorate/mvcc";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
-import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
+import { ENDED, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
 import type { AuditedRequest, AuditOutcome } from "./audit-entry";
 import type { AuditFilter } from "./audit-filter";
@@ -58,6 +58,10 @@ export class RequestAudit {
     if (operation === undefined) return method;
     const streamed = operation.streams === "requests" ? { ...operation, inParts: true as const } : operation;
     return (context, sink) => {
+      if (this.#mustRefuse(operation, NO_REQUEST)) {
+        sink.end(definite("audit-log-behind"));
+        return ENDED;
+      }
       const call = new AuditedCall(streamed, context, this.dependencies);
       let first: Uint8Array | undefined;
       const audited: StreamSink = {
@@ -74,7 +78,11 @@ export class RequestAudit {
       return {
         receive: (request) => {
           first ??= request;
-          stream.receive(request);
+          if (!this.#mustRefuse(operation, request) || !addsWatcher(operation, request))
+            return stream.receive(request);
+          // Clients give up a watcher that is refused by itself, but they open a stream again after UNAVAILABLE.
+          stream.cancel();
+          sink.end(definite("audit-log-behind"));
         },
         endOfRequests: () => stream.endOfRequests(),
         drained: () => stream.drained(),
@@ -104,6 +112,10 @@ interface NamedOperation extends DescribedOperation {
 function operationOf(name: string): NamedOperation | undefined {
   const described = DESCRIBED_OPERATIONS[name];
   return described && { ...described, name: name.slice(name.indexOf("/") + 1) };
+}
+
+function addsWatcher({ streams, describe }: DescribedOperation, request: Uint8Array): boolean {
+  return streams === "requests" && decoded(() => describe?.(request, undefined))?.keys !== undefined;
 }
 
 function abandonable(pending: Abandonable, left: () => void): Abandonable {
