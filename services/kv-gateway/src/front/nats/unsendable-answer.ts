@@ -1,17 +1,6 @@
 import { definite, type RequestFailure } from "../../call/request-failure";
-
-/** Methods that change nothing, so that a failure is always definite. */
-const READS: ReadonlySet<string> = new Set([
-  "kv.range",
-  "lease.timetolive",
-  "lease.leases",
-  "cluster.memberlist",
-  "election.leader",
-  "maintenance.status",
-  "maintenance.quotalist",
-  "maintenance.events",
-  "maintenance.revisiontimes",
-]);
+import { DESCRIBED_OPERATIONS } from "../../middleware/audit/described-operations";
+import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
 
 /** How to get a smaller answer, for the methods that have a way. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -31,7 +20,7 @@ const ELSEWHERE = "ask over HTTP or with the client library, which take larger a
  */
 export function unsendableAnswer(name: string, bytes: number, bytesMax: number | undefined): RequestFailure {
   const size = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
-  if (READS.has(name)) return refusal(name, size);
+  if (isRead(name)) return refusal(name, size);
   // Plain clients know "unknown" as the sign that a write may have happened. The text says more.
   return {
     code: "message-too-large",
@@ -44,6 +33,14 @@ export function unsendableAnswer(name: string, bytes: number, bytesMax: number |
 export function endlessAnswer(bytesMax: number): RequestFailure {
   const size = `its answer has more than the ${bytesMax} bytes that the broker carries in one message (max_payload)`;
   return refusal("kv.range", size);
+}
+
+/** True if no request to this subject changes anything, so that a failure is always definite. */
+function isRead(subject: string): boolean {
+  return Object.entries(OPERATIONS).some(
+    ([name, operation]) =>
+      natsSubjectOf(name, operation) === subject && DESCRIBED_OPERATIONS[name]?.kind === "read",
+  );
 }
 
 function refusal(name: string, size: string): RequestFailure {
