@@ -56,6 +56,8 @@ class KeepAliveStream implements StreamCall {
   #leaderChange: Subscription | undefined;
   #withoutLeader: Timer | undefined;
   #isPaused = false;
+  /** True while the client reads the answers too slowly. */
+  #isBlocked = false;
   #halfClosed = false;
   #ended = false;
 
@@ -85,9 +87,7 @@ class KeepAliveStream implements StreamCall {
       outstanding.answer = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier answers
       this.#answer();
     });
-    if (this.#outstanding.length < OUTSTANDING_MAX || this.#isPaused) return;
-    this.#isPaused = true;
-    this.dependencies.sink.pause();
+    this.#pauseOrResume();
   }
 
   endOfRequests(): void {
@@ -95,8 +95,10 @@ class KeepAliveStream implements StreamCall {
     this.#answer();
   }
 
-  /** Nothing to do: answers are small, and the number of unanswered requests is limited. */
-  drained(): void {}
+  drained(): void {
+    this.#isBlocked = false;
+    this.#pauseOrResume();
+  }
 
   cancel(): void {
     this.#end();
@@ -114,17 +116,22 @@ class KeepAliveStream implements StreamCall {
     let answered = 0;
     for (const { answer } of this.#outstanding) {
       if (answer === undefined) break;
-      sink.send(answer);
+      if (!sink.send(answer)) this.#isBlocked = true;
       answered += 1;
     }
     this.#outstanding.splice(0, answered);
-    if (this.#isPaused && this.#outstanding.length < OUTSTANDING_MAX) {
-      this.#isPaused = false;
-      sink.resume();
-    }
+    this.#pauseOrResume();
     if (!this.#halfClosed || this.#outstanding.length > 0) return;
     this.#end();
     sink.end();
+  }
+
+  #pauseOrResume(): void {
+    const mustPause = this.#isBlocked || this.#outstanding.length >= OUTSTANDING_MAX;
+    if (this.#ended || mustPause === this.#isPaused) return;
+    this.#isPaused = mustPause;
+    if (mustPause) this.dependencies.sink.pause();
+    else this.dependencies.sink.resume();
   }
 
   #leaderChanged(): void {

@@ -4,6 +4,7 @@ import type { CallOutcome } from "../../call/routed-call";
 import { acceptAll, refuse, responseAt } from "../../../testing/scripted-node";
 import { DRAWN_LEASE, testGateway, type TestGateway } from "../../../testing/test-gateway";
 import type { ApiMethod } from "../../call/api-method";
+import type { StreamSink } from "../../call/stream-method";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const { LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest } = etcdserverpb;
@@ -125,6 +126,17 @@ describe("LeaseApi", () => {
     time.advance(10);
     expect(outcomes).toHaveLength(20);
     expect(parts.nodes[0].leaseAsks.map(({ queries }) => queries.length)).toEqual([20]);
+  });
+
+  it("reads no more renewals from a stream until its client has read the answers", () => {
+    const sink = { send: () => false, pause: jest.fn(), resume: jest.fn() };
+    const stream = parts.gateway.keepAliveStreams.open(CONTEXT, sink as unknown as StreamSink);
+    for (const ID of [1, 2]) stream.receive(LeaseKeepAliveRequest.encode({ ID }).finish());
+    time.advance(10);
+    expect(sink.pause).toHaveBeenCalledTimes(1);
+    expect(sink.resume).not.toHaveBeenCalled();
+    stream.drained();
+    expect(sink.resume).toHaveBeenCalledTimes(1);
   });
 
   it("lists the leases that one member knows, without a leader", () => {
