@@ -221,6 +221,8 @@ describe("NatsApi", () => {
       "3",
       /^kv.put takes application\/json.*, not text\/yaml$/,
     ],
+    ["kv", "put", put, { "Content-Type": "constructor" }, "3", /^kv.put takes .*, not constructor$/],
+    ["kv", "put", put, { "Content-Type": "__proto__" }, "3", /^kv.put takes .*, not __proto__$/],
     ["kv", "batch", utf8("{}"), json, "3", /^kv.batch takes application\/protobuf, not application\/json$/],
     ["kv", "range", new Uint8Array(0), undefined, "3", /^etcdserver: key is not provided$/],
     ["kv", "increment", put, undefined, "12", /^unknown method kv.increment$/],
