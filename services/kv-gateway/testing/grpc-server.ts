@@ -1,9 +1,15 @@
 import { systemClock } from "@quorate/base";
 import { MetricRegistry } from "@quorate/service";
 import type { ApiMethods } from "../src/operations/methods";
-import { GrpcServer, type GrpcServerOptions } from "../src/front/grpc/server";
+import { GrpcServer, type GrpcServerOptions, type OtherRequest } from "../src/front/grpc/server";
 import type { FailureListener } from "../src/call/request-failure";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
+
+/** Answers a request that is no gRPC call with an HTTP status. */
+export const refuseRequest: OtherRequest = (stream, headers) => {
+  stream.respond({ ":status": headers[":method"] === "POST" ? 415 : 405 }, { endStream: true });
+  stream.resume();
+};
 
 /** Returns a gRPC server without a gateway around it. */
 export function grpcServer(
@@ -14,6 +20,6 @@ export function grpcServer(
   const meters = new CallMeters({ registry: new MetricRegistry(), clock: systemClock });
   return new GrpcServer(
     { messageBytesMax: 2 * 1024 * 1024, ...options },
-    { methods, clock: systemClock, meters, failed },
+    { methods, clock: systemClock, meters, failed, others: refuseRequest },
   );
 }

@@ -1,6 +1,6 @@
 import { systemClock, systemScheduler } from "@quorate/base";
 import { MetricRegistry, StopNotice } from "@quorate/service";
-import { apiMethods } from "../src/operations/methods";
+import { testMethods } from "./test-methods";
 import type { StreamMethod } from "../src/call/stream-method";
 import type { ClientPort, ClientPortOptions } from "../src/front/client-port/client-port";
 import { ClientPortServer } from "../src/front/client-port/client-ports";
@@ -60,7 +60,7 @@ export class TestHttpApi implements AsyncDisposable {
       limitReached,
     );
     this.#incomplete = incomplete;
-    const all = apiMethods(gateway, undefined);
+    const all = testMethods(gateway);
     const methods = { ...all, streams: { ...all.streams, ...streams } };
     this.#http = httpApi(
       {

@@ -20,20 +20,18 @@ export interface ApiMethods {
 /**
  * Returns the methods that are served over gRPC, and over HTTP/JSON if they have a path.
  *
- * @param login Finds out who calls. `undefined`: nobody checks that, as tests of other things want it.
- * @param meters Count the messages, if they are given.
  * @param audit Writes the requests to the audit log, if there is one.
  */
 export function apiMethods(
   gateway: Gateway,
-  login: Login | undefined,
-  meters?: Pick<CallMeters, "messagesOf">,
+  login: Login,
+  meters: Pick<CallMeters, "messagesOf">,
   audit?: RequestAudit,
 ): ApiMethods {
   const unary: Record<string, ApiMethod> = {};
   const streams: Record<string, StreamMethod> = {};
   for (const [name, { permission, call, stream }] of Object.entries(OPERATIONS)) {
-    const meter = meters?.messagesOf(name);
+    const meter = meters.messagesOf(name);
     if (call !== undefined) {
       const rated = gateway.rates.method(name, call(gateway));
       const checked = checkedMethod(name, permission, rated, login, audit);
@@ -41,14 +39,13 @@ export function apiMethods(
         name === "etcdserverpb.KV/Range"
           ? refusingProbeAtLearner(checked, gateway.homeMember, gateway)
           : checked;
-      unary[name] = meter ? countedMethod(method, meter) : method;
+      unary[name] = countedMethod(method, meter);
     }
     if (stream !== undefined) {
       const paced = gateway.memoryGuard.stream(name, stream(gateway));
       const rated = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
-      const guarded = login === undefined ? rated : guardedStream(permission, rated, login);
-      const method = audit?.stream(name, guarded) ?? guarded;
-      streams[name] = meter ? countedStream(method, meter) : method;
+      const guarded = guardedStream(permission, rated, login);
+      streams[name] = countedStream(audit?.stream(name, guarded) ?? guarded, meter);
     }
   }
   return { unary, streams };
@@ -59,9 +56,9 @@ export function checkedMethod(
   name: string,
   permission: Permission,
   method: ApiMethod,
-  login: Login | undefined,
+  login: Login,
   audit: RequestAudit | undefined,
 ): ApiMethod {
-  const guarded = login === undefined ? method : guardedMethod(permission, method, login);
+  const guarded = guardedMethod(permission, method, login);
   return audit?.method(name, guarded) ?? guarded;
 }

@@ -5,6 +5,7 @@ import type { ClientPort } from "../client-port/client-port";
 import { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { CallMeters } from "../../middleware/metrics/call-meters";
 import { testPort } from "../../../testing/test-port";
+import { refuseRequest } from "../../../testing/grpc-server";
 import { GrpcServer } from "./server";
 import { framed } from "@quorate/grpc";
 
@@ -34,6 +35,7 @@ describe("a gRPC call whose message is incomplete", () => {
         clock: time,
         meters: new CallMeters({ registry: new MetricRegistry(), clock: time }),
         failed: () => undefined,
+        others: refuseRequest,
         incomplete,
       },
     );

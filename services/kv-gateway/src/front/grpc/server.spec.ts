@@ -10,7 +10,7 @@ import type { ClientPort } from "../client-port/client-port";
 import { testPort } from "../../../testing/test-port";
 import { grpcServer } from "../../../testing/grpc-server";
 import { resetCall, HTTP2_PREFACE } from "../../../../../libs/grpc/testing/http2-frames";
-import { apiMethods } from "../../operations/methods";
+import { testMethods } from "../../../testing/test-methods";
 import { framed } from "@quorate/grpc";
 import type { GrpcServer } from "./server";
 
@@ -38,7 +38,7 @@ describe("GrpcServer", () => {
     parts = testGateway({ clock: systemClock, scheduler: systemScheduler });
     const { gateway, nodes } = parts;
     const failed = (method: string): void => void failures.push(method);
-    server = grpcServer(apiMethods(gateway, undefined), failed);
+    server = grpcServer(testMethods(gateway), failed);
     port = await testPort({ http2: (socket) => server.take(socket) });
     client = new Client(`127.0.0.1:${port.port}`, credentials.createInsecure());
     const known = new Promise<void>((resolve) => void gateway.tracker.onChange(resolve));

@@ -59,8 +59,7 @@ export interface GrpcServerDependencies {
   readonly clock: Clock;
   readonly meters: CallMeters;
   readonly failed: FailureListener;
-  /** Default: such requests are refused. */
-  readonly others?: OtherRequest;
+  readonly others: OtherRequest;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
   readonly incomplete?: IncompleteRequests;
@@ -152,7 +151,7 @@ export class GrpcServer implements AsyncDisposable {
     address: string,
   ): void {
     const client: ClientOrigin = { protocol: "grpc", address };
-    const { clock, others = refuseRequest } = this.dependencies;
+    const { clock, others } = this.dependencies;
     this.#sessions.add(session);
     this.dependencies.slowReaders?.add(session, session);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
@@ -218,12 +217,6 @@ function certifiedNameOf(socket: Duplex): string | undefined {
   const secure = socket as Partial<TLSSocket>;
   const certificate = secure.authorized === true ? secure.getPeerX509Certificate?.() : undefined;
   return (certificate && commonNameOf(certificate)) || undefined;
-}
-
-function refuseRequest(stream: Http2Stream, headers: IncomingHttpHeaders): void {
-  const status = headers[":method"] === "POST" ? 415 : 405;
-  stream.respond({ ":status": status }, { endStream: true });
-  stream.resume();
 }
 
 function refuseCall(stream: Http2Stream, failure: RequestFailure): void {

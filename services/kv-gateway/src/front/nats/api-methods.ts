@@ -27,13 +27,12 @@ const BATCH = "quorate.KV/Batch";
 /**
  * Returns everything that is served over NATS.
  *
- * @param login As for `apiMethods`.
  * @param messageBytesMax The largest request, and the largest one in a batch.
  * @param audit As for `apiMethods`.
  */
 export function natsMethods(
   gateway: Gateway,
-  login: Login | undefined,
+  login: Login,
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
@@ -71,8 +70,7 @@ export function natsMethods(
  * Checks one call of a batch for its own permission. The batch as a whole is only checked for "keys", by the users that the gateway
  * knows. If authentication was just turned on, the batch passes without a caller, so its calls are checked for "keys" again.
  */
-function guardedInBatch(permission: Permission, method: ApiMethod, login: Login | undefined): ApiMethod {
-  if (login === undefined) return method;
+function guardedInBatch(permission: Permission, method: ApiMethod, login: Login): ApiMethod {
   const guarded = guardedMethod(permission, method, login);
   if (permission !== "keys") return guarded;
   return (request, context, done) =>

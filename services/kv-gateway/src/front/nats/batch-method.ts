@@ -12,7 +12,7 @@ import { statusOf, definite } from "../../call/request-failure";
  */
 export function batchMethod(
   methodOf: (kind: BatchCall["kind"]) => ApiMethod,
-  keptBytesMax = Infinity,
+  keptBytesMax: number,
 ): ApiMethod {
   return (request, context, done) => {
     let calls: readonly BatchCall[];

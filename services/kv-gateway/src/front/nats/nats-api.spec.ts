@@ -3,6 +3,7 @@ import { NotConnectedError, type RequestResult, type Transport } from "@quorate/
 import { decodeBatchResponse, encodeBatchRequest, etcdserverpb, type ApiService } from "@quorate/wire";
 import { acceptAll, largeDeletion, responseAt } from "../../../testing/scripted-node";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
+import { NO_LOGIN } from "../../../testing/test-methods";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";
 
@@ -25,7 +26,7 @@ describe("NatsApi", () => {
     time = new VirtualTime();
     parts = testGateway({ clock: time, scheduler: time });
     const { gateway, transport, subjects } = parts;
-    const methods = natsMethods(gateway, undefined, MESSAGE_BYTES_MAX);
+    const methods = natsMethods(gateway, NO_LOGIN, MESSAGE_BYTES_MAX);
     api = new NatsApi(transport, {}, subjects, methods, () => undefined);
     void api.start();
     client = parts.network.connect("client");
@@ -69,7 +70,7 @@ describe("NatsApi", () => {
   ])("tells service discovery no part of a request: %#", async (method, payload, headers, text) => {
     const { gateway, transport, subjects } = parts;
     const serve = jest.spyOn(transport, "serve");
-    void new NatsApi(transport, {}, subjects, natsMethods(gateway, undefined, 1000), () => undefined).start();
+    void new NatsApi(transport, {}, subjects, natsMethods(gateway, NO_LOGIN, 1000), () => undefined).start();
     await flushed();
     const countError = jest.fn();
     const message = { subject: subjects.api("kv", method), payload, headers, reply: "_INBOX.a" };

@@ -3,6 +3,7 @@ import { runInNewContext } from "node:vm";
 import { textOf, utf8 } from "@quorate/base";
 import { headerOf } from "@quorate/transport";
 import { RecipeBench } from "../../../testing/recipe-bench";
+import { NO_LOGIN } from "../../../testing/test-methods";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";
 
@@ -36,7 +37,7 @@ function liveHeapBytes(): number {
 async function start() {
   const bench = new RecipeBench();
   const { gateway, transport, subjects, network } = bench.parts;
-  void new NatsApi(transport, {}, subjects, natsMethods(gateway, undefined, 1000), () => undefined).start();
+  void new NatsApi(transport, {}, subjects, natsMethods(gateway, NO_LOGIN, 1000), () => undefined).start();
   const client = network.connect("client");
   /** The calls without an answer, by their reply subjects. */
   const open = new Set<string>();

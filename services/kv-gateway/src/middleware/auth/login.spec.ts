@@ -18,7 +18,7 @@ import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fano
 import type { CallContext } from "../../call/api-method";
 import { natsMethods } from "../../front/nats/api-methods";
 import { acceptAll } from "../../../testing/scripted-node";
-import { apiMethods } from "../../operations/methods";
+import { testMethods } from "../../../testing/test-methods";
 import { OPERATIONS } from "../../operations/operations";
 import type { StreamSink } from "../../call/stream-method";
 import { testGateway } from "../../../testing/test-gateway";
@@ -100,7 +100,7 @@ class Bench {
       resume: () => void (this.isPaused = false),
       end: (failure) => void responses.push(`ended: ${failure?.code}`),
     };
-    const stream = apiMethods(gateway, gateway.login).streams["etcdserverpb.Watch/Watch"]!(context, sink);
+    const stream = testMethods(gateway, gateway.login).streams["etcdserverpb.Watch/Watch"]!(context, sink);
     const create = (): void =>
       stream.receive(etcdserverpb.WatchRequest.encode({ createRequest: { key } }).finish());
     create();

@@ -24,7 +24,10 @@ describe("RequestRates", () => {
   ): RequestRates {
     reached.length = 0;
     const limitReached = (limit: string): void => void reached.push(limit);
-    return new RequestRates({ userRequestRate, connectionRequestRate }, time, limitReached);
+    return new RequestRates({ userRequestRate, connectionRequestRate }, time, limitReached, {
+      quotas: { refusalOfRequest: () => undefined },
+      activity: { refused: () => undefined },
+    });
   }
 
   /** @returns 0, or the milliseconds after which the client may come back. */
@@ -83,7 +86,7 @@ describe("RequestRates", () => {
   });
 
   it("leave alone what isn't limited", () => {
-    expect(rates(0, 0).method(PUT, answer)).toBe(answer);
+    expect(rates(0, 0).method("etcdserverpb.KV/DeleteRange", answer)).toBe(answer);
     expect(rates(1, 1).method("etcdserverpb.Lease/LeaseKeepAlive", answer)).toBe(answer);
     const watch = jest.fn();
     expect(rates(1, 1).stream("etcdserverpb.Watch/Watch", watch)).toBe(watch);

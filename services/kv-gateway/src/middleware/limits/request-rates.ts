@@ -42,7 +42,7 @@ export class RequestRates {
     { userRequestRate, connectionRequestRate }: RequestRatesOptions,
     private readonly clock: Clock,
     private readonly limitReached: LimitListener,
-    private readonly dependencies?: RequestRatesDependencies,
+    private readonly dependencies: RequestRatesDependencies,
   ) {
     this.#ofUsers = limitOf(userRequestRate);
     this.#ofConnections = limitOf(connectionRequestRate);
@@ -50,14 +50,14 @@ export class RequestRates {
 
   /** @param name `etcdserverpb.KV/Range` */
   method(name: string, method: ApiMethod): ApiMethod {
-    const hasQuotas = this.dependencies !== undefined && !OUTSIDE_QUOTAS.has(name);
+    const hasQuotas = !OUTSIDE_QUOTAS.has(name);
     if (UNLIMITED.has(name) || (!this.#isOn && !hasQuotas)) return method;
     return (request, context, done) => {
       const failure =
         this.#refusalOf(context) ??
         (hasQuotas ? this.#overQuota(context, name === TXN ? request : undefined) : undefined);
       if (failure === undefined) return method(request, context, done);
-      this.dependencies?.activity.refused(context, failure);
+      this.dependencies.activity.refused(context, failure);
       return void done({ kind: "failed", failure });
     };
   }
@@ -67,7 +67,7 @@ export class RequestRates {
     return (context, sink) => {
       const failure = this.#refusalOf(context) ?? this.#overQuota(context);
       if (failure === undefined) return method(context, sink);
-      this.dependencies?.activity.refused(context, failure);
+      this.dependencies.activity.refused(context, failure);
       sink.end(failure);
       return ENDED;
     };
@@ -79,7 +79,7 @@ export class RequestRates {
 
   /** @param txn The request, if it is a transaction. */
   #overQuota({ caller }: CallContext, txn?: Uint8Array): RequestFailure | undefined {
-    const failure = caller && this.dependencies?.quotas.refusalOfRequest(caller.user);
+    const failure = caller && this.dependencies.quotas.refusalOfRequest(caller.user);
     return failure === undefined || (txn !== undefined && isDelete(tryDecode(decodeTxnRequest, txn)))
       ? undefined
       : failure;
