@@ -1,4 +1,3 @@
-import { tmpdir } from "node:os";
 import { seededPrng, type VirtualTime } from "@quorate/base";
 import { NO_TRACER } from "@quorate/service";
 import type { LeaseId } from "@quorate/lease";
@@ -7,7 +6,10 @@ import type { RawCommand, RawLeaseQuery, RawRead, Subjects } from "@quorate/wire
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import type { ApiMethod } from "../../services/kv-gateway/src/call/api-method";
 import { Gateway } from "../../services/kv-gateway/src/gateway";
+import { parseGatewayOptions } from "../../services/kv-gateway/src/options";
 import { LARGE_LIMITS, type SmallLimits } from "./small-limits";
+
+const DEFAULTS = parseGatewayOptions([], {});
 
 type AnswerCallback = (outcome: CallOutcome) => void;
 
@@ -35,13 +37,15 @@ export class SimulatedGateway {
     const prng = seededPrng(Number(BigInt.asUintN(53, id)));
     this.#gateway = new Gateway(
       {
+        ...DEFAULTS,
         ...limits,
         gateway: id,
         homeMember: undefined,
         advertiseClientUrls: [],
         requestTimeoutMs: timeoutMs,
         maxRequestBytes: 1.5 * 1024 * 1024,
-        learnersMax: 1,
+        prefixDepth: 0,
+        wholeAnswerBytes: Infinity,
         electionTimeoutMs: 1000,
         readPreference: "spread",
         queueBytesMax: 64 * 1024 * 1024,
@@ -52,7 +56,6 @@ export class SimulatedGateway {
         authToken: "simple",
         tokenTtlMs: 300_000,
         bcryptCost: 4,
-        spoolDirectory: tmpdir(),
       },
       {
         ...dependencies,

@@ -50,11 +50,11 @@ export class SimulatedWatchGateway {
     const api = new WatchApi(
       {
         gateway: (BigInt(prng.next()) << 32n) | BigInt(prng.next()),
-        progressNotifyMs: 500,
+        watchProgressNotifyMs: 500,
         electionTimeoutMs: 1000,
         fragmentBytes: 2 * 1024 * 1024,
-        streamWindowBytes: this.options.streamWindowBytes,
-        streamWatchersMax: 100_000,
+        watchStreamWindowBytes: this.options.streamWindowBytes,
+        watchStreamWatchersMax: 100_000,
         largeAnswerBytesMax: this.options.largeAnswerBytesMax,
       },
       {

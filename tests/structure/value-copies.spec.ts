@@ -165,11 +165,11 @@ function watchedMember() {
   const stream = new WatchApi(
     {
       gateway: 1n,
-      progressNotifyMs: limit,
+      watchProgressNotifyMs: limit,
       electionTimeoutMs: limit,
       fragmentBytes: limit,
-      streamWindowBytes: limit,
-      streamWatchersMax: 2,
+      watchStreamWindowBytes: limit,
+      watchStreamWatchersMax: 2,
       largeAnswerBytesMax: limit,
     },
     {

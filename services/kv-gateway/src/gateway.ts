@@ -49,48 +49,19 @@ import { MembershipApi } from "./api/cluster/membership-api";
 import { QuotaApi } from "./api/quota-api";
 import { SnapshotApi } from "./api/maintenance/snapshot-api";
 import { WatchApi } from "./api/watch/watch-api";
+import type { GatewayProcessOptions } from "./options";
 import { MemoryGuard } from "./middleware/limits/memory-guard";
 
-export interface GatewayOptions extends RoutingOptions {
+/** All options of the process under their own names, and the values that `wiring.ts` works out from them. */
+export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
   readonly advertiseClientUrls: readonly string[];
-  readonly requestTimeoutMs: number;
-  /** The largest write, in bytes. */
-  readonly maxRequestBytes: number;
-  /** The largest number of compares, and of operations in a branch, of a transaction. Default: {@link TXN_OPS_MAX}. */
-  readonly maxTxnOps?: number;
-  /** "off": changes of members may leave too few reachable ones for a majority. Default: "on". */
-  readonly strictReconfigCheck?: "on" | "off";
-  /** The name of the cluster, for overviews. */
-  readonly cluster?: string;
-  /** The largest number of learners in the cluster. */
-  readonly learnersMax: number;
-  /** Bytes of large answers that may be in memory at once. */
   readonly largeAnswerBytesMax: number;
-  /** See `MemoryBudget`. Default: no limit. */
-  readonly wholeAnswerBytes?: number;
+  readonly watchStreamWindowBytes: number;
+  /** See `MemoryBudget`. */
+  readonly wholeAnswerBytes: number;
+  readonly watchWindowsBytes?: number | undefined;
   /** The fan-out in the same process, if there is one. */
   readonly nearFanout?: bigint | undefined;
-  /** The interval of progress notifications, in milliseconds. */
-  readonly watchProgressNotifyMs: number;
-  /** Bytes of events that may be in flight to one watch stream. */
-  readonly watchStreamWindowBytes: number;
-  /** See `allWindowsBytes` of {@link WatchApi}. */
-  readonly watchWindowsBytes?: number | undefined;
-  /** The largest number of watchers on one watch stream. */
-  readonly watchStreamWatchersMax: number;
-  /** `simple`, or etcd's settings for JSON Web Tokens. */
-  readonly authToken: string;
-  /** How long a simple token holds after its last use, in milliseconds. */
-  readonly tokenTtlMs: number;
-  /** bcrypt's cost of new passwords. */
-  readonly bcryptCost: number;
-  /** Requests per second of each user, and over each connection. Default: no limit. */
-  readonly userRequestRate?: number;
-  readonly connectionRequestRate?: number;
-  /** The parts of a key by which requests are grouped. Default: 0. */
-  readonly prefixDepth?: number;
-  /** The directory in which snapshots are built. */
-  readonly spoolDirectory: string;
 }
 
 export interface GatewayDependencies {
@@ -122,8 +93,6 @@ export interface GatewayDependencies {
   readonly audit?: RequestAudit | undefined;
 }
 
-/** etcd's default for `--max-txn-ops`. */
-const TXN_OPS_MAX = 128;
 /** Calls of locks and elections. Most of them wait for other clients. More are answered "too many requests". */
 const RECIPE_CALLS_MAX = 10_000;
 
@@ -173,19 +142,16 @@ export class Gateway {
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;
     const answers = (this.answers = new AnswerBudget({ bytesMax }, memory));
-    this.activity = new ActivityMeter({ prefixDepth: options.prefixDepth ?? 0 }, clock);
+    this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
     const history = new HistoryGuard(routing, clock, limitReached);
-    const calls = new ApiCalls(
-      { requestTimeoutMs, requestBytesMax: options.maxRequestBytes },
-      {
-        clock,
-        tracker,
-        tracer,
-        answers: new PartedAnswers(answers, options.wholeAnswerBytes),
-        listener: listenerOf(this.activity, history, () => this.quotaGuard),
-      },
-    );
+    const calls = new ApiCalls(options, {
+      clock,
+      tracker,
+      tracer,
+      answers: new PartedAnswers(answers, options.wholeAnswerBytes),
+      listener: listenerOf(this.activity, history, () => this.quotaGuard),
+    });
     const { users } = routing;
     const view = new AuthView(requestTimeoutMs, clock, users.linearizable, users.serializable, tracker);
     this.users = view;
@@ -207,8 +173,7 @@ export class Gateway {
       cost: options.bcryptCost,
     }));
     this.login = new Login(view, tokens, tracker, wallClock);
-    const { userRequestRate = 0, connectionRequestRate = 0 } = options;
-    this.rates = new RequestRates({ userRequestRate, connectionRequestRate }, clock, limitReached, {
+    this.rates = new RequestRates(options, clock, limitReached, {
       quotas: guard.rates,
       activity: this.activity,
     });
@@ -251,7 +216,7 @@ export class Gateway {
     );
     const readers = { linearizable, serializable, long, stepped: routing.stepped };
     this.kv = new KvApi(
-      { txnOpsMax: options.maxTxnOps ?? TXN_OPS_MAX },
+      { txnOpsMax: options.maxTxnOps },
       { calls, proposer, history, readers, answers, maintenance, clock, rates: guard.rates },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
@@ -387,18 +352,8 @@ function newWatchApi(
       }),
   };
   return new WatchApi(
-    {
-      gateway: options.gateway,
-      nearFanout: options.nearFanout,
-      progressNotifyMs: options.watchProgressNotifyMs,
-      electionTimeoutMs: options.electionTimeoutMs,
-      // As in etcd.
-      fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
-      streamWindowBytes: options.watchStreamWindowBytes,
-      allWindowsBytes: options.watchWindowsBytes,
-      streamWatchersMax: options.watchStreamWatchersMax,
-      largeAnswerBytesMax: options.largeAnswerBytesMax,
-    },
+    // Fragments have the same size as in etcd.
+    { ...options, fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES },
     { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs, newest, quotas },
   );
 }

@@ -161,7 +161,6 @@ async function startAudited(
       wholeAnswerBytes: budget.wholeAnswerBytes,
       watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
       watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
-      learnersMax: options.maxLearners,
       gateway: randomBytes(8).readBigUInt64BE(),
       nearFanout: environment.nearFanout,
       ...identity(options),

@@ -1,4 +1,3 @@
-import { tmpdir } from "node:os";
 import { type Clock, type Scheduler, seededPrng } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { ClientMemory, NO_TRACER, type Tracer } from "@quorate/service";
@@ -6,6 +5,7 @@ import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
 import { parseClusterName, Subjects } from "@quorate/wire";
 import { Gateway, type GatewayOptions } from "../src/gateway";
+import { parseGatewayOptions } from "../src/options";
 import { memberId } from "./bench";
 import { ScriptedNode } from "./scripted-node";
 
@@ -19,12 +19,14 @@ export interface TestGateway {
 }
 
 const OPTIONS: GatewayOptions = {
+  ...parseGatewayOptions([], {}),
   gateway: 0x9a7en,
   homeMember: memberId(1),
   advertiseClientUrls: ["http://gateway:2379"],
   requestTimeoutMs: 7000,
   maxRequestBytes: 1.5 * 1024 * 1024,
-  learnersMax: 1,
+  prefixDepth: 0,
+  wholeAnswerBytes: Infinity,
   electionTimeoutMs: 1000,
   readPreference: "spread",
   writeBatchesInFlight: 2,
@@ -38,7 +40,6 @@ const OPTIONS: GatewayOptions = {
   authToken: "simple",
   tokenTtlMs: 300_000,
   bcryptCost: 4,
-  spoolDirectory: tmpdir(),
 };
 
 /** The id of every lease whose id the gateway chooses. */

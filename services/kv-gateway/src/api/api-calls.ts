@@ -17,7 +17,7 @@ export interface ApiCallsOptions {
   /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
   readonly requestTimeoutMs: number;
   /** The largest write, in bytes, counted with {@link PROPOSAL_OVERHEAD_BYTES}. */
-  readonly requestBytesMax: number;
+  readonly maxRequestBytes: number;
 }
 
 export interface ApiCallsDependencies {
@@ -57,7 +57,7 @@ export class ApiCalls {
   }
 
   isTooLarge(bytes: Uint8Array): boolean {
-    return bytes.length + PROPOSAL_OVERHEAD_BYTES > this.options.requestBytesMax;
+    return bytes.length + PROPOSAL_OVERHEAD_BYTES > this.options.maxRequestBytes;
   }
 
   begin<K extends CallKind>(

@@ -26,7 +26,7 @@ export class PartedAnswers {
   /** @param wholeBytesMax An answer up to this size is joined even if it exceeds the budget. */
   constructor(
     private readonly budget: AnswerBudget,
-    private readonly wholeBytesMax = Infinity,
+    private readonly wholeBytesMax: number,
   ) {}
 
   /** Passes the parts on if the caller takes parts, and joins them otherwise. @param borrowed The beginning of the answer. */

@@ -18,12 +18,12 @@ import { memberMessages, type MemberView } from "./cluster-api";
 
 export interface MembershipApiOptions extends MemberView {
   /** The most learners that a cluster may have. */
-  readonly learnersMax: number;
+  readonly maxLearners: number;
   /**
    * "off": members can be added and removed although no majority would answer afterwards, as in etcd. A learner must always have caught up
    * before it is promoted.
    */
-  readonly strictReconfigCheck?: "on" | "off";
+  readonly strictReconfigCheck: "on" | "off";
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
@@ -52,9 +52,8 @@ export class MembershipApi {
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
       const member = { id: this.drawId() as MemberId, name: "", peerUrls, clientUrls: [] };
-      const { learnersMax } = this.options;
       return this.#change(
-        { kind: "add", member, learner: isLearner, learnersMax },
+        { kind: "add", member, learner: isLearner, learnersMax: this.options.maxLearners },
         context,
         done,
         ({ header, members }) =>

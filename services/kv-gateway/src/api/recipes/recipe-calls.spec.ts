@@ -14,12 +14,12 @@ describe("RecipeCalls", () => {
     const time = new VirtualTime();
     const { gateway } = testGateway({ clock: time, scheduler: time });
     const calls = new ApiCalls(
-      { requestTimeoutMs: 7000, requestBytesMax: 1e6 },
+      { requestTimeoutMs: 7000, maxRequestBytes: 1e6 },
       {
         clock: time,
         tracker: gateway.tracker,
         tracer: NO_TRACER,
-        answers: new PartedAnswers(new AnswerBudget({ bytesMax: 1e6 })),
+        answers: new PartedAnswers(new AnswerBudget({ bytesMax: 1e6 }), Infinity),
       },
     );
     const store = new RecipeStore({ kv: gateway.kv, lease: gateway.lease, clock: time });

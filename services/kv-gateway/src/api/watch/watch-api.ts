@@ -20,17 +20,17 @@ export interface WatchApiOptions {
   /** The fan-out in the same process, if there is one. It is asked first. */
   readonly nearFanout?: bigint | undefined;
   /** The interval of progress notifications in milliseconds. Each stream adds up to a tenth at random. */
-  readonly progressNotifyMs: number;
+  readonly watchProgressNotifyMs: number;
   /** The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this interval. */
   readonly electionTimeoutMs: number;
   /** Answers above this size are split if the client accepts fragments. */
   readonly fragmentBytes: number;
   /** Bytes of events in flight to one stream or waiting for its client. */
-  readonly streamWindowBytes: number;
+  readonly watchStreamWindowBytes: number;
   /** A new stream gets at most this, divided by the number of streams. Default: no limit. */
-  readonly allWindowsBytes?: number | undefined;
+  readonly watchWindowsBytes?: number | undefined;
   /** The most watchers that one stream may have. */
-  readonly streamWatchersMax: number;
+  readonly watchStreamWatchersMax: number;
   /** Memory for revisions that come in parts, for all streams together. */
   readonly largeAnswerBytesMax: number;
 }
@@ -153,17 +153,17 @@ export class WatchApi {
       sink.fail(definite("no-leader"));
       return undefined;
     }
-    const { progressNotifyMs, electionTimeoutMs, fragmentBytes, streamWatchersMax } = this.options;
+    const { watchProgressNotifyMs, electionTimeoutMs, fragmentBytes, watchStreamWatchersMax } = this.options;
     const jitter = 1 + (prng.next() % 1000) / 10_000;
     const stream: WatchStream = new WatchStream(
       {
         share,
         isOwn: share === OWN_SHARE,
-        progressNotifyMs: progressNotifyMs * jitter,
+        progressNotifyMs: watchProgressNotifyMs * jitter,
         leaderCheckMs: requireLeader ? electionTimeoutMs : undefined,
         fragmentBytes,
         answerBytesMax,
-        watchersMax: streamWatchersMax,
+        watchersMax: watchStreamWatchersMax,
       },
       {
         clock,
@@ -201,9 +201,9 @@ export class WatchApi {
   }
 
   #newWindowBytes(): number {
-    const { streamWindowBytes, allWindowsBytes = Infinity } = this.options;
-    const share = Math.floor(allWindowsBytes / (this.#streams.size + 1));
-    return Math.min(streamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, share));
+    const { watchStreamWindowBytes, watchWindowsBytes = Infinity } = this.options;
+    const share = Math.floor(watchWindowsBytes / (this.#streams.size + 1));
+    return Math.min(watchStreamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, share));
   }
 
   #connect(
