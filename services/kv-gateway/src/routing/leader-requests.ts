@@ -1,11 +1,6 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import type { RequestResult, Transport } from "@quorate/transport";
-import {
-  decodeNodeAnswer,
-  encodeMembershipOrder,
-  type MembershipChangeRequest,
-  type Subjects,
-} from "@quorate/wire";
+import { encodeMembershipOrder, type MembershipChangeRequest, type Subjects } from "@quorate/wire";
 import { definite, unknownOutcome, type FailureCode, type RequestFailure } from "../call/request-failure";
 import { LeaderTarget } from "./read-targets";
 import type { LeaderTracker } from "./leader-tracker";
@@ -127,7 +122,7 @@ export class LeaderRequests {
   }
 
   #judge(request: PendingRequest, leader: MemberId, payload: Uint8Array): void {
-    const answer = readableAnswer(payload, decodeNodeAnswer, 1);
+    const answer = readableAnswer(payload, 1);
     if (answer === undefined) return this.#unanswered(request);
     if (answer.kind === "refused") {
       const { refusal } = answer;

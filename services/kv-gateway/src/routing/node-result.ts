@@ -1,35 +1,37 @@
-import { type NodeAnswer, type Result, tryDecode } from "@quorate/wire";
+import { decodeNodeAnswer, type NodeAnswer, type Result, tryDecode } from "@quorate/wire";
 import { definite } from "../call/request-failure";
-import type { AnswerParts } from "../call/answer-parts";
+import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
+import type { BatchDependencies } from "./batch-sender";
 
 /** A small answer is copied all the same: it then shares a write with others. */
 const COPIED_BYTES_MAX = 32 * 1024;
 
 /** Decodes a node's answer to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
-export function readableAnswer(
-  payload: Uint8Array,
-  decode: (payload: Uint8Array) => NodeAnswer,
-  count: number,
-): NodeAnswer | undefined {
-  const answer = tryDecode(decode, payload);
+export function readableAnswer(payload: Uint8Array, count: number): NodeAnswer | undefined {
+  const answer = tryDecode(decodeNodeAnswer, payload);
   return answer?.kind === "results" && answer.results.length !== count ? undefined : answer;
 }
 
 /**
  * Settles a call with the result of its execution. The answer isn't decoded.
  *
- * @param partsOf Opens a large answer that stayed at the member.
+ * @param source The member that keeps the rest of a large answer, and the failure to report if that rest is lost.
  * @param isLasting True if the memory of the result never changes.
  */
 export function settleFromResult(
   call: RoutedCall,
   result: Result,
-  partsOf: (answer: bigint) => AnswerParts,
+  source: Omit<AnswerPartsOptions, "id">,
+  { transport, subjects, clock }: BatchDependencies,
   isLasting = false,
 ): void {
   if (result.cost !== undefined) call.kept(result.cost.keptValues);
-  if (result.ok && result.large !== undefined) call.succeedInParts(result.bytes, partsOf(result.large));
+  if (result.ok && result.large !== undefined)
+    call.succeedInParts(
+      result.bytes,
+      new AnswerParts({ ...source, id: result.large }, transport, subjects, clock),
+    );
   else if (result.ok)
     call.succeed(result.bytes, result.next, isLasting && result.bytes.length > COPIED_BYTES_MAX);
   else call.fail(definite(result.failure.code, result.failure.detail));

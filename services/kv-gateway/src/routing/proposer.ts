@@ -1,15 +1,7 @@
 import { assertNever, EMPTY_BYTES, type Instant, BackOff, type BackOffOptions } from "@quorate/base";
 import type { RequestResult, Subscription } from "@quorate/transport";
-import {
-  backlogHeaders,
-  batchCostOf,
-  decodeNodeAnswer,
-  encodeProposal,
-  type Refusal,
-  type CommandTrace,
-} from "@quorate/wire";
+import { backlogHeaders, batchCostOf, encodeProposal, type Refusal, type CommandTrace } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
-import { AnswerParts } from "../call/answer-parts";
 import type { WriteCall } from "../call/routed-call";
 import { DeadlineTimer } from "./deadline-timer";
 import type { CallQueueOptions } from "./call-queue";
@@ -198,7 +190,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   }
 
   #settle(batch: Batch, payload: Uint8Array): void {
-    const answer = readableAnswer(payload, decodeNodeAnswer, batch.calls.length);
+    const answer = readableAnswer(payload, batch.calls.length);
     // The leader answered, so it may have carried out the batch.
     if (answer === undefined) return this.#failUnknown(batch, undefined);
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
@@ -206,19 +198,12 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#overtake(batch);
     this.learn(batch, answer.results);
     this.dependencies.newest.note(answer.results);
+    // If the rest of a large answer is lost, the write took effect, but the caller can't know that.
+    const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
     answer.results.forEach((result, at) => {
       const call = batch.calls[at]!;
       if (call.kind === "compact" && result.ok) this.dependencies.newest.noteCompaction(call.bytes);
-      settleFromResult(call, result, (id) => {
-        const { member } = batch.leader;
-        // The write took effect, but without the whole answer the caller can't know.
-        return new AnswerParts(
-          { id, member, lost: unknownOutcome("timeout-connection-lost") },
-          this.dependencies.transport,
-          this.dependencies.subjects,
-          this.dependencies.clock,
-        );
-      });
+      settleFromResult(call, result, source, this.dependencies);
     });
   }
 

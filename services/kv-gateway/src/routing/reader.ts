@@ -1,7 +1,6 @@
 import { keepMemory, type Timer, BackOff, type BackOffOptions } from "@quorate/base";
 import type { RequestResult } from "@quorate/transport";
 import {
-  decodeNodeAnswer,
   encodeLeaseRequest,
   encodeReadRequest,
   type AnswerAs,
@@ -12,19 +11,16 @@ import {
   type Result,
 } from "@quorate/wire";
 import { definite, type RequestFailure } from "../call/request-failure";
-import { AnswerParts } from "../call/answer-parts";
 import type { LeaseQueryCall, RoutedCall, ReadCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { MemberId } from "./leader-view";
 import { readableAnswer, settleFromResult } from "./node-result";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 
-/** A kind of request to nodes: its subject and its messages. */
+/** A kind of request to nodes: its subject and its encoding. */
 export interface NodeRequestType<C extends RoutedCall> {
   readonly operation: NodeOperation;
   readonly encode: (calls: readonly C[], answerAs: AnswerAs) => Uint8Array;
-  /** @throws {DecodeError} */
-  readonly decode: (payload: Uint8Array) => NodeAnswer;
 }
 
 /** Other calls would wait for a large answer. So only a call that is alone gets one. */
@@ -43,14 +39,12 @@ function encodeRead(
 export const LINEARIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
   encode: (reads, answerAs) => encodeRead(reads, answerAs, false),
-  decode: decodeNodeAnswer,
 };
 
 /** Reads the state that a member has applied. */
 export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
   encode: (reads, answerAs) => encodeRead(reads, answerAs, true),
-  decode: decodeNodeAnswer,
 };
 
 /** Reads that a member answers in turns with its other work. */
@@ -65,7 +59,6 @@ export function longRead(serializable: boolean, length: ReadRequest["length"]): 
 export const LEASE_QUERY: NodeRequestType<LeaseQueryCall> = {
   operation: "lease",
   encode: (queries, answerAs) => encodeLeaseRequest({ queries, answerAs }),
-  decode: decodeNodeAnswer,
 };
 
 /** Why a request to a member failed. "absent": it isn't connected. "silent": it didn't answer in time. */
@@ -172,12 +165,9 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
 
   #answered(batch: Batch<C>, member: MemberId, result: RequestResult): void {
     if (!this.inFlight.has(batch)) return; // the reader was closed
-    const { question, attemptMsMax } = this.options;
+    const { attemptMsMax } = this.options;
     const { targets } = this.dependencies;
-    const answer =
-      result.kind === "answer"
-        ? readableAnswer(result.payload, question.decode, batch.calls.length)
-        : undefined;
+    const answer = result.kind === "answer" ? readableAnswer(result.payload, batch.calls.length) : undefined;
     if (answer?.kind === "results") {
       this.#noteFit(answer.results);
       this.learn(batch, answer.results);
@@ -185,15 +175,9 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       const isLasting = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
       this.dependencies.newest.note(answer.results);
-      const partsOf = (id: bigint): AnswerParts =>
-        new AnswerParts(
-          { id, member, lost: definite("timeout-connection-lost") },
-          this.dependencies.transport,
-          this.dependencies.subjects,
-          this.dependencies.clock,
-        );
+      const source = { member, lost: definite("timeout-connection-lost") };
       answer.results.forEach((outcome, at) =>
-        settleFromResult(batch.calls[at]!, outcome, partsOf, isLasting),
+        settleFromResult(batch.calls[at]!, outcome, source, this.dependencies, isLasting),
       );
       return this.#finish(batch);
     }

@@ -48,6 +48,8 @@ export interface RoutingDependencies {
   readonly limitReached?: (limit: QueueLimit) => void;
 }
 
+type Readers = Readonly<Record<"linearizable" | "serializable", Reader>>;
+
 const ASK_LEADER_MS = 500;
 /** A member asks for votes after one to two election timeouts. */
 const FIRST_ELECTION_TIMEOUTS = 3;
@@ -73,11 +75,11 @@ export class Routing {
   readonly linearizable: Reader;
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
-  readonly long: { readonly linearizable: Reader; readonly serializable: Reader };
+  readonly long: Readers;
   /** Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of large ranges. */
-  readonly stepped: { readonly linearizable: Reader; readonly serializable: Reader };
+  readonly stepped: Readers;
   /** The users and roles have readers too, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
-  readonly users: { readonly linearizable: Reader; readonly serializable: Reader };
+  readonly users: Readers;
   readonly leaseReader: Reader<LeaseQueryCall>;
   /** Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated only late. */
   readonly leaseKeys: Reader<LeaseQueryCall>;
@@ -107,26 +109,15 @@ export class Routing {
     const { readPreference } = options;
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
+    this.users = this.#newReaders(readPreference, () => ({ queue: this.#vitalQueue }));
     // A large answer costs more on its way from another member than the question for the read index.
-    const isHome = homeMember !== undefined && readPreference === "auto";
-    this.users = {
-      linearizable: this.#newReader(false, readPreference, { queue: this.#vitalQueue }),
-      serializable: this.#newReader(true, readPreference, { queue: this.#vitalQueue }),
-    };
-    this.long = {
-      linearizable: this.#newReader(false, isHome ? "home" : readPreference, {
-        question: longRead(false, "long"),
-      }),
-      serializable: this.#newReader(true, readPreference, { question: longRead(true, "long") }),
-    };
+    const forLarge = homeMember !== undefined && readPreference === "auto" ? "home" : readPreference;
+    this.long = this.#newReaders(forLarge, (serializable) => ({ question: longRead(serializable, "long") }));
     const inSteps = { ...IN_STEPS, queue: { ...this.#queue, batchCallsMax: 1 } };
-    this.stepped = {
-      linearizable: this.#newReader(false, isHome ? "home" : readPreference, {
-        ...inSteps,
-        question: longRead(false, "steps"),
-      }),
-      serializable: this.#newReader(true, readPreference, { ...inSteps, question: longRead(true, "steps") }),
-    };
+    this.stepped = this.#newReaders(forLarge, (serializable) => ({
+      ...inSteps,
+      question: longRead(serializable, "steps"),
+    }));
     this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
     this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(IN_STEPS.attemptMs, electionTimeoutMs), {
       batchesInFlightMax: IN_STEPS.batchesInFlightMax,
@@ -198,6 +189,16 @@ export class Routing {
       },
       { ...this.dependencies, tracker, timeoutCause, answerAs, newest },
     );
+  }
+
+  #newReaders(
+    preference: ReadPreference,
+    othersOf: (serializable: boolean) => Partial<ReaderOptions>,
+  ): Readers {
+    return {
+      linearizable: this.#newReader(false, preference, othersOf(false)),
+      serializable: this.#newReader(true, preference, othersOf(true)),
+    };
   }
 
   #newReader(
