@@ -11,7 +11,7 @@ import type { Gateway } from "../gateway";
 import type { Permission } from "../middleware/auth/permissions";
 import { OPERATIONS } from "./operations";
 
-/** The methods of the API by their gRPC names, `etcdserverpb.KV/Range`. Other operations are answered UNIMPLEMENTED. */
+/** The methods of the API by their gRPC names, `etcdserverpb.KV/Range`. */
 export interface ApiMethods {
   readonly unary: Readonly<Record<string, ApiMethod>>;
   readonly streams: Readonly<Record<string, StreamMethod>>;

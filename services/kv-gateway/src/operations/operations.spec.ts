@@ -16,6 +16,13 @@ describe("the table of operations", () => {
     expect(isWrong).toEqual([]);
   });
 
+  it("has a method for each operation", () => {
+    const lacking = Object.entries(OPERATIONS).filter(
+      ([, { call, stream }]) => (call ?? stream) === undefined,
+    );
+    expect(lacking).toEqual([]);
+  });
+
   it("gives no two operations one subject", () => {
     const subjects = Object.entries(OPERATIONS).flatMap((row) => natsSubjectOf(...row) ?? []);
     expect(subjects).toEqual([...new Set(subjects)]);

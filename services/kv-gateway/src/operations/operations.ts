@@ -13,7 +13,7 @@ export interface Operation {
   readonly permission: Permission;
   /** Answers one request with one answer. */
   readonly call?: (gateway: Gateway) => ApiMethod;
-  /** Answers a stream. An operation with neither `call` nor `stream` is answered UNIMPLEMENTED. */
+  /** Answers a stream. Each operation has either `call` or `stream`. */
   readonly stream?: (gateway: Gateway) => StreamMethod;
   /** Answers over NATS instead of `call`. */
   readonly natsCall?: (gateway: Gateway) => ApiMethod;

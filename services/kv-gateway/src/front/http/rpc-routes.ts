@@ -1,12 +1,12 @@
 import { declaredRpcs, type DeclaredRpc } from "@quorate/wire";
 import { type HttpHandler, pageHandler, pathOf, type HttpResponse } from "@quorate/service";
 import { GrpcCode } from "@quorate/grpc";
-import { statusOf, definite } from "../../call/request-failure";
+import { definite } from "../../call/request-failure";
 import type { ApiMethods } from "../../operations/methods";
 import { answerError, httpStatusOf } from "./answer";
 import type { RouteDependencies } from "./request";
-import { answerStreamError, streamRoute, type OpenStreams } from "./stream-route";
-import { unaryRoute, unimplementedFailure } from "./unary-route";
+import { streamRoute, type OpenStreams } from "./stream-route";
+import { unaryRoute } from "./unary-route";
 
 /** The handlers by path, and the streams that run in them. */
 export interface RpcRoutes {
@@ -26,15 +26,13 @@ const WAITING = new Set([
   "v3lockpb.Lock/Lock",
 ]);
 
-/** Makes a handler for every path in the proto files. An operation without a method is answered UNIMPLEMENTED. */
+/** Makes a handler for every path in the proto files. A spec makes sure that each of their operations has a method. */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
-  const handlerOf = (rpc: DeclaredRpc): HttpHandler => {
-    const { name } = rpc;
-    const [call, stream] = [unary[name], streams[name]];
+  const handlerOf = ({ name }: DeclaredRpc): HttpHandler => {
+    const call = unary[name];
     if (call !== undefined) return unaryRoute(name, call, dependencies);
-    if (stream !== undefined) return streamRoute(name, stream, openStreams, dependencies);
-    return unimplementedRoute(rpc);
+    return streamRoute(name, streams[name]!, openStreams, dependencies);
   };
   const served = declaredRpcs().filter(({ httpPaths }) => httpPaths.length > 0);
   return {
@@ -57,14 +55,6 @@ function whileClientSends(handler: HttpHandler): HttpHandler {
     socket?.once("end", breakOff);
     response.on("close", () => void socket?.off("end", breakOff));
     handler(request, response);
-  };
-}
-
-function unimplementedRoute({ name, responseStream }: DeclaredRpc): HttpHandler {
-  const failure = unimplementedFailure(name);
-  return (_request, response) => {
-    if (responseStream) answerStreamError(response, failure);
-    else answerError(response, statusOf(failure));
   };
 }
 

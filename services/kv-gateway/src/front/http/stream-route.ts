@@ -48,13 +48,6 @@ export function streamRoute(
   };
 }
 
-/** Answers a failure as a stream with one line. */
-export function answerStreamError(response: HttpResponse, failure: RequestFailure): void {
-  const status = statusOf(failure);
-  beginStream(response, httpStatusOf(status));
-  response.end(errorLine(status));
-}
-
 interface HttpStreamDependencies {
   readonly schema: RpcSchema;
   readonly meter: CallMeter;

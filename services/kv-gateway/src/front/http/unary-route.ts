@@ -3,13 +3,7 @@ import { rpcSchemaOf } from "@quorate/wire";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
-import {
-  definite,
-  type RequestFailure,
-  statusOf,
-  tooManyRequests,
-  type FailureListener,
-} from "../../call/request-failure";
+import { definite, statusOf, tooManyRequests, type FailureListener } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { RETRY_MS, WRITES } from "../../middleware/limits/large-requests";
 import { metered } from "../../middleware/metrics/call-meters";
@@ -51,12 +45,6 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
       if (isAdmitted) void serve(request, response);
       else show(response, name, { kind: "failed", failure: tooManyRequests(RETRY_MS) }, failed);
     });
-}
-
-/** The failure for a path whose method is not served yet. */
-export function unimplementedFailure(name: string): RequestFailure {
-  const [service, method] = name.split("/");
-  return definite("unimplemented", `unknown method ${method} for service ${service}`);
 }
 
 function show(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
