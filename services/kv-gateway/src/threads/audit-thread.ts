@@ -5,13 +5,12 @@ import { searchAuditLog } from "../middleware/audit/audit-search";
 
 // Searches the audit log, which can take seconds.
 
-parentPort!.on("message", ({ id, path, query }: AuditSearchTask) => {
-  const answer = ((): AuditSearchAnswer => {
-    try {
-      return { id, result: searchAuditLog(path, query) };
-    } catch (error) {
-      return { id, failure: messageOf(error) };
-    }
-  })();
+parentPort!.on("message", ({ path, query }: AuditSearchTask) => {
+  let answer: AuditSearchAnswer;
+  try {
+    answer = searchAuditLog(path, query);
+  } catch (error) {
+    answer = messageOf(error);
+  }
   parentPort!.postMessage(answer);
 });

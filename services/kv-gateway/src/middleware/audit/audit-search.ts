@@ -1,5 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the audit thread, or in a command */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { Deque } from "@quorate/base";
 import type { AuditEntry } from "./audit-entry";
 import { entryMatcher, linePrefilter, type AuditQuery } from "./audit-query";
 
@@ -42,7 +43,7 @@ export function searchAuditLog(path: string, query: AuditQuery): AuditSearchResu
   } finally {
     for (const file of files) closeSync(file);
   }
-  return { lines: found.lines, isCut: found.isCut, unreadableLines };
+  return { lines: found.lines.drain(), isCut: found.isCut, unreadableLines };
 }
 
 /** Returns `undefined` for a line that is no entry. */
@@ -94,27 +95,18 @@ function forEachLine(file: number, visit: (line: string) => void): void {
 
 /** Keeps the last lines within both limits. */
 class NewestLines {
-  #lines: string[] = [];
+  readonly lines = new Deque<string>();
   #characters = 0;
-  #from = 0;
   isCut = false;
 
   constructor(private readonly limit: number) {}
 
-  get lines(): readonly string[] {
-    return this.#lines.slice(this.#from);
-  }
-
   add(line: string): void {
-    this.#lines.push(line);
+    this.lines.push(line);
     this.#characters += line.length;
-    while (this.#lines.length - this.#from > this.limit || this.#characters > RESULT_CHARACTERS_MAX) {
-      this.#characters -= this.#lines[this.#from]!.length;
-      this.#from += 1;
+    while (this.lines.size > this.limit || this.#characters > RESULT_CHARACTERS_MAX) {
+      this.#characters -= this.lines.shift()!.length;
       this.isCut = true;
     }
-    if (this.#from < this.limit) return;
-    this.#lines = this.#lines.slice(this.#from);
-    this.#from = 0;
   }
 }

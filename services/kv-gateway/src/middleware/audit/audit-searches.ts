@@ -4,14 +4,12 @@ import type { AuditQuery } from "./audit-query";
 import type { AuditSearchResult } from "./audit-search";
 
 export interface AuditSearchTask {
-  readonly id: number;
   readonly path: string;
   readonly query: AuditQuery;
 }
 
-export type AuditSearchAnswer =
-  | { readonly id: number; readonly result: AuditSearchResult }
-  | { readonly id: number; readonly failure: string };
+/** A text says why the search has failed. */
+export type AuditSearchAnswer = AuditSearchResult | string;
 
 /** Searches that may wait for the thread. */
 const WAITING_MAX = 16;
@@ -19,8 +17,8 @@ const WAITING_MAX = 16;
 /** Searches the audit log in a thread of its own, one search after another. */
 export class AuditSearches {
   #worker: Worker | undefined;
-  readonly #waiting = new Map<number, (answer: AuditSearchResult | string) => void>();
-  #nextId = 0;
+  /** Oldest first: the thread answers in the order of the searches. */
+  readonly #waiting: ((answer: AuditSearchAnswer) => void)[] = [];
 
   /** @param path The current file of the audit log. */
   constructor(
@@ -28,13 +26,11 @@ export class AuditSearches {
     private readonly path: string,
   ) {}
 
-  /** @param done Gets a text if the search has failed. */
-  run(query: AuditQuery, done: (answer: AuditSearchResult | string) => void): void {
-    if (this.#waiting.size >= WAITING_MAX) return done("too many searches wait");
-    const id = (this.#nextId += 1);
-    this.#waiting.set(id, done);
+  run(query: AuditQuery, done: (answer: AuditSearchAnswer) => void): void {
+    if (this.#waiting.length >= WAITING_MAX) return done("too many searches wait");
+    this.#waiting.push(done);
     this.#worker ??= this.#start();
-    this.#worker.postMessage({ id, path: this.path, query } satisfies AuditSearchTask);
+    this.#worker.postMessage({ path: this.path, query } satisfies AuditSearchTask);
   }
 
   close(): void {
@@ -45,19 +41,16 @@ export class AuditSearches {
   #start(): Worker {
     const worker = this.startThread();
     worker.on("message", (answer: AuditSearchAnswer) => {
-      const done = this.#waiting.get(answer.id);
-      this.#waiting.delete(answer.id);
-      done?.("result" in answer ? answer.result : answer.failure);
+      // A late answer of a thread that has failed belongs to no waiting search.
+      if (worker === this.#worker) this.#waiting.shift()?.(answer);
     });
     worker.on("error", (error) => this.#ended(messageOf(error)));
     return worker;
   }
 
-  /** Answers everybody. The next search starts another thread. */
+  /** Fails all waiting searches. The next search starts another thread. */
   #ended(why: string): void {
     this.#worker = undefined;
-    const replies = [...this.#waiting.values()];
-    this.#waiting.clear();
-    for (const done of replies) done(why);
+    for (const done of this.#waiting.splice(0)) done(why);
   }
 }
