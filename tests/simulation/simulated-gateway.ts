@@ -80,8 +80,8 @@ export class SimulatedGateway {
   }
 
   read({ kind, bytes }: RawRead & { readonly kind: SimulatedReadKind }, done: AnswerCallback): void {
-    const { kv, alarms } = this.#gateway;
-    this.#call(kind === "alarms" ? alarms.alarm : kv[kind], bytes, done);
+    const { kv, alarm } = this.#gateway;
+    this.#call(kind === "alarms" ? alarm : kv[kind], bytes, done);
   }
 
   changeQuota(action: "set" | "remove", bytes: Uint8Array, done: AnswerCallback): void {
@@ -94,7 +94,7 @@ export class SimulatedGateway {
   }
 
   #writing(kind: WriteKind): ApiMethod {
-    const { kv, lease, alarms } = this.#gateway;
+    const { kv, lease, alarm } = this.#gateway;
     switch (kind) {
       case "put":
         return kv.put;
@@ -109,7 +109,7 @@ export class SimulatedGateway {
       case "lease-revoke":
         return lease.revoke;
       case "alarm":
-        return alarms.alarm;
+        return alarm;
       case "auth":
       case "quota":
         throw new Error("not simulated");

@@ -31,7 +31,7 @@ import type { Proposer } from "./routing/proposer";
 import type { Reader } from "./routing/reader";
 import type { MemberId } from "./routing/leader-view";
 import { Routing, type RoutingOptions } from "./routing/routing";
-import { AlarmApi } from "./api/maintenance/alarm-api";
+import { alarmMethod } from "./api/maintenance/alarm-api";
 import { AuthApi } from "./api/auth-api";
 import { AnswerBudget } from "./api/answer-budget";
 import { ClusterApi } from "./api/cluster/cluster-api";
@@ -40,6 +40,7 @@ import { InspectionApi } from "./api/inspection/inspection-api";
 import { QuotaSampler } from "./api/inspection/quota-sampler";
 import { KeepAliveStreams } from "./api/lease/keep-alive-streams";
 import { HistoryGuard } from "./api/kv/history-guard";
+import type { ApiMethod } from "./call/api-method";
 import type { CallListener } from "./call/routed-call";
 import { KvApi, type ReaderPair } from "./api/kv/kv-api";
 import { LeaseApi } from "./api/lease/lease-api";
@@ -108,7 +109,7 @@ export class Gateway {
   readonly maintenance: MaintenanceApi;
   readonly membership: MembershipApi;
   readonly snapshots: SnapshotApi;
-  readonly alarms: AlarmApi;
+  readonly alarm: ApiMethod;
   readonly quotas: QuotaApi;
   /** The quotas with rates and limits of watchers. */
   readonly liveQuotas: QuotaView;
@@ -236,7 +237,7 @@ export class Gateway {
       audit?.method("etcdserverpb.Lease/LeaseKeepAlive", guardedKeepAlive) ?? guardedKeepAlive;
     this.keepAliveStreams = new KeepAliveStreams(electionTimeoutMs, { keepAlive, tracker, clock });
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
-    this.alarms = new AlarmApi(calls, proposer, linearizable);
+    this.alarm = alarmMethod(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
     this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);
 

@@ -77,7 +77,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     call: ({ membership }) => membership.memberPromote,
   },
 
-  "etcdserverpb.Maintenance/Alarm": { permission: "root-to-change", call: ({ alarms }) => alarms.alarm },
+  "etcdserverpb.Maintenance/Alarm": { permission: "root-to-change", call: ({ alarm }) => alarm },
   "etcdserverpb.Maintenance/Status": { permission: "health", call: ({ maintenance }) => maintenance.status },
   "etcdserverpb.Maintenance/Defragment": {
     permission: "root",

@@ -7,7 +7,7 @@ const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const { ACTIVATE, DEACTIVATE } = etcdserverpb.AlarmRequest.AlarmAction;
 const { NOSPACE } = etcdserverpb.AlarmType;
 
-describe("AlarmApi", () => {
+describe("Maintenance.Alarm", () => {
   let time: VirtualTime;
   let parts: TestGateway;
 
@@ -21,7 +21,7 @@ describe("AlarmApi", () => {
   function call(request: etcdserverpb.AlarmRequest.$Properties): CallOutcome | undefined {
     let seen: CallOutcome | undefined;
     const bytes = etcdserverpb.AlarmRequest.encode(request).finish();
-    parts.gateway.alarms.alarm(bytes, CONTEXT, (outcome) => void (seen = outcome));
+    parts.gateway.alarm(bytes, CONTEXT, (outcome) => void (seen = outcome));
     time.advance(100);
     return seen;
   }

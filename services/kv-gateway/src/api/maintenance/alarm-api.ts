@@ -5,17 +5,15 @@ import type { ApiCalls } from "../api-calls";
 import type { ApiMethod } from "../../call/api-method";
 
 /** `Maintenance.Alarm`: reads the cluster's alarms linearizably and changes them through the log. */
-export class AlarmApi {
-  constructor(
-    private readonly calls: ApiCalls,
-    private readonly proposer: ActorRef<WriteCall>,
-    private readonly linearizableReader: ActorRef<ReadCall>,
-  ) {}
-
-  readonly alarm: ApiMethod = (bytes, context, done) =>
-    this.calls.checked(context, done, () => {
-      return decodeAlarmQuery(bytes).action === "get"
-        ? this.calls.send(this.linearizableReader, "alarms", bytes, context, done)
-        : this.calls.send(this.proposer, "alarm", bytes, context, done);
-    });
+export function alarmMethod(
+  calls: ApiCalls,
+  proposer: ActorRef<WriteCall>,
+  linearizableReader: ActorRef<ReadCall>,
+): ApiMethod {
+  return (bytes, context, done) =>
+    calls.checked(context, done, () =>
+      decodeAlarmQuery(bytes).action === "get"
+        ? calls.send(linearizableReader, "alarms", bytes, context, done)
+        : calls.send(proposer, "alarm", bytes, context, done),
+    );
 }
