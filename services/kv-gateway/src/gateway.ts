@@ -19,7 +19,7 @@ import { LoginAttempts } from "./middleware/limits/login-attempts";
 import { QuotaGuard } from "./middleware/limits/quota-guard";
 import { QuotaView } from "./middleware/limits/quota-view";
 import { RequestRates } from "./middleware/limits/request-rates";
-import { PartedAnswers } from "./api/parted-answers";
+import { LargeAnswerDelivery } from "./api/large-answer-delivery";
 import { ApiCalls } from "./api/api-calls";
 import { Deletions } from "./api/recipes/deletions";
 import { RecipeCalls } from "./api/recipes/recipe-calls";
@@ -51,7 +51,7 @@ import { QuotaApi } from "./api/quota-api";
 import { SnapshotApi } from "./api/maintenance/snapshot-api";
 import { WatchApi } from "./api/watch/watch-api";
 import type { GatewayProcessOptions } from "./options";
-import { MemoryGuard } from "./middleware/limits/memory-guard";
+import { StreamPacer } from "./middleware/limits/stream-pacer";
 
 /** All options of the process under their own names, and the values that `wiring.ts` works out from them. */
 export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
@@ -126,7 +126,7 @@ export class Gateway {
   /** Limits the requests of each user and connection. */
   readonly rates: RequestRates;
   /** Slows streams down while memory is short. */
-  readonly memoryGuard: MemoryGuard;
+  readonly streamPacer: StreamPacer;
   readonly clientMemory: ClientMemory;
   readonly answers: AnswerBudget;
   readonly #routing: Routing;
@@ -150,7 +150,7 @@ export class Gateway {
       clock,
       tracker,
       tracer,
-      answers: new PartedAnswers(answers, options.wholeAnswerBytes),
+      answers: new LargeAnswerDelivery(answers, options.wholeAnswerBytes),
       listener: listenerOf(this.activity, history, () => this.quotaGuard),
     });
     const { users } = routing;
@@ -178,7 +178,7 @@ export class Gateway {
       quotas: guard.rates,
       activity: this.activity,
     });
-    this.memoryGuard = new MemoryGuard(memory, clock, limitReached);
+    this.streamPacer = new StreamPacer(memory, clock, limitReached);
     this.clientMemory = dependencies.clientMemory ?? new ClientMemory();
     const attempts = new LoginAttempts(clock);
     const members = new ClusterVersionWait(queries, tracker, clock);
@@ -247,7 +247,7 @@ export class Gateway {
       calls: this.recipeCalls,
       store,
       deletions: new Deletions(this.watch),
-      afterwards: this.recipeCalls.afterwards,
+      cleanUpInBackground: this.recipeCalls.cleanUpInBackground,
     };
     this.lock = new LockApi(recipes);
     this.election = new ElectionApi({ ...recipes, watch: this.watch, clock });
@@ -312,8 +312,8 @@ function listenerOf(activity: ActivityMeter, history: HistoryGuard, quotas: () =
       history.ended(call, outcome);
       activity.ended(call, outcome);
     },
-    kept: (call, values) => {
-      history.kept(call);
+    valuesRewritten: (call, values) => {
+      history.valuesRewritten(call);
       quotas().rates.charge(values, call.caller);
     },
   };

@@ -27,11 +27,11 @@ interface Holder {
   bytes: number;
   /** True while its bytes count as those of a short answer. */
   isShort: boolean;
-  waiting: Wish | undefined;
+  waiting: MemoryRequest | undefined;
   ticket: Ticket<Holder> | undefined;
 }
 
-interface Wish {
+interface MemoryRequest {
   readonly bytes: number;
   /** True if the answer needs no more after this. */
   readonly isLast: boolean;
@@ -65,7 +65,7 @@ export class AnswerBudget {
   }
 
   /** Notes an answer that has arrived. @returns True if it is so large that it needs a claim. */
-  counts(bytes: number): boolean {
+  noteArrival(bytes: number): boolean {
     this.memory.took(bytes);
     return bytes > (this.memory.isShort ? SHORT_FREE_BYTES_MAX : FREE_BYTES_MAX);
   }
@@ -111,15 +111,15 @@ export class AnswerBudget {
     };
   }
 
-  #ask(holder: Holder, wish: Wish): void {
-    if (holder.isShort && this.#fitsShort(holder.bytes, wish.bytes)) {
-      holder.bytes += wish.bytes;
-      this.#shortBytes += wish.bytes;
-      return wish.settled(undefined);
+  #ask(holder: Holder, request: MemoryRequest): void {
+    if (holder.isShort && this.#fitsShort(holder.bytes, request.bytes)) {
+      holder.bytes += request.bytes;
+      this.#shortBytes += request.bytes;
+      return request.settled(undefined);
     }
-    holder.waiting = wish;
-    if (holder === this.#first) this.#queue.charge(holder.share, wish.bytes);
-    else holder.ticket = this.#queue.push(holder.share, holder, Math.max(1, wish.bytes));
+    holder.waiting = request;
+    if (holder === this.#first) this.#queue.charge(holder.share, request.bytes);
+    else holder.ticket = this.#queue.push(holder.share, holder, Math.max(1, request.bytes));
     this.#serve();
   }
 
@@ -218,7 +218,7 @@ export class AnswerBudget {
   }
 }
 
-/** The bytes that the wish of a holder adds to those of long answers. */
+/** The bytes that the request of a holder adds to those of long answers. */
 function longBytesOf({ isShort, bytes, waiting }: Holder): number {
   return waiting!.bytes + (isShort ? bytes : 0);
 }

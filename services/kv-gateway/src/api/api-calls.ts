@@ -11,7 +11,7 @@ import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
 import { type Abandonable, type CallContext, type AnswerCallback, fail } from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
-import type { PartedAnswers } from "./parted-answers";
+import type { LargeAnswerDelivery } from "./large-answer-delivery";
 
 export interface ApiCallsOptions {
   /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
@@ -24,7 +24,7 @@ export interface ApiCallsDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
   readonly tracer: Tracer;
-  readonly answers: PartedAnswers;
+  readonly answers: LargeAnswerDelivery;
   readonly listener?: CallListener;
 }
 

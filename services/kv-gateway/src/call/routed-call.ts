@@ -55,7 +55,7 @@ export interface CallListener {
   /** Called once. @param outcome `undefined`: the caller has left. */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
   /** Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are borrowed. */
-  kept?(call: RoutedCall, values: readonly KeptValue[]): void;
+  valuesRewritten?(call: RoutedCall, values: readonly KeptValue[]): void;
 }
 
 /** One sending of a batch to a member. Its calls share this object. */
@@ -121,13 +121,13 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /** True for a slice whose whole range is wanted in parts. */
   inParts = false;
   /** A cost that the request may have beyond its size. It counts until the answer tells the real one. */
-  deposit = 0;
-  /** A deposit that is not asked for if the last call of this kind, connection and prefix was cheap. */
-  firstDeposit = 0;
+  assumedCost = 0;
+  /** The least cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
+  assumedCostUnlessCheap = 0;
   /** Set if the write must be checked right before it is sent. @returns Why it is refused. */
   lastCheck: (() => RequestFailure | undefined) | undefined;
   /** The bytes that the write has stored beyond those of its request. Set with the answer. */
-  keptBytes = 0;
+  rewrittenBytes = 0;
   /** Numbers the writes in the order in which they were first sent, from 1. */
   order = 0;
   /** True if a later write of the same connection and key may have taken effect. This one must not be sent again then. */
@@ -149,9 +149,9 @@ export class RoutedCall<K extends CallKind = CallKind> {
   }
 
   /** Takes the values that the member has reported as written again, also if the caller has left. */
-  kept(values: readonly KeptValue[]): void {
-    for (const { bytes } of values) this.keptBytes += bytes;
-    if (this.keptBytes > 0) this.#listener?.kept?.(this, values);
+  noteRewrittenValues(values: readonly KeptValue[]): void {
+    for (const { bytes } of values) this.rewrittenBytes += bytes;
+    if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);
   }
 
   /** True if the call was answered or abandoned. */

@@ -42,7 +42,7 @@ export function apiMethods(
       unary[name] = countedMethod(method, meter);
     }
     if (stream !== undefined) {
-      const paced = gateway.memoryGuard.stream(name, stream(gateway));
+      const paced = gateway.streamPacer.stream(name, stream(gateway));
       const rated = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
       const guarded = guardedStream(permission, rated, login);
       streams[name] = countedStream(audit?.stream(name, guarded) ?? guarded, meter);

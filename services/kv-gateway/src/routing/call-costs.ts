@@ -25,15 +25,18 @@ const CHEAP_CALLS_MAX = 20_000;
 export class CallCosts {
   /** Only costs of bulk work, so that other calls usually need no lookup. */
   readonly #learned = new Map<string, number>();
-  /** The kinds of calls with a `firstDeposit` whose last one has cost little. */
+  /** The kinds of calls with an `assumedCostUnlessCheap` whose last one has cost little. */
   readonly #cheapKinds = new Set<string>();
   #cheapCalls = 0;
 
   of(call: RoutedCall): number {
     const cost = call.bytes.length + CALL_COST + operationsOf(call.request) * OPERATION_COST;
     const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(kindOf(call)) ?? 0);
-    const least = call.firstDeposit > 0 && !this.#cheapKinds.has(kindOf(call)) ? call.firstDeposit : 0;
-    return cost + Math.max(learned, least, Math.min(call.deposit, COST_MAX));
+    const least =
+      call.assumedCostUnlessCheap > 0 && !this.#cheapKinds.has(kindOf(call))
+        ? call.assumedCostUnlessCheap
+        : 0;
+    return cost + Math.max(learned, least, Math.min(call.assumedCost, COST_MAX));
   }
 
   /**
@@ -51,7 +54,7 @@ export class CallCosts {
         (result.ok ? result.bytes.length : 0) +
         (ranges > 0 && touchesMany(call) ? (workMs * COST_PER_MS) / ranges : 0);
       const cost = Math.max(estimated, (result.cost?.bytes ?? 0) - call.bytes.length);
-      if (call.firstDeposit > 0 && result.ok) this.#noteKind(kindOf(call), cost);
+      if (call.assumedCostUnlessCheap > 0 && result.ok) this.#noteKind(kindOf(call), cost);
       if (cost > BULK_COST) this.#remember(kindOf(call), Math.min(cost, COST_MAX));
       else if (this.#learned.size > 0) this.#forget(kindOf(call));
     }

@@ -26,7 +26,7 @@ export function settleFromResult(
   { transport, subjects, clock }: BatchDependencies,
   isLasting = false,
 ): void {
-  if (result.cost !== undefined) call.kept(result.cost.keptValues);
+  if (result.cost !== undefined) call.noteRewrittenValues(result.cost.keptValues);
   if (result.ok && result.large !== undefined)
     call.succeedInParts(
       result.bytes,

@@ -427,7 +427,8 @@ describe("writes whose cost only their answers tell", () => {
       const puts = Array.from({ length: count }, () => bench.putOf("host:1", "k", ""));
       const lastCheck = () =>
         leader.proposals.length === 2 && count === 3 ? definite("quota-exceeded") : undefined;
-      for (const { call } of puts) proposer.tell(Object.assign(call, { firstDeposit: 2 ** 21, lastCheck }));
+      for (const { call } of puts)
+        proposer.tell(Object.assign(call, { assumedCostUnlessCheap: 2 ** 21, lastCheck }));
       bench.settle();
       return puts.at(-1)!.seen;
     };

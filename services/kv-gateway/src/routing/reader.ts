@@ -109,7 +109,7 @@ interface Batch<C extends RoutedCall> {
  * out.
  */
 export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batch<C>> {
-  readonly #fit: BatchFit;
+  readonly #batchSize: AdaptiveBatchSize;
 
   constructor(
     private readonly options: ReaderOptions<C>,
@@ -117,7 +117,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   ) {
     super(options.queue, dependencies);
 
-    this.#fit = new BatchFit(options.queue.batchCallsMax);
+    this.#batchSize = new AdaptiveBatchSize(options.queue.batchCallsMax);
   }
 
   override close(): void {
@@ -131,7 +131,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
 
   protected sendBatches(): void {
     while (this.inFlight.size < this.options.batchesInFlightMax) {
-      const calls = this.queue.takeBatch(this.#fit.callsMax);
+      const calls = this.queue.takeBatch(this.#batchSize.callsMax);
       if (calls.length === 0) return;
 
       const { question, attemptMs, backOff } = this.options;
@@ -169,7 +169,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     const { targets } = this.dependencies;
     const answer = result.kind === "answer" ? readableAnswer(result.payload, batch.calls.length) : undefined;
     if (answer?.kind === "results") {
-      this.#noteFit(answer.results);
+      this.#adaptBatchSize(answer.results);
       this.learn(batch, answer.results);
       targets.answered(member);
       const isLasting = result.kind === "answer" && result.isLasting === true;
@@ -197,14 +197,14 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     this.#attemptLater(batch);
   }
 
-  #noteFit(results: readonly Result[]): void {
+  #adaptBatchSize(results: readonly Result[]): void {
     let whole = 0;
     let bytes = 0;
     for (const result of results) {
       if (!result.ok || result.next === undefined) whole += 1;
       if (result.ok) bytes += result.bytes.length;
     }
-    this.#fit.note(results.length, whole, bytes);
+    this.#batchSize.note(results.length, whole, bytes);
   }
 
   #attemptLater(batch: Batch<C>): void {
@@ -230,7 +230,7 @@ const ANSWER_BYTES = 2 * 1024 * 1024;
  * Chooses how many calls share a request, from the sizes of the last answers. If a batch were too large, the member would
  * answer only some of its calls and the others would have to be sent again.
  */
-export class BatchFit {
+export class AdaptiveBatchSize {
   #callsMax: number;
 
   /** @param limit The most calls in a batch with small answers. */

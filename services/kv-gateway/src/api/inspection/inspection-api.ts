@@ -28,7 +28,7 @@ import { isReadable } from "../api-calls";
 import { newestOf, overviewOf } from "./overview";
 import type { QuotaSampler } from "./quota-sampler";
 import { eventsIn, timesIn } from "./timeline";
-import { RollCall } from "./roll-call";
+import { LastSeenServices } from "./last-seen-services";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
@@ -53,7 +53,7 @@ const ZERO = Uint8Array.of(0);
 /** The Inspection service. */
 export class InspectionApi {
   readonly #growth = new UsageGrowth();
-  readonly #rollCall = new RollCall();
+  readonly #lastSeen = new LastSeenServices();
   /** The last known members, so that they keep their names while none answers. */
   #members: readonly NodeMember[] = [];
   /** Callers that come while the members are asked share the answer. */
@@ -162,10 +162,10 @@ export class InspectionApi {
     const overview = overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
     // Without any member no fan-out can work, and that is not its fault.
     const watchFault = statuses.length === 0 ? undefined : await probed;
-    const members = this.#rollCall.members(overview.members, overview.time);
+    const members = this.#lastSeen.members(overview.members, overview.time);
     const notes = [...statuses, ...ofNew].flatMap((status) => status.notes ?? []);
-    const services = this.#rollCall.services(notes, members, overview.time);
-    const activity = this.#rollCall.activity(notes, overview.time);
+    const services = this.#lastSeen.services(notes, members, overview.time);
+    const activity = this.#lastSeen.activity(notes, overview.time);
     const details = { ...overview.details, quotas: quotas.fullest, services, activity };
     return { ...overview, cluster: this.dependencies.clusterName, members, watchFault, details };
   }

@@ -100,7 +100,9 @@ describe("HistoryGuard", () => {
       refusal = sent[1];
       bench.room.revision = bench.newest.revision += 1;
       bench.guard.ended(sent[0], undefined);
-      bench.guard.kept(Object.assign(sent[0], { keptBytes: LARGE.length, address: "127.0.0.1:1" }));
+      bench.guard.valuesRewritten(
+        Object.assign(sent[0], { rewrittenBytes: LARGE.length, address: "127.0.0.1:1" }),
+      );
       bench.room.freeBytes -= LARGE.length;
       bench.room.historyBytes += LARGE.length;
     }

@@ -44,10 +44,14 @@ export class HistoryGuard {
   /** The same for the hosts of clients without a user. */
   readonly #recentOfHosts = new RecentWrites();
   readonly #prefixes = new PrefixNames(PREFIX_DEPTH);
-  /** The space for the writes that the leader's figures lack: those on their way, and those in `#untold`. */
+  /** The space for the writes that the leader's figures lack: those on their way, and those in `#uncountedWrites`. */
   #pendingBytes = 0;
   /** Answered writes, oldest first. An answer is faster than the leader's notice. */
-  readonly #untold = new Deque<{ readonly bytes: number; readonly revision: number; readonly at: number }>();
+  readonly #uncountedWrites = new Deque<{
+    readonly bytes: number;
+    readonly revision: number;
+    readonly at: number;
+  }>();
 
   constructor(
     private readonly routing: {
@@ -103,17 +107,17 @@ export class HistoryGuard {
     if (bytes === 0) return;
     const { tracker, newest } = this.routing;
     if (outcome?.kind === "ok" && bytes > UNTOLD_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
-      this.#untold.push({ bytes, revision: newest.revision, at: this.clock.now() });
+      this.#uncountedWrites.push({ bytes, revision: newest.revision, at: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
 
   /** Counts the values that a write has stored beyond those of its request. */
-  kept(call: RoutedCall): void {
+  valuesRewritten(call: RoutedCall): void {
     const { room } = this.routing.tracker;
     if (room === undefined) return;
-    const { keptBytes: bytes } = call;
+    const { rewrittenBytes: bytes } = call;
     this.#pendingBytes += bytes;
-    this.#untold.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
+    this.#uncountedWrites.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
     if (room.historyBytes + this.#pendingBytes <= room.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerOf(shareOfSender(call));
     const prefix = this.#prefixes.of(call.key);
@@ -122,10 +126,14 @@ export class HistoryGuard {
   }
 
   #forgetTold({ revision }: KnownRoom, now: number): void {
-    for (let write = this.#untold.peek(); write !== undefined; write = this.#untold.peek()) {
+    for (
+      let write = this.#uncountedWrites.peek();
+      write !== undefined;
+      write = this.#uncountedWrites.peek()
+    ) {
       if (write.revision > revision && now - write.at < UNTOLD_MS_MAX) return;
       this.#pendingBytes -= write.bytes;
-      this.#untold.shift();
+      this.#uncountedWrites.shift();
     }
   }
 

@@ -36,7 +36,7 @@ import { touchesMany } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
 /** The cost that is assumed for an operation whose work its request doesn't show. So one batch takes at most 16 of them. */
-const DEPOSIT = BATCH_COST.max / 16;
+const ASSUMED_COST = BATCH_COST.max / 16;
 
 /** The readers for the two kinds of consistency. */
 export interface ReaderPair {
@@ -202,13 +202,13 @@ export class KvApi implements SliceReader {
     call.request = request;
     call.isIndependent = kind === "compact";
     const keptValues = request === undefined ? 0 : keptValuesOf(request);
-    call.deposit = DEPOSIT * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
-    if (touchesMany(call)) call.firstDeposit = DEPOSIT;
+    call.assumedCost = ASSUMED_COST * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
+    if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (keptValues > 0) {
       // Only the answers tell how much such writes store. So each is checked as late as possible: when it is sent.
       call.lastCheck = () => this.#refusalOf(call, context, addsData);
       const isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
-      if (isNearLimit) call.firstDeposit = BATCH_COST.max; // a batch of such writes could pass the limit
+      if (isNearLimit) call.assumedCostUnlessCheap = BATCH_COST.max; // a batch of such writes could pass the limit
     }
     const refusal = keptValues > 0 ? undefined : this.#refusalOf(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);

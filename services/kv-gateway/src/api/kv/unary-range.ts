@@ -82,7 +82,7 @@ export class UnaryRange implements Abandonable {
     return kv.slice(bytes, options, context, (outcome) => {
       if (
         outcome.kind === "failed" ||
-        (outcome.next === undefined && !answers.counts(outcome.bytes.length))
+        (outcome.next === undefined && !answers.noteArrival(outcome.bytes.length))
       ) {
         this.#reserved?.release();
         return this.#done(outcome);

@@ -37,7 +37,7 @@ export interface ContendDependencies {
   readonly store: RecipeStore;
   readonly deletions: Deletions;
   /** Repeats an attempt until the cluster answers, also after the caller has left. */
-  readonly afterwards: (attempt: () => Promise<unknown>) => void;
+  readonly cleanUpInBackground: (attempt: () => Promise<unknown>) => void;
 }
 
 /**
@@ -49,7 +49,7 @@ export interface ContendDependencies {
  */
 export async function contend(
   { name, lease, value, overwrites, lost }: ContendRequest,
-  { store, deletions, afterwards }: ContendDependencies,
+  { store, deletions, cleanUpInBackground }: ContendDependencies,
   caller: Caller,
 ): Promise<ContendResult> {
   const queue = new ContenderQueue(name, {
@@ -69,7 +69,7 @@ export async function contend(
     if (header === undefined) throw RecipeError.of(lost);
     return { contender, joined, header };
   } catch (error) {
-    if (caller.signal.reason !== REPEATED) afterwards(() => withdraw(contender, store, caller));
+    if (caller.signal.reason !== REPEATED) cleanUpInBackground(() => withdraw(contender, store, caller));
     throw error;
   }
 }

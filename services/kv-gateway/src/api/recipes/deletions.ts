@@ -2,7 +2,7 @@ import { decodeMessage, etcdserverpb, signedId } from "@quorate/wire";
 import type { WatchApi } from "../watch/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
 import { createRequest } from "./wire-messages";
-import { RecipeError, untilOver } from "./recipe-store";
+import { RecipeError, abortablePromise } from "./recipe-store";
 
 interface Waiter {
   readonly resolve: () => void;
@@ -25,7 +25,7 @@ export class Deletions {
    * read the keys to know.
    */
   untilAny(keys: readonly Uint8Array[], from: number, signal: AbortSignal): Promise<void> {
-    return untilOver(signal, (resolve, reject) => {
+    return abortablePromise(signal, (resolve, reject) => {
       const waiter = { resolve: () => resolve(undefined), reject };
       const ids = keys.map((key) => this.#watch(key, from, waiter));
       return () => ids.forEach((id) => this.#cancel(id));

@@ -71,7 +71,7 @@ export class LeaderObservation implements StreamCall {
       first: async () => {
         const read = (): ReturnType<RecipeStore["range"]> =>
           this.store.range(contenders, FIRST_CONTENDER, caller);
-        const { header, revision, keyValues } = await this.store.patiently(read, caller.signal);
+        const { header, revision, keyValues } = await this.store.retryWhileTemporary(read, caller.signal);
         caller = { ...caller, context: afterLogin(this.context) };
         const [keyValue] = keyValues;
         return { revision, leader: keyValue === undefined ? undefined : { type: "put", keyValue, header } };

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import { NO_TRACER } from "@quorate/service";
 import { v3lockpb } from "@quorate/wire";
 import { AnswerBudget } from "../answer-budget";
-import { PartedAnswers } from "../parted-answers";
+import { LargeAnswerDelivery } from "../large-answer-delivery";
 import { ApiCalls } from "../api-calls";
 import type { Abandonable } from "../../call/api-method";
 import { testGateway } from "../../../testing/test-gateway";
@@ -19,7 +19,7 @@ describe("RecipeCalls", () => {
         clock: time,
         tracker: gateway.tracker,
         tracer: NO_TRACER,
-        answers: new PartedAnswers(new AnswerBudget({ bytesMax: 1e6 }), Infinity),
+        answers: new LargeAnswerDelivery(new AnswerBudget({ bytesMax: 1e6 }), Infinity),
       },
     );
     const store = new RecipeStore({ kv: gateway.kv, lease: gateway.lease, clock: time });

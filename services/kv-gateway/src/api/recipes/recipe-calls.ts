@@ -84,11 +84,11 @@ export class RecipeCalls {
   }
 
   /** Repeats `attempt` until the cluster answers, although no caller waits for it. */
-  readonly afterwards = (attempt: () => Promise<unknown>): void => {
+  readonly cleanUpInBackground = (attempt: () => Promise<unknown>): void => {
     this.#cleanups += 1;
     const over = (): void => void (this.#cleanups -= 1);
     // A refusal ends it too: the caller may have lost the permission to delete the key.
-    this.store.patiently(attempt, this.#closed.signal).then(over, over);
+    this.store.retryWhileTemporary(attempt, this.#closed.signal).then(over, over);
   };
 
   /** Ends all calls and refuses new ones. Their keys are still deleted. */

@@ -86,7 +86,7 @@ export class RecipeStore {
 
   /** Runs a transaction that only reads, and repeats it until the cluster answers or the caller leaves. */
   read(plan: TransactionPlan, caller: Caller): Promise<TransactionResult> {
-    return this.patiently(() => this.#txn(plan, caller), caller.signal);
+    return this.retryWhileTemporary(() => this.#txn(plan, caller), caller.signal);
   }
 
   range(range: KeyRange, options: RangeOptions, caller: Caller): Promise<RangeResult> {
@@ -109,7 +109,7 @@ export class RecipeStore {
   }
 
   /** Repeats `attempt` until the cluster answers. Only for attempts that are safe to repeat. */
-  async patiently<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  async retryWhileTemporary<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {
     for (;;) {
       try {
         return await attempt();
@@ -129,7 +129,7 @@ export class RecipeStore {
   }
 
   #pause(ms: number, signal: AbortSignal): Promise<void> {
-    return untilOver(signal, (resolve) => {
+    return abortablePromise(signal, (resolve) => {
       const timer = this.dependencies.clock.setTimer(ms, resolve);
       return () => timer.cancel();
     });
@@ -146,7 +146,7 @@ export async function leaseOf(lease: LeaseId, store: RecipeStore, caller: Caller
  *
  * @param start Starts the operation. The function it returns is called once, when the promise settles.
  */
-export function untilOver<T>(
+export function abortablePromise<T>(
   signal: AbortSignal | undefined,
   start: (resolve: (value: T) => void, reject: (error: Error) => void) => () => void,
 ): Promise<T> {
@@ -178,7 +178,7 @@ function ask<Response, Result>(
   convert: (response: Response) => Result,
   { context, signal }: { readonly context: CallContext; readonly signal: AbortSignal | undefined },
 ): Promise<Result> {
-  return untilOver(signal, (resolve, reject) => {
+  return abortablePromise(signal, (resolve, reject) => {
     // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was checked when the
     // caller's request began.
     const own: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false, takesParts: false };

@@ -37,7 +37,7 @@ const IDLE_MS = 10_000;
 export class RateQuotas {
   /** The rates in use. */
   readonly #rates = new Map<string, Rate>();
-  readonly #untold: Costs = new Map();
+  readonly #unpublishedCosts: Costs = new Map();
   #timer: Timer | undefined;
   #sweptAt = 0;
 
@@ -147,17 +147,17 @@ export class RateQuotas {
   #charge(costs: Costs, now: number): void {
     for (const [rate, cost] of costs) {
       rate.charge(cost, now);
-      add(this.#untold, rate, cost);
+      add(this.#unpublishedCosts, rate, cost);
     }
     this.#timer ??= this.dependencies.clock.setTimer(COLLECT_MS, () => this.#share());
   }
 
   #share(): void {
     this.#timer = undefined;
-    const uses = Array.from(this.#untold, ([{ subject, name }, amount]) => {
+    const uses = Array.from(this.#unpublishedCosts, ([{ subject, name }, amount]) => {
       return { prefix: subject.prefix, user: subject.user, isRequests: name === "requestRate", amount };
     });
-    this.#untold.clear();
+    this.#unpublishedCosts.clear();
     this.dependencies.share(uses);
   }
 }

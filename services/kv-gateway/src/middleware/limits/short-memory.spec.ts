@@ -1,17 +1,17 @@
 import { EventEmitter } from "node:events";
 import { VirtualTime } from "@quorate/base";
 import { LargeRequests } from "./large-requests";
-import { MemoryGuard } from "./memory-guard";
+import { StreamPacer } from "./stream-pacer";
 import { SlowReaders } from "./slow-readers";
 import { ENDED, type StreamSink } from "../../call/stream-method";
 
 const MIB = 1024 * 1024;
 const pressure = (isShort: boolean, isFull = false) => ({ isShort, isFull, took: () => undefined });
 
-describe("MemoryGuard", () => {
+describe("StreamPacer", () => {
   it("lets watch streams send in turns while memory is short, until all have sent", () => {
     const time = new VirtualTime();
-    const guard = new MemoryGuard(pressure(true), time, () => undefined);
+    const guard = new StreamPacer(pressure(true), time, () => undefined);
     let sent = 0;
     const sink = { send: () => ++sent > 0 } as unknown as StreamSink;
     const open = guard.stream("etcdserverpb.Watch/Watch", (_context, paced) => {
@@ -29,7 +29,7 @@ describe("MemoryGuard", () => {
   });
 
   it("runs two range streams at a time while memory is short, and the others in turns by client", () => {
-    const guard = new MemoryGuard(pressure(true), new VirtualTime(), () => undefined);
+    const guard = new StreamPacer(pressure(true), new VirtualTime(), () => undefined);
     const running: { readonly name: string; readonly end: () => void }[] = [];
     const open = guard.stream("etcdserverpb.KV/RangeStream", ({ client }, sink) => ({
       ...ENDED,

@@ -91,7 +91,8 @@ export class ActivityMeter implements CallListener {
     const ms = now - startedAt;
     const writes = call.isWrite ? 1 : 0;
     const failedWrites = outcome?.kind === "ok" ? 0 : writes;
-    const bytes = call.bytes.length + call.keptBytes + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
+    const bytes =
+      call.bytes.length + call.rewrittenBytes + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
     second.requests += 1;
     second.writes += writes;
     second.failedWrites += failedWrites;

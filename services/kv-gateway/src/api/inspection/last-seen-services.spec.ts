@@ -1,7 +1,7 @@
 import { mergeActivity, type MemberOverview, type MemberState, type NoteContents } from "@quorate/inspection";
 import type { AgedNote } from "@quorate/wire";
 import { overviewOf } from "./overview";
-import { RollCall } from "./roll-call";
+import { LastSeenServices } from "./last-seen-services";
 
 const T = 1_000_000;
 const up: MemberOverview = { id: "1", name: "m1", clientUrls: [], role: "leader", state: {} as MemberState };
@@ -18,9 +18,9 @@ function note(kind: AgedNote["kind"], contents: object): AgedNote {
   return { sender: kind, kind, json: JSON.stringify({ name: "m1", watchers: 0, ...contents }), ageMs: 0 };
 }
 
-describe("RollCall", () => {
+describe("LastSeenServices", () => {
   it("dates a member's silence from the first overview that it missed", () => {
-    const calls = new RollCall();
+    const calls = new LastSeenServices();
     const since = (member: MemberOverview, time: number): unknown =>
       calls.members([member], time)[0]!.silentSince;
     expect([since(up, 0), since(down, 1000), since(down, 2000)]).toEqual([undefined, 1000, 1000]);
@@ -32,12 +32,12 @@ describe("RollCall", () => {
     const notes = [note("machine", { silentMs: { 2: 700_000 } })];
     const leader = { memberId: 1n, leader: 1n, commitIndex: 1, appliedIndex: 1, alarms: [], notes };
     const overview = overviewOf(members as never, [leader as never], T);
-    const dated = new RollCall().members(overview.members, T);
+    const dated = new LastSeenServices().members(overview.members, T);
     expect(dated.map(({ silentSince }) => silentSince)).toEqual([undefined, T - 700_000]);
   });
 
   it("lists a silent service for ten minutes", () => {
-    const calls = new RollCall();
+    const calls = new LastSeenServices();
     expect(calls.services([fanout("a")], [up], T)).toEqual([
       { kind: "fan-out", name: "a", address: "north", version: "1.0", startedAt: 0, work: "1 stream" },
       { kind: "broker", name: "m1", version: "2.11", work: "used by 1 service" },
@@ -53,20 +53,20 @@ describe("RollCall", () => {
   });
 
   it("shows the services of a member as silent together with it", () => {
-    const calls = new RollCall();
+    const calls = new LastSeenServices();
     calls.services([fanout("m1")], [up], T);
     expect(calls.services([], [down], T + 1000).map((each) => each.silentSince)).toEqual([T, T]);
   });
 
   it("lists a service once after its restart, and two that run side by side", () => {
     const starts = (...notes: AgedNote[]): unknown[] =>
-      new RollCall().services(notes, [up], T).flatMap(({ startedAt }) => startedAt ?? []);
+      new LastSeenServices().services(notes, [up], T).flatMap(({ startedAt }) => startedAt ?? []);
     expect(starts(fanout("a", 4000, 1), fanout("a", 0, T - 1000))).toEqual([T - 1000]);
     expect(starts(fanout("a", 0, 1), fanout("a", 0, 2))).toEqual([1, 2]);
   });
 
   it("keeps the seconds of a gateway that has ended or started again", () => {
-    const calls = new RollCall();
+    const calls = new LastSeenServices();
     const seconds = [{ secondsAgo: 1, requests: 5, writes: 0, failed: 0, totalMs: 5, longestMs: 1 }];
     const gateway = (startedAt: number): AgedNote => {
       const json = JSON.stringify({
@@ -88,7 +88,7 @@ describe("RollCall", () => {
       { name: "mailer", watchers: 3 },
     ];
     const notes = [note("gateway", { watchers: 0 }), note("fanout", { streams: 2, natsWatchers })];
-    expect(new RollCall().services(notes, [up], T).map(({ work }) => work)).toEqual([
+    expect(new LastSeenServices().services(notes, [up], T).map(({ work }) => work)).toEqual([
       "0 gRPC or HTTP watchers",
       "2 streams, 7 NATS watchers",
     ]);
@@ -109,13 +109,13 @@ describe("RollCall", () => {
   ])("gives the broker of %s only an address for applications", (_, name, address, ownBrokerUrls, shown) => {
     const process = { host: "north", broker: { name, address } };
     const notes = [note("machine", { process }), note("gateway", { process, ownBrokerUrls })];
-    const services = new RollCall().services(notes, [up], T);
+    const services = new LastSeenServices().services(notes, [up], T);
     expect(services.filter(({ kind }) => kind === "broker").map((each) => each.address)).toEqual([shown]);
   });
 
   it("lists a gateway of an earlier build", () => {
     const note = { sender: "g", kind: "gateway", json: '{"name":"old","watchers":2}', ageMs: 0 };
-    expect(new RollCall().services([note], [up], T)).toEqual([
+    expect(new LastSeenServices().services([note], [up], T)).toEqual([
       { kind: "gateway", name: "old", work: "2 gRPC or HTTP watchers" },
     ]);
   });

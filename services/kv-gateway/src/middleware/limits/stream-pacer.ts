@@ -14,7 +14,7 @@ const PACE = { bytes: 512 * 1024, ms: 10 };
 const RANGE_STREAMS_MAX = 2;
 
 /** Slows streams down while the process is short of memory. It never stops them: the memory may be held by leases or watchers, and stay short. */
-export class MemoryGuard {
+export class StreamPacer {
   /** Those that began while memory was short. */
   readonly #rangeStreams = new Set<StreamSink>();
   /** Each begins a range stream. */

@@ -16,7 +16,7 @@ const NOT_SENT =
  * Lets answers in parts take turns for memory. A member reads an answer only when its parts are fetched, so one that waits costs little.
  * It waits as long as needed, because it may belong to a write that has taken effect.
  */
-export class PartedAnswers {
+export class LargeAnswerDelivery {
   /**
    * Only the first part tells how much memory a whole answer needs. If first parts shared a budget with whole answers, they could fill it
    * and wait for ever.
@@ -33,7 +33,7 @@ export class PartedAnswers {
   deliver(borrowed: Uint8Array, parts: AnswerParts, context: CallContext, done: AnswerCallback): void {
     const header = new Uint8Array(borrowed);
     // Parts that were passed on are garbage, which must be collected as fast as they come.
-    parts.counters.push((bytes) => void this.budget.counts(bytes));
+    parts.counters.push((bytes) => void this.budget.noteArrival(bytes));
     const share = shareOf(context);
     if (context.takesParts === true) {
       const claim = this.budget.open(share);

@@ -32,8 +32,8 @@ interface Heard {
   readonly at: number;
 }
 
-/** Remembers who has answered earlier overviews. So what fails stays in the list, with the time. */
-export class RollCall {
+/** Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time when it was last seen. */
+export class LastSeenServices {
   #services = new Map<string, Heard>();
   #silentSince = new Map<string, number>();
   #reports = new Map<string, { readonly activity: Activity; readonly at: number }>();
