@@ -190,7 +190,7 @@ export class BackupAgent {
       transport.status === "connected" ? undefined : (this.#disconnectedAt ?? clock.now());
     const jumpedMs = this.#clockJumps.measure();
     if (jumpedMs !== 0)
-      logger.warn("the system's clock jumped: times of backups before and after do not fit together", {
+      logger.warn("the system's clock jumped: the times of earlier and later backups may be out of order", {
         jumpedMs,
       });
     switch (this.#election.role) {

@@ -24,7 +24,8 @@ const keptFor = (period: string, count: number) => ({
 /** Reads the agent's options from flags and `QUORATE_*` variables. */
 export const parseAgentOptions = defineOptions({
   name: "quorate-backup-agent",
-  description: "Backs up a Quorate cluster by a schedule. Of several agents of a cluster one is active.",
+  description:
+    "Backs up a Quorate cluster by a schedule. If a cluster has several agents, only one makes the backups.",
   options: {
     name: processName("backup-agent"),
     ...SERVICE_OPTIONS,

@@ -118,7 +118,10 @@ export class RenewedTransport implements Transport {
     let live: Promise<ServiceHandle | undefined> = Promise.resolve(undefined);
     const detach = this.#attach((transport) => {
       live = transport.serve(definition).catch((error: unknown) => {
-        this.dependencies.logger.warn("cannot serve", { name: definition.name, error });
+        this.dependencies.logger.warn(
+          "cannot serve requests on this broker connection; the next connection will try again",
+          { name: definition.name, error },
+        );
         return undefined; // the next connection serves it again
       });
     });

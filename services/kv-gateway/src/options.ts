@@ -66,7 +66,7 @@ export const GATEWAY_SETTINGS = {
   readPreference: {
     schema: oneOf("auto", "spread", "leader"),
     description:
-      "Which members answer linearizable reads: all in turn (spread), the leader (leader), or the leader while there are few reads, and else the home member (auto)",
+      "Which members answer linearizable reads. spread: all in turn. leader: the leader. auto: the leader while there are few reads, otherwise the home member",
     default: "auto",
   },
   writeBatchesInFlight: {
@@ -82,13 +82,13 @@ export const GATEWAY_SETTINGS = {
   queueCallsMax: {
     schema: integer(1, 1_000_000),
     description:
-      "Requests of one kind that may wait in the gateway; beyond it, the largest consumer is refused with 'too many requests'",
+      "Requests of one kind that may wait in the gateway; beyond this limit, the client with the largest share of the queue is refused with 'too many requests'",
     default: 20_000,
   },
   queueBytesMax: {
     schema: integer(2 * 1024 * 1024, Number.MAX_SAFE_INTEGER).optional(),
     description:
-      "Total size of the waiting requests of one kind; beyond it, the largest consumer is refused with 'too many requests'. Unless given: by --memory-limit, up to 128 MiB",
+      "Total size of the waiting requests of one kind; beyond this limit, the client with the largest share of the queue is refused with 'too many requests'. Unless given: by --memory-limit, up to 128 MiB",
     unit: "bytes",
   },
   largeAnswerBytesMax: {
@@ -156,7 +156,7 @@ export const parseGatewayOptions = defineOptions({
     autoTlsDirectory: {
       schema: text().optional(),
       description:
-        "Directory in which the certificate of --auto-tls is kept. Unless given, each start makes a new one",
+        "Directory in which the certificate of --auto-tls is kept. Unless given, each start makes a new certificate",
     },
     advertiseClientUrl: {
       schema: listOf(matching(/(?:https?|unixs?):\/\/\S+/, "a URL such as http://10.0.0.1:2379")),
@@ -166,7 +166,7 @@ export const parseGatewayOptions = defineOptions({
     homeMember: {
       schema: matching(/[0-9a-fA-F]{0,16}/, "up to 16 hexadecimal digits"),
       description:
-        "Id of the home member: Status describes it, and serializable reads ask it first. Once it is gone, the voter with this gateway's --advertise-client-url follows it. Empty: the leader",
+        "Id of the home member: Status describes it, and serializable reads ask it first. If that member leaves the cluster, the voter with this gateway's --advertise-client-url becomes the home member. Empty: the leader",
       default: "",
     },
     tokenTtlMs: TOKEN_SETTINGS.tokenTtlMs,

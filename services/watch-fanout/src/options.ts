@@ -31,13 +31,13 @@ export const FANOUT_SETTINGS = {
   eventSubjects: {
     schema: oneOf("on", "off"),
     description:
-      "Publish every change as a plain NATS message on quorate.<cluster>.event.>, too. One of the processes set to 'on' does it. The broker then carries each change once more, even without subscribers",
+      "Publish every change as a plain NATS message on quorate.<cluster>.event.>, too. If several processes have this set to 'on', only one of them publishes. The broker then carries each change once more, even without subscribers",
     default: "off",
   },
   eventPrefixes: {
     schema: listOf(matching(EVENT_PREFIX, EVENT_PREFIX_FORM)).optional(),
     description:
-      "In place of --event-subjects: publish only the changes below these prefixes, also while authentication is on. The broker's permissions decide who hears them",
+      "In place of --event-subjects: publish only the changes below these prefixes, also while authentication is on. The broker's permissions decide who receives these messages",
   },
 } as const;
 

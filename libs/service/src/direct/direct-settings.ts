@@ -10,7 +10,7 @@ export const DIRECT_SETTINGS = {
       .refine((given) => Number(/\d*$/.exec(given)![0]) <= PORT_MAX)
       .describe(FORM),
     description:
-      "Where other processes of the cluster connect to this member directly, because this is faster than a broker. auto: a free port. off: nowhere. Without such a connection, all messages go through the brokers",
+      "Address at which other processes of the cluster connect to this member directly, which is faster than through a broker. auto: a free port. off: no address. Without a direct connection, all messages go through the brokers",
     default: "auto",
   },
 } as const;

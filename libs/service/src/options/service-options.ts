@@ -59,7 +59,7 @@ export const PROBE_OPTIONS = {
   listenMetricsUrl: {
     schema: listOf(pageUrl).optional(),
     description:
-      "Addresses that serve /livez, /readyz, /health and /metrics; without it, they are not served",
+      "Addresses that serve /livez, /readyz, /health and /metrics. Unless given, these pages are not served",
   },
   ...PAGE_TLS_SETTINGS,
 } as const;

@@ -46,12 +46,12 @@ export const TLS_SETTINGS = {
   trustedCaFile: {
     schema: text().optional(),
     description:
-      "PEM file with the CA that signs client certificates; with it, every client needs a certificate",
+      "PEM file with the CA that signs client certificates. If this file is given, every client needs a certificate",
   },
   clientCertAuth: {
     schema: onOrOff(),
     description:
-      "Require client certificates, and take their common names as users. Without --trusted-ca-file, the CAs count that the system trusts",
+      "Require client certificates, and use a certificate's common name as the user. Without --trusted-ca-file, certificates are checked against the system's CAs",
     default: false,
   },
   clientCrlFile: {
@@ -60,7 +60,7 @@ export const TLS_SETTINGS = {
   },
   clientCertAllowedHostname: {
     schema: listOf(text()).optional(),
-    description: "Host names or IP addresses, one of which a client certificate must have",
+    description: "Host names or IP addresses. A client certificate must name at least one of them",
   },
   autoTls: {
     schema: onOrOff(),

@@ -124,7 +124,10 @@ export class BackupRun {
         return { kind: "made", manifest };
       } catch (error) {
         if (!(error instanceof SourceError) || attempt >= ATTEMPTS_MAX) throw error;
-        logger.warn("backup starts again", { attempt, reason: error.message });
+        logger.warn("reading from a member failed, so the backup starts again", {
+          attempt,
+          reason: error.message,
+        });
       }
     }
   }
@@ -217,7 +220,7 @@ export class BackupRun {
   }
 
   #makeFullInstead(because: string): undefined {
-    this.dependencies.logger.info("a full backup in place of an incremental one", { because });
+    this.dependencies.logger.info("making a full backup in place of an incremental one", { because });
     return undefined;
   }
 
@@ -280,7 +283,9 @@ export class BackupRun {
     });
     const received = await Promise.race([hash, late]);
     if (received === undefined)
-      logger.warn("the member sent no HashKV in time: a restored state can't be compared with it");
+      logger.warn(
+        "the member sent no HashKV in time, so a state restored from this backup can't be compared with the member's",
+      );
     return received;
   }
 

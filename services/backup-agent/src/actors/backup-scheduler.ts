@@ -310,7 +310,7 @@ export class BackupScheduler {
         await inSpan(span, () => catalog.remove(backup));
         this.#progressAt = clock.now();
         metrics().removed.value += 1;
-        logger.info("removed by retention", { id: backup.id });
+        logger.info("removed a backup that the retention rules no longer keep", { id: backup.id });
       }
     } catch (error) {
       logger.warn("old backups could not be removed", { reason: messageOf(error) });

@@ -9,7 +9,8 @@ export const ACCESS_SETTINGS = {
   },
   enableGrpcGateway: {
     schema: oneOf("true", "false"),
-    description: "false: no address serves the API as HTTP/JSON, or the page, which needs it",
+    description:
+      "Whether the API is served as HTTP/JSON. false also turns off the live page, which needs that API",
     default: "true",
   },
   hostWhitelist: {

@@ -34,12 +34,13 @@ export const AUDIT_SETTINGS = {
   },
   auditLogPrefixes: {
     schema: listOf(text()).optional(),
-    description: "Only requests for keys with these prefixes are in the audit log, and those without keys",
+    description:
+      "Record a request for keys only if one of its keys has one of these prefixes. Requests without keys are still recorded",
   },
   auditLogWhenBehind: {
     schema: oneOf("lose", "refuse"),
     description:
-      "While the disk doesn't take the audit log: go on, and lose and count the entries that don't fit into memory (lose), or refuse the requests that would need an entry (refuse)",
+      "What to do while the audit log can't be written to disk. lose: serve requests, and drop and count the entries that don't fit into memory. refuse: refuse the requests that would need an entry",
     default: "lose",
   },
   auditLogSubject: {

@@ -6,7 +6,7 @@ export const AUTH_SETTINGS = {
   ...TOKEN_KIND_SETTING,
   bcryptCost: {
     schema: integer(4, 31),
-    description: "Cost of hashing a password: one more doubles the time",
+    description: "bcrypt's cost of hashing a password. Raising the cost by 1 doubles the time",
     default: 10,
   },
 } as const;

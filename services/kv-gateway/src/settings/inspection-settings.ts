@@ -15,7 +15,7 @@ export const INSPECTION_SETTINGS = {
   prefixDepth: {
     schema: integer(0, 8),
     description:
-      "Parts of a key, between slashes, by which requests and sizes are grouped in metrics, on the page and in quorate top. 0: metrics name no prefixes",
+      "How many leading parts of a key, separated by slashes, form its prefix. Metrics, the live page and quorate top group requests and sizes by this prefix. 0: metrics name no prefixes",
     default: 2,
   },
 } as const;

@@ -14,7 +14,7 @@ export const LIMIT_SETTINGS = {
   maxConnectionsPerAddress: {
     schema: integer(1, 10_000_000),
     description:
-      "Largest number of connections from one IP address, which may be that of a load balancer; more are refused. It is never more than nine tenths of all",
+      "Largest number of connections from one IP address, which may be that of a load balancer; more are refused. One address never gets more than nine tenths of all allowed connections",
     default: 20_000,
   },
   maxConcurrentStreams: {
@@ -31,7 +31,7 @@ export const LIMIT_SETTINGS = {
   connectionRequestRate: {
     schema: integer(0, RATE_LIMIT),
     description:
-      "Requests per second that a client may send over each connection, counted as for users. 0: no limit",
+      "Requests per second that a client may send over each connection, counted as for --user-request-rate. 0: no limit",
     default: 0,
   },
 } as const;

@@ -18,7 +18,9 @@ export function loadThread(name: "password" | "audit", logger: Logger): () => Wo
     const worker = new Worker(source, { eval: true, name });
     worker.unref();
     return worker.on("error", (error) =>
-      logger.error(`the ${name} thread has failed, and its requests with it`, { error }),
+      logger.error(`the ${name} thread has failed, so the requests that waited for it have failed too`, {
+        error,
+      }),
     );
   };
 }

@@ -85,9 +85,12 @@ export class AuditLog {
     this.publish?.(line);
     if (this.#file.append(line)) return;
     if (this.#lost === 0)
-      this.logger.error("entries of the audit log get lost: too many wait for the disk", {
-        path: this.options.path,
-      });
+      this.logger.error(
+        "the audit log is losing entries, because too many wait for the disk: check whether the disk is full or slow",
+        {
+          path: this.options.path,
+        },
+      );
     this.#lost += 1;
     this.counters.lost += 1;
   }
