@@ -11,13 +11,12 @@ import { systemReason } from "@quorate/service";
 import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
-import { withRetries, requireQuorum, forEachConcurrently } from "../../connection/retries";
+import { requireQuorum, forEachConcurrently } from "../../connection/retries";
 import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
 import { lacksPasswords } from "../export/export-format";
 import { printWarning } from "../../output/print-warning";
 import { ExportedContents } from "./exported-contents";
-import { commandName } from "../../terminal/command-name";
 
 interface ImportFlags extends OutputFlags {
   readonly skipHashCheck?: boolean;
@@ -104,29 +103,16 @@ async function importContents(
   };
   if (users === undefined) return await setQuotas();
   // In a snapshot, a user without a password is meant to have none. In an export, the password may be lost.
-  const mayLockOut = contents instanceof ExportedContents && lacksPasswords(users);
-  const authentication = users.authentication && (!mayLockOut || (await canRootLogIn(client)));
-  const kept = await writeUsers(client, { ...users, authentication }, setQuotas);
-  if (kept.length > 0)
-    process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
-  if (mayLockOut)
+  if (contents instanceof ExportedContents && lacksPasswords(users))
     printWarning(
       "the export has no passwords, like every export from an etcd. The added users can log in only with client certificates. " +
-        "`user passwd` doesn't change that: to give a user a password, run `user delete`, `user add` and `user grant-role`",
+        "To give a user a password, run `user delete`, `user add` and `user grant-role`. If root has no certificate, import into " +
+        "a cluster that already has a root with a password",
     );
-  if (authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");
-  else if (users.authentication)
-    printWarning(
-      "authentication stays OFF although it was on in the file, because root may be unable to log in. Every client may read and " +
-        `write all keys. Give root a password or a client certificate, then run \`${commandName()} auth enable\``,
-    );
-}
-
-/** True if this client got in with authentication on, or if the cluster's root is known to have a password. */
-async function canRootLogIn({ auth }: QuorateClient): Promise<boolean> {
-  const { enabled } = await withRetries((options) => auth.status(options));
-  // The call fails if there is no root, or if others could hear the hash.
-  return enabled || (await auth.passwordHashOf("root").catch(() => undefined)) !== undefined;
+  const kept = await writeUsers(client, users, setQuotas);
+  if (kept.length > 0)
+    process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
+  if (users.authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");
 }
 
 function* batchesOf(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]> {

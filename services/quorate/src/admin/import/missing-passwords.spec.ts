@@ -56,16 +56,9 @@ describe("an export without passwords, such as that of an etcd", () => {
     expect((await run("export", FROM_ETCD)).stderr).toMatch(/warning: the export has no passwords/);
   });
 
-  it.each([{}, FROM_ETCD])("leaves authentication off in a cluster with the users %j", async (users) => {
+  it("gives a warning at the import too, and never leaves the cluster open", async () => {
     await run("export", FROM_ETCD);
-    const { stderr, isEnabled } = await run("import", users);
-    expect(isEnabled).toBe(false);
-    expect(stderr).toMatch(/the export has no passwords.*authentication stays OFF/s);
-  });
-
-  it("turns authentication on if the cluster's root has a password", async () => {
-    await run("export", FROM_ETCD);
-    const { stderr, isEnabled } = await run("import", { root: "hash" });
+    const { stderr, isEnabled } = await run("import", {});
     expect(isEnabled).toBe(true);
     expect(stderr).toMatch(/the export has no passwords.*Authentication is on now/s);
   });
