@@ -39,5 +39,5 @@ const tierOf = (path) =>
  */
 exports.runs = (tier, path) => {
   if (["kubernetes", "memory"].includes(tierOf(path))) return tier === tierOf(path);
-  return tier === undefined || tier === "all" || tierOf(path) === tier;
+  return tier === undefined || tier === "all" || tier.split(",").includes(tierOf(path));
 };
