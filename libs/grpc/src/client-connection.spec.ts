@@ -1,11 +1,20 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Http2Session, type ServerHttp2Stream, type Settings } from "node:http2";
-import { connect, createServer as createTcpServer, type AddressInfo, type Server } from "node:net";
+import {
+  connect,
+  createServer as createTcpServer,
+  type AddressInfo,
+  type Server,
+  type Socket,
+} from "node:net";
 import { VirtualTime } from "@quorate/base";
 import { GrpcConnection } from "./client-connection";
 import { framed } from "./messages";
 import { GrpcCode, type GrpcStatus } from "./status";
+import { Flag, FRAME_HEAD_BYTES, FrameType, uint32s, writeFrameHead } from "./http2/frames";
+import { FrameReader } from "./http2/frame-reader";
+import { encodeHeaders } from "./http2/header-encoder";
 
 // Method: the server is Node's, which checks the rules of HTTP/2 strictly.
 
@@ -33,6 +42,28 @@ function serve(
       void handle(stream.on("error", () => undefined) as ServerHttp2Stream, headers["token"]),
   );
   return connectTo(server);
+}
+
+function frame(type: number, flags: number, stream: number, payload: Uint8Array): Buffer {
+  const head = Buffer.alloc(FRAME_HEAD_BYTES);
+  writeFrameHead(head, 0, payload.length, type, flags, stream);
+  return Buffer.concat([head, payload]);
+}
+
+/** A server that sends frames in orders which Node's doesn't. `answer` is called when the message of a request has come. */
+function serveFrames(answer: (socket: Socket) => unknown): Promise<GrpcConnection> {
+  return connectTo(
+    createTcpServer((socket) => {
+      const ignore = (): void => undefined;
+      const others = { headers: ignore, reset: ignore, settings: ignore, ping: ignore, windowUpdate: ignore };
+      const reader = new FrameReader({
+        ...others,
+        data: (_stream, data) => data.length > 0 && answer(socket),
+      });
+      socket.on("error", ignore).on("data", (chunk: Buffer) => reader.read(chunk));
+      socket.write(frame(FrameType.SETTINGS, 0, 0, Buffer.of()));
+    }),
+  );
 }
 
 function begin(stream: ServerHttp2Stream): ServerHttp2Stream {
@@ -164,6 +195,57 @@ describe("a connection to a client address", () => {
       code: GrpcCode.UNAVAILABLE,
       wasNotSent: true,
     });
+  });
+
+  it("doesn't tell that of a call which a GOAWAY with the same code has let in", async () => {
+    const connection = await serveFrames((socket) =>
+      socket.write(frame(FrameType.GOAWAY, 0, 0, uint32s(1, 7))),
+    );
+    expect(await call(connection, Buffer.of())).toMatchObject({
+      code: GrpcCode.UNAVAILABLE,
+      wasNotSent: false,
+    });
+  });
+
+  it("delivers all messages of a paused stream whose server has answered and left", async () => {
+    const data = frame(FrameType.DATA, 0, 1, framed(Buffer.of(1)));
+    const connection = await serveFrames((socket) =>
+      socket.end(
+        Buffer.concat([
+          frame(FrameType.HEADERS, Flag.END_HEADERS, 1, encodeHeaders({ ":status": 200 })),
+          ...[data, data, data],
+          frame(
+            FrameType.HEADERS,
+            Flag.END_HEADERS | Flag.END_STREAM,
+            1,
+            encodeHeaders({ "grpc-status": "0" }),
+          ),
+        ]),
+      ),
+    );
+    let messages = 0;
+    const ended = Promise.withResolvers<GrpcStatus>();
+    const stream = connection.openStream("/a.B/C", undefined, {
+      message: () => (messages += 1),
+      ended: ended.resolve,
+    });
+    stream.pause();
+    stream.send(Buffer.of());
+    expect([(await ended.promise).code, messages]).toEqual([0, 3]);
+  });
+
+  it("lets a slow call finish after a GOAWAY, although no ping is possible", async () => {
+    const server = createServer();
+    const asked = once(server, "stream");
+    const clock = new VirtualTime();
+    const connection = await connectTo(server, clock);
+    const answered = call(connection, Buffer.of());
+    const [stream] = (await asked) as [ServerHttp2Stream];
+    stream.session!.goaway(0, stream.id);
+    while (connection.isOpen) await new Promise(setImmediate);
+    clock.advance(60_000);
+    begin(stream).end();
+    expect((await answered).code).toBe(0);
   });
 
   it("ends a call at its deadline if the server hangs", async () => {

@@ -56,6 +56,10 @@ const SESSION_MEGABYTES = 256;
 export class GrpcConnection implements Disposable {
   readonly #probe: ServerProbe;
   #openStreams = 0;
+  /** Those of the open streams that have a deadline. */
+  #openCalls = 0;
+  /** Set by a GOAWAY. The server may have begun the streams up to this id. */
+  #lastBegunId = 0;
 
   private constructor(
     readonly address: GrpcAddress,
@@ -65,11 +69,19 @@ export class GrpcConnection implements Disposable {
   ) {
     const probe = new ServerProbe(clock, {
       hasCalls: () => this.#openStreams > 0,
-      ping: () => void (session.destroyed || session.ping((error) => error ?? probe.heard())),
+      ping: () => {
+        if (this.isOpen) session.ping((error) => error ?? probe.heard());
+        // Node sends no ping after a GOAWAY. A call still has its deadline, but a watch must move to another connection.
+        else if (this.#openCalls === this.#openStreams) probe.heard();
+      },
       giveUp: () => this.#destroy(new Error("the server answers no ping")),
     });
     this.#probe = probe;
     socket.once("close", () => probe.stop());
+    session.on("goaway", (_code: number, lastId: number) => {
+      this.#lastBegunId = lastId;
+      setImmediate(() => this.#destroyIfDrained());
+    });
   }
 
   /**
@@ -137,12 +149,14 @@ export class GrpcConnection implements Disposable {
   ): void {
     let answer: Uint8Array | undefined;
     let isLate = false;
+    this.#openCalls += 1;
     const stream = this.#open(
       path,
       { "grpc-timeout": `${Math.ceil(timeoutMs)}m`, token },
       {
         message: (message) => (answer = message),
-        ended(status) {
+        ended: (status) => {
+          this.#openCalls -= 1;
           deadline.cancel();
           if (!isLate) done(status, answer);
         },
@@ -169,6 +183,10 @@ export class GrpcConnection implements Disposable {
   #destroy(error: Error | undefined): void {
     this.session.destroy(error);
     this.socket.destroy();
+  }
+
+  #destroyIfDrained(): void {
+    if (!this.isOpen && this.#openStreams === 0) this.#destroy(undefined);
   }
 
   #open(
@@ -198,6 +216,7 @@ export class GrpcConnection implements Disposable {
       te: "trailers",
       ...headers,
     });
+    const id = stream.id ?? 0;
     this.#openStreams += 1;
     const reader = new MessageReader("", Infinity); // no request accepts a compression
     let status: GrpcStatus | undefined;
@@ -207,21 +226,26 @@ export class GrpcConnection implements Disposable {
       status ??= statusIn(received);
     };
     stream.on("response", readHeaders).on("trailers", readHeaders);
-    stream.on("data", (chunk: Buffer) => {
+    const readData = (chunk: Buffer): void => {
       this.#probe.heard();
       reader.push(chunk);
       for (let next = reader.next(); next !== undefined; next = reader.next()) {
         if (!(next instanceof Uint8Array)) return void stream.destroy(new Error(next.detail));
         listener.message(next);
       }
-    });
+    };
+    stream.on("data", readData);
     // A server or proxy may end its answer while this side is still open.
     stream.on("end", () => stream.close());
     stream.on("error", (error: Error) => (failure = `: ${messageOf(error)}`));
     stream.on("close", () => {
       this.#openStreams -= 1;
+      this.#destroyIfDrained();
+      // If the connection ends while the stream is paused, Node delivers no more of what has arrived.
+      for (let chunk = stream.read() as Buffer | null; chunk !== null; chunk = stream.read() as Buffer | null)
+        readData(chunk);
       const message = `the connection to ${text} broke before the answer came${failure}`;
-      const wasNotSent = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
+      const wasNotSent = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastBegunId;
       listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message, wasNotSent });
     });
     return {

@@ -2,3 +2,4 @@ export { RESTORED_REVISION_MAX } from "@quorate/state-machine";
 export { restoreState, type RestoreRequest } from "./restore-state";
 export { openState } from "./open-state";
 export { scratchHash, scratchRange } from "./scratch-state";
+export { loadEngine } from "@quorate/storage-rocksdb";

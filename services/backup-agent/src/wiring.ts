@@ -2,6 +2,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { tmpdir } from "node:os";
 import { messageOf, systemClock } from "@quorate/base";
 import { BackupKey, DeferredBlobStore, locateBlobStore } from "@quorate/backup";
+import { loadEngine } from "@quorate/restore";
 import {
   brokerCheck,
   connectService,
@@ -41,6 +42,11 @@ export async function startAgent(
   options: AgentProcessOptions,
   environment: ProcessEnvironment,
 ): Promise<RunningService> {
+  try {
+    loadEngine(); // now, because an upgrade may replace the installed files before the first verification
+  } catch (error) {
+    environment.logger.warn("backups can be made, but not verified", { error });
+  }
   const stopping = new AbortController();
   // `--force-new-cluster` begins an unrelated history, and nobody restarts the agents for it. `BackupRun` checks the data.
   const running = await serveOneHistory({ followsUnrelated: true }, environment, (binding, isUnrelated) =>

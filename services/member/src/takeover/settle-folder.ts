@@ -5,7 +5,13 @@ import { syncDirectory } from "@quorate/base";
 import type { Identity } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";
-import { asideNames, freeAsideName, moveInto, StorageLockedError } from "@quorate/storage";
+import {
+  asideNames,
+  freeAsideName,
+  moveInto,
+  StorageLockedError,
+  StorageFormatError,
+} from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
 import { MEMBER_FILE, readMember, writeMember, StoredMemberError } from "../folder/member-file";
 import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
@@ -106,6 +112,7 @@ function setDamagedIdentityAside(folder: string, { logger }: Dependencies): void
   try {
     readMember(folder);
   } catch (error) {
+    if (error instanceof StorageFormatError) throw error; // a newer build wrote it
     const aside = freeName(folder);
     moveInto(aside, folder, [MEMBER_FILE]);
     logger.warn(`healing: the damaged ${MEMBER_FILE} is set aside`, { path: aside, error });

@@ -136,6 +136,7 @@ export class SnapshotFetcher {
       const sequence = transfer.asked;
       transfer.asked += 1;
       // A request counts at once. Otherwise a whole window would be asked for together, and hold up the sender's writes.
+      transfer.pacer.count(0, now); // the time of a stall gives no credit
       transfer.pacer.count(transfer.chunkBytes, now);
       this.#request(transfer, sequence, transfer.chunkBytes);
     }
