@@ -57,11 +57,11 @@ export class MemberProcess {
     private readonly dependencies: MemberProcessDependencies,
   ) {
     this.#logger = dependencies.logger;
-    // A direct connection has no certificate. Its secret came through the brokers.
+    // A direct connection has no certificate to check, only a secret that came through the brokers. So a revocation ends all direct connections.
     this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#direct?.renew() });
   }
 
-  /** As the lifecycle has completed them. */
+  /** The current options. The host replaces them during the start, because some depend on the data folder. */
   private get options(): MemberOptions {
     return this.#host.given;
   }
@@ -73,7 +73,7 @@ export class MemberProcess {
   /**
    * Finds out which member this is, and starts its broker. Waits for the other founders of a new cluster.
    *
-   * @returns The raft-node with the services for clients. It ends the process when the member ends.
+   * @returns The raft-node, not yet started. Its `run` also starts the fan-out and the gateway, and ends the process when the member ends.
    */
   async start(): Promise<NodeProcess> {
     const run = await runLifecycle(this.#host, { clock: systemClock, logger: this.#logger });
@@ -99,7 +99,7 @@ export class MemberProcess {
     const tracing = startTracing({ service: "quorate", instance: name }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
-    // Answers of the fan-out here don't go through the broker. So its deliveries mustn't either, or the answers would overtake them.
+    // The answers of this process's fan-out stay in the process. Its watch events must stay too, or the answers would overtake them.
     const isOwn = (subject: string): boolean => answererOf(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 "use strict";
-// Starts the program, or says what is missing. The script `quorate` beside this file runs it with the right Node. If another Node runs it
-// that is too old, this process becomes the right one: a second process would not end with the first.
+// Starts the program, or says what is missing. The script `quorate` beside this file runs this file with Quorate's own Node. If a Node
+// that is too old runs this file, the process replaces itself with Quorate's Node. A child process would not end with its parent.
 const { existsSync } = require("node:fs");
 const { join } = require("node:path");
 

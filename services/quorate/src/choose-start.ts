@@ -15,13 +15,13 @@ export type Start =
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
-/** The last four are commands of etcdctl, for which Quorate names its own. */
+/** The commands of `etcdctl-commands.part.ts`. The last four are etcdctl's: Quorate answers them with the name of its own command. */
 const OF_SMALL_PART = [
   ...[...ETCDCTL_COMMANDS, "version", "--version", "-V"],
   ...["endpoint", "snapshot", "defrag", "make-mirror"],
 ];
 
-/** Words that the parser of commands answers or refuses itself. The last has bytes that aren't UTF-8. */
+/** Words that the parser of commands answers or refuses itself. U+FFFD marks a word with bytes that aren't UTF-8. */
 const FOR_THE_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
 export function chooseStart(given: readonly string[], called: CalledName = "quorate"): Start {

@@ -6,12 +6,12 @@ const SEMI_SPACE_MIB = 8;
 
 /**
  * Limits the memory for new objects of the main thread. On a large machine V8 would take 128 MiB for them, whatever `--memory-limit`
- * says. It reads the size only at its start, so a process that was started without one starts again, with the same id.
+ * says. V8 reads the size only at its start, so a process without the flag starts again with the flag, and keeps its process id.
  */
 export function limitYoungGeneration(): void {
   const { execPath, execArgv, argv, argv0, env } = process;
   const isLimited = [...execArgv, env["NODE_OPTIONS"] ?? ""].some((words) => words.includes(FLAG));
-  // A channel to the parent would be lost.
+  // A process with an IPC channel to its parent doesn't start again, because the channel would be lost.
   if (!isLimited && process.send === undefined)
     process.execve?.(execPath, [argv0, `${FLAG}=${SEMI_SPACE_MIB}`, ...execArgv, ...argv.slice(1)], env);
   // The flag would override the sizes of the other threads.

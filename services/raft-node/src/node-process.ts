@@ -46,9 +46,9 @@ export interface NodeProcessDependencies extends Pick<NodeEnvironment, "setAside
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
-  /** Starts the services that need the node. They are stopped before it. An error ends the process. */
+  /** Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An error ends the process. */
   readonly above?: (node: RunningNode) => Promise<StoppableService>;
-  /** A service that the node needs. It runs already, and is stopped last. */
+  /** A service that the node needs: a member's broker. It runs already, and is stopped last. */
   readonly below?: StoppableService;
 }
 
@@ -86,7 +86,8 @@ export class NodeProcess {
       void this.#end(0);
     });
     try {
-      // The pages come first, so that a supervisor sees that the process is starting.
+      // The health and metrics pages come first, so that a supervisor sees that the process is starting. In `quorate member` the
+      // node has no addresses for them, and the gateway serves them.
       this.#pages = await PageServer.listen(pageServerOptions(options), {
         logger,
         ready: this.#readiness(),

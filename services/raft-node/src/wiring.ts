@@ -102,7 +102,7 @@ const READY = { lagEntriesMax: 1000, answerMs: 1000 };
 
 /**
  * Builds a member from its parts, in the order in which a failure costs least: directory, log, state, broker, claim. The
- * lifecycle has decided before that it may run.
+ * lifecycle has already decided that the member may run.
  *
  * @throws {StorageIdentityError} the directory belongs to another member.
  * @throws {DamagedStateError} the state cannot be opened; the other members have been told.

@@ -40,7 +40,11 @@ export class ApiCalls {
     private readonly dependencies: ApiCallsDependencies,
   ) {}
 
-  /** Runs `start`, which returns the call that it began, the code of a failure, or nothing if its work can't be taken back. */
+  /**
+   * Runs `start`, unless the caller requires a leader and none is known. A `DecodeError` in `start` is answered as `malformed`.
+   *
+   * @param start Returns the call that it began, the code of a failure, or nothing if there is no call to abandon.
+   */
   checked(
     context: CallContext,
     done: AnswerCallback,

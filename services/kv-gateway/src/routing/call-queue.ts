@@ -6,7 +6,7 @@ import { CallCosts } from "./call-costs";
 import { CallTurns } from "./call-turns";
 
 export interface CallQueueOptions {
-  /** Calls that may wait. With one more, the client for which most waits gets "too many requests". */
+  /** Calls that may wait. Beyond this number, the client with the largest share of the queue gets "too many requests". */
   readonly callsMax: number;
   /** Bytes of requests that may wait, in the same way. */
   readonly bytesMax: number;
@@ -26,7 +26,7 @@ const FREEING: ReadonlySet<CallKind> = new Set(["delete-range", "compact", "leas
 /** The limit that a call has run into. */
 export type QueueLimit = "memory" | "waiting-requests";
 
-/** Calls that wait to be sent. It splits them into batches. If one batch can't take them all, they take turns. */
+/** Holds the calls that wait to be sent, and splits them into batches. If one batch can't take all calls, their clients take turns. */
 export class CallQueue<C extends RoutedCall> {
   readonly costs = new CallCosts();
   /** Calls of refused batches. They are sent again before all others. */

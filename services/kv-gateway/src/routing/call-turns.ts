@@ -73,7 +73,7 @@ export class CallTurns<C extends RoutedCall> {
     return taken.sort((a, b) => a.arrival - b.arrival).map(({ call }) => call);
   }
 
-  /** Removes the newest call of the client, connection and prefix for which most waits. */
+  /** Removes the newest call of the client, connection and prefix that have the largest share of the queue. */
   takeLargest(): C | undefined {
     const place = this.#queue.largest()?.item;
     const call = place?.waiting?.call;

@@ -4,7 +4,7 @@ import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
-/** A small answer is copied all the same: it then shares a write with others. */
+/** An answer up to this size is copied even if its memory never changes. The copy shares a write to the socket with other answers. */
 const COPIED_BYTES_MAX = 32 * 1024;
 
 /** Decodes a node's answer to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */

@@ -63,7 +63,7 @@ export interface MemberHostDependencies {
   readonly revoked: () => void;
 }
 
-/** The folder and the broker of `quorate member`. */
+/** Does the work of the steps of `runLifecycle` for `quorate member`: reads and changes the data folder, starts the broker, and asks peers. */
 export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   /** `undefined` with `--nats-url`. */
   broker: MemberBroker | undefined;
@@ -71,12 +71,12 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   #greetings: PeerGreetings;
   #isSettled = false;
   #hasWarned = false;
-  /** Tells the broker's files from those of a volume that is mounted later. */
+  /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data folder later. */
   #brokerFiles: string | undefined;
   #natsPorts: NatsPorts | undefined;
   #listener: Callers | undefined;
   #etcd: EtcdFolder | undefined;
-  /** Has the permissions of a client, which a gateway needs to answer. */
+  /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
 
   constructor(
@@ -281,7 +281,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return new Subjects(parseClusterName(this.given.cluster));
   }
 
-  /** Makes the folder fit its directory `member`, and then reads the options that depend on it. */
+  /** Adapts the data folder if an operator has replaced or removed `member/`. Then parses the options again, because some depend on the data. */
   async #settle(): Promise<void> {
     const { logger, parse } = this.dependencies;
     await settleFolder({ ...this.given, folder: this.#root }, { logger });

@@ -10,9 +10,9 @@ interface Pending extends Requester {
 }
 
 /**
- * Proposals that this member has accepted as leader, until they are answered. If the entry applied at the index has the
- * term of the proposal, it is the proposal. An entry of another term has replaced it, so the proposal certainly has no
- * effect.
+ * Proposals that this member has accepted as leader, until they are answered. If the entry that is applied at a
+ * proposal's index has the proposal's term, that entry is the proposal. If the term differs, another entry has replaced
+ * the proposal, which then certainly has no effect.
  */
 export class Proposals {
   readonly #opened = new Map<number, Requester>();

@@ -24,6 +24,7 @@ export interface LifecycleHost {
   flags(): Flags;
   /** Reads the disk, and changes nothing. */
   folder(): Folder;
+  /** Returns new random values, such as ids. `decide` is pure and can't draw them itself. */
   draw(): Drawn;
   /** Returns an object with the answer, under the name of the question. */
   ask(question: Question): Promise<Partial<Answers>>;
@@ -59,7 +60,7 @@ const NEW_TEXT_MS = 1000;
 
 /**
  * Carries out the steps that `decide` returns, until the member may run. The disk is read anew before each step, so a start goes on
- * wherever a killed one has ended, and notices a volume or an order that comes late.
+ * wherever a killed start has ended. It also notices a volume that is mounted late, or an order of `quorate recover`.
  *
  * @throws {StartRefusedError}
  */

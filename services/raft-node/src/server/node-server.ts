@@ -70,7 +70,7 @@ export interface NodeServerOptions {
 
 /** Receives the requests of gateways, fan-outs and agents. */
 export class NodeServer {
-  /** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+  /** Memory for the data of log entries only. An entry in Raft's cache keeps its whole chunk alive, so the chunk must hold no other data. */
   readonly #entryMemory = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
   readonly #batchLimit = new BatchLimit();

@@ -173,7 +173,7 @@ const HTTP1_ANSWER = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRet
 /** The time that a refused client has to read why. */
 const ANSWER_MS = 1000;
 
-/** Tells a client that the gateway has too many connections, and closes its own. A handshake of TLS would cost too much for that. */
+/** Tells a client that the gateway has too many connections, and closes the client's connection. A TLS client isn't told: the handshake costs too much. */
 function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   socket.on("error", () => socket.destroy());
   if (protocol === "tls") return void socket.destroy();

@@ -50,7 +50,7 @@ export interface GrpcCallDependencies {
   readonly incomplete?: IncompleteRequests | undefined;
   /** Set if a large message must wait for its turn. */
   readonly largeRequests?: LargeRequests | undefined;
-  /** Whose turn that is. The user isn't known before the message has arrived. */
+  /** The client whose turn a large message waits for. A token's user is known only after the message has arrived. */
   readonly sender?: Sender;
 }
 

@@ -88,8 +88,8 @@ const STREAMS_UNLIMITED = 2 ** 32 - 1;
 const DEADLINE_MARGIN_MS = 1000;
 
 /**
- * Serves HTTP/2 connections: gRPC calls itself, other requests by `others`. It does not listen: `ClientPort` hands it connections, plain or
- * already inside TLS.
+ * Serves the gRPC calls of HTTP/2 connections, and passes all other requests to `others`. This server does not listen: `ClientPort`
+ * hands it connections, plain or already inside TLS.
  */
 export class GrpcServer implements AsyncDisposable {
   readonly #methods = new Map<string, Served>();
