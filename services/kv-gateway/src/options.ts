@@ -28,6 +28,8 @@ const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 
 /** The largest `--max-txn-ops`. */
 const TXN_OPS_LIMIT = 100_000;
+/** etcd's default. */
+const TXN_OPS_MAX = 128;
 /** The largest value of the `--grpc-keepalive-*` options: 24 days. */
 export const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 
@@ -51,7 +53,7 @@ export const GATEWAY_SETTINGS = {
   maxTxnOps: {
     schema: integer(1, TXN_OPS_LIMIT),
     description: "Largest number of compares, and of operations in a branch, of a transaction",
-    default: 128,
+    default: TXN_OPS_MAX,
   },
   maxLearners: {
     schema: integer(0, 64),

@@ -1,5 +1,5 @@
 import { printable, asError, isDiskFull } from "@quorate/base";
-import { QuorateError } from "@quorate/client";
+import { QuorateError, ClaimLostError } from "@quorate/client";
 import type { Command } from "commander";
 import { calledName, quorateWords } from "./called-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
@@ -90,6 +90,7 @@ async function describe(error: Error): Promise<string> {
     const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }
+  if (error instanceof ClaimLostError) return `Error: ${printable(error.message)}`;
   if (error instanceof CommandError) {
     if (!(error instanceof RelayedError)) return `Error: ${error.message}`;
     return [`Error: ${error.message}`, adviceOn(error) ?? []].flat().join("\n");

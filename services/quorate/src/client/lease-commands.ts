@@ -13,6 +13,7 @@ import { parseOutputFormat } from "../output/output-format";
 import { printCall, withHeader } from "../connection/printed-call";
 import { RelayedError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
+import { repeatUntil } from "../connection/retries";
 
 /** `quorate lease …`, with the commands of `etcdctl lease`. */
 export function leaseCommand(): Command {
@@ -55,11 +56,14 @@ function keepAliveCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const id = leaseIdOf("lease", lease);
       await withClient(flags, async (client) => {
+        // As etcdctl does, the command outlasts an outage for as long as the lease may live.
+        let aliveUntil = -Infinity;
         for (;;) {
-          const { result: renewed, header } = await withHeader((options) =>
-            client.keepAliveOnce(id, options),
+          const { result: renewed, header } = await repeatUntil(aliveUntil, () =>
+            withHeader((options) => client.keepAliveOnce(id, options)),
           );
           if (renewed.ttlSeconds <= 0) break;
+          aliveUntil = performance.now() + renewed.ttlSeconds * 1000;
           process.stdout.write(renderRenewal(renewed, format, header));
           if (flags.once === true) return;
           await pause((renewed.ttlSeconds * 1000) / 3);

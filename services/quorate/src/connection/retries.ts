@@ -49,9 +49,24 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
         await pause(error.retryMs);
         continue;
       }
-      if (!(error instanceof QuorateError) || !TEMPORARY.includes(error.code) || attempt === ATTEMPTS)
-        throw error;
+      if (!isTemporary(error) || attempt === ATTEMPTS) throw error;
       await pause(PAUSE_MS);
     }
   }
+}
+
+/** Repeats a call after temporary errors, until `performance.now()` reaches `deadline`. Only for calls that may be repeated. */
+export async function repeatUntil<T>(deadline: number, call: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!isTemporary(error) || performance.now() >= deadline) throw error;
+      await pause(PAUSE_MS);
+    }
+  }
+}
+
+function isTemporary(error: unknown): boolean {
+  return error instanceof QuorateError && TEMPORARY.includes(error.code);
 }

@@ -18,9 +18,11 @@ export class EndpointPool implements Disposable {
 
   /** @throws {CommandError} None of the addresses answers. */
   async connection(): Promise<GrpcConnection> {
-    const current = await this.#current?.catch(() => undefined);
+    const awaited = this.#current;
+    const current = await awaited?.catch(() => undefined);
     // A login may still be retried after its command has given up. A new connection would keep the process alive.
     if (this.#isClosed) throw new CommandError("The command has ended.");
+    if (awaited !== this.#current) return await this.connection(); // another call has left or replaced it
     if (current?.isOpen === true) return current;
     return await this.#connect(this.addresses);
   }

@@ -23,7 +23,10 @@ const REASONS: ReadonlyMap<string, Answer["reason"]> = new Map([
   ["etcdserver: not leader", "not-leader"],
 ]);
 
-type Answer = BatchAnswer & { readonly reason?: "no-leader" | "not-leader" | undefined };
+type Answer = BatchAnswer & {
+  readonly reason?: "no-leader" | "not-leader" | undefined;
+  readonly wasNotSent?: boolean;
+};
 
 /** Answers the requests of a client, which are made for a broker, by gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
@@ -63,7 +66,7 @@ export class EndpointTransport implements EndpointConnection {
     return resultOf(mustFindLeader ? await this.#callLeader(path, payload, options) : answer);
   }
 
-  async #call(path: string, request: Uint8Array, options: CallOptions): Promise<Answer> {
+  async #call(path: string, request: Uint8Array, options: CallOptions, mayRepeat = true): Promise<Answer> {
     let connection: GrpcConnection;
     try {
       connection = await this.pool.connection();
@@ -72,7 +75,7 @@ export class EndpointTransport implements EndpointConnection {
     }
     const answer = await callAt(connection, path, request, options);
     if (!answer.ok && TRY_ELSEWHERE.has(answer.code)) this.pool.leave(connection);
-    return answer;
+    return answer.wasNotSent === true && mayRepeat ? await this.#call(path, request, options, false) : answer;
   }
 
   /** etcd's members take some requests only if they lead. */
@@ -104,7 +107,11 @@ function answerOf({ code, message, wasNotSent = false }: GrpcStatus, bytes: Uint
   // A stream that ends without an answer is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   const reason = REASONS.get(message);
-  return { ...failed(code, message, UNSURE.has(code) && !wasNotSent && reason !== "no-leader"), reason };
+  return {
+    ...failed(code, message, UNSURE.has(code) && !wasNotSent && reason !== "no-leader"),
+    reason,
+    wasNotSent,
+  };
 }
 
 function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer {
