@@ -66,7 +66,7 @@ const reporters = [
 
 module.exports = {
   testSequencer: join(__dirname, "longest-first.cjs"),
-  // Two even on two cores, where jest would take one, since many suites wait for elections. With more, the clusters miss their deadlines.
+  // Two even on two cores, where jest would take one, since many suites wait for elections. With more, some clusters miss their deadlines.
   maxWorkers: Math.max(2, availableParallelism() - 1),
   maxConcurrency: 2,
   // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
