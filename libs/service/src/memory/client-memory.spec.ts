@@ -22,4 +22,14 @@ describe("ClientMemory", () => {
     expect(memory.refusalOf(FLOOD, 100)).toBeUndefined();
     expect(warn).toHaveBeenCalledTimes(1);
   });
+
+  it("refuses a flood early by the bytes that are expected, and leaves the reserve to the others", () => {
+    const memory = new ClientMemory({ advisedBytes: 8000, bytesMax: 8000 });
+    memory.count(["flood", "1"], 4000);
+    memory.expect(4000);
+    expect(memory.refusalOf(["flood", "1"], 100)).toContain("too many watchers and streams");
+    expect(memory.refusalOf(["other", "2"], 100)).toBeUndefined();
+    memory.expect(-4000);
+    expect(memory.refusalOf(["flood", "1"], 100)).toBeUndefined();
+  });
 });

@@ -18,6 +18,7 @@ export interface ClientMemoryOptions {
 export class ClientMemory {
   readonly #bytesByOwner = new Map<string, number>();
   #bytes = 0;
+  #expectedBytes = 0;
   #hasWarned = false;
 
   constructor(
@@ -33,7 +34,8 @@ export class ClientMemory {
   refusalOf(owner: Owner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
     const ownBytes = (this.#bytesByOwner.get(owner.join(" ")) ?? 0) + bytes;
-    const reservedBytes = ownBytes > RESERVE.ownPartMax * bytesMax ? RESERVE.part * bytesMax : 0;
+    const reservedBytes =
+      ownBytes > RESERVE.ownPartMax * bytesMax ? RESERVE.part * bytesMax + this.#expectedBytes : 0;
     if (this.#bytes + bytes <= bytesMax - reservedBytes) return undefined;
     return `quorate: too many watchers and streams: they may take ${mebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
   }
@@ -46,6 +48,15 @@ export class ClientMemory {
     else this.#bytesByOwner.set(name, ownBytes);
     this.#bytes += bytes;
     this.#warnIfNearlyFull();
+  }
+
+  /**
+   * Keeps room for watchers that the gateway has admitted and the fan-out has not yet counted. Without it, a burst would take the reserve.
+   *
+   * @param bytes Negative when the watchers were created, or will not be.
+   */
+  expect(bytes: number): void {
+    this.#expectedBytes += bytes;
   }
 
   #warnIfNearlyFull(): void {

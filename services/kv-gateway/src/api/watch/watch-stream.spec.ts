@@ -329,6 +329,19 @@ describe("WatchStream", () => {
 });
 
 describe("the memory of a watch stream", () => {
+  it("includes the fan-out's part of a new watcher until the watcher is created, or the stream ends", () => {
+    const bench = new Bench();
+    const expected = jest.spyOn(bench.parts.gateway.clientMemory, "expect");
+    const expectedBytes = () => expected.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0);
+    bench.create();
+    expect(expectedBytes()).toBe(1024 + 3 * "a".length);
+    expect(bench.received()).toEqual(["0@10 created"]);
+    expect(expectedBytes()).toBe(0);
+    bench.create();
+    bench.stream.end();
+    expect(expectedBytes()).toBe(0);
+  });
+
   it("is counted with the keys of its watchers, until they or the stream end", () => {
     const bench = new Bench();
     const { clientMemory } = bench.parts.gateway;

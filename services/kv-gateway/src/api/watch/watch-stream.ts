@@ -3,7 +3,13 @@ import type { WatchConnection } from "@quorate/client";
 import { isEmptyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type ClientMemory, type Span } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
-import type { SeenRevision, WatcherNumber, WatcherSpec, WatchItem } from "@quorate/watch";
+import {
+  hubBytesOf,
+  type SeenRevision,
+  type WatcherNumber,
+  type WatcherSpec,
+  type WatchItem,
+} from "@quorate/watch";
 import {
   encodeBeforeEvent,
   encodeWatchId,
@@ -169,6 +175,8 @@ export class WatchStream {
   #waitingBytes = 0;
   /** The memory of the stream and its watchers. */
   #bytes = 0;
+  /** The memory that the fan-out will need for the watchers that it has not confirmed yet. */
+  #expectedBytes = 0;
   readonly #outgoing = new Deque<Outgoing>();
   /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
   readonly #unwritten = new Deque<number>();
@@ -294,6 +302,7 @@ export class WatchStream {
   end(): void {
     if (this.#isEnded) return;
     this.#count(-this.#bytes);
+    this.#expect(-this.#expectedBytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
     this.#leaderTimer?.cancel();
@@ -348,6 +357,7 @@ export class WatchStream {
       large: undefined,
     };
     this.#count(bytesOf(request));
+    this.#expect(hubBytesOf(request.range));
     this.#byId.set(watcher.watchId, watcher);
     this.#byNumber.set(number, watcher);
     this.#creates.push({ kind: "watcher", watcher });
@@ -372,6 +382,12 @@ export class WatchStream {
     if (this.#isEnded) return;
     this.#bytes += bytes;
     this.dependencies.memory?.count(this.options.share, bytes);
+  }
+
+  #expect(bytes: number): void {
+    if (this.#isEnded) return;
+    this.#expectedBytes += bytes;
+    this.dependencies.memory?.expect(bytes);
   }
 
   #cancelForbidden(): void {
@@ -459,6 +475,7 @@ export class WatchStream {
     switch (item.kind) {
       case "created":
         watcher.createdAt = item.revision;
+        this.#expect(-hubBytesOf(watcher.request.range));
         watcher.span?.end();
         watcher.span = undefined;
         return this.#answerCreates();
