@@ -1,7 +1,7 @@
 const MODULES = /^(?:node:)?(?:fs|child_process)$/;
 /** Functions of this repository that block, by the package that exports them. */
 const OWN = {
-  "@quorate/base": ["replaceFile"],
+  "@quorate/files": ["replaceFile"],
   "@quorate/storage": ["readJsonFile", "readJsonFileIfWhole", "writeJsonFile"],
 };
 

@@ -63,7 +63,13 @@ describe("what a release brings along", () => {
 
   it("has the licences of the packages in the client library", () => {
     const licences = read("libs/client/dist/package/THIRD-PARTY-LICENSES.txt");
-    expect(licences.match(/(?<==\n)\S+(?= \d)/g)).toEqual(["long", "nats", "protobufjs"]);
+    expect(licences.match(/(?<==\n)\S+(?= \d)/g)).toEqual([
+      "long",
+      "nats",
+      "nkeys.js",
+      "protobufjs",
+      "tweetnacl",
+    ]);
   });
 
   it(

@@ -14,7 +14,6 @@ export * from "./chunk-pool";
 export * from "./clock";
 export * from "./deque";
 export * from "./disk-full";
-export * from "./durable-files";
 export * from "./error-codes";
 export * from "./file-kinds";
 export * from "./fixed-integers";

@@ -1,4 +1,4 @@
-import { compareBytes, invariant, makeDirectory } from "@quorate/base";
+import { compareBytes, invariant } from "@quorate/base";
 import {
   type KeyValueIterator,
   type KeyValueScanOptions,
@@ -7,6 +7,7 @@ import {
   StorageClosedError,
 } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
+import { makeDirectory } from "@quorate/files";
 import type { DatabaseShare } from "./database-share";
 import { engine } from "./engine";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";

@@ -4,7 +4,8 @@ import { readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { LogIndex } from "@quorate/raft";
 import { type KeyValueStore, type SnapshotStorage } from "@quorate/storage";
-import { invariant, syncDirectoryAsync, makeDirectory } from "@quorate/base";
+import { invariant } from "@quorate/base";
+import { syncDirectoryAsync, makeDirectory } from "@quorate/files";
 import type { DatabaseShare } from "./database-share";
 import { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 

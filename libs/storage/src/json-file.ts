@@ -1,6 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { readFileSync } from "node:fs";
-import { hexId, messageOf, replaceFile } from "@quorate/base";
+import { hexId, messageOf } from "@quorate/base";
+import { replaceFile } from "@quorate/files";
 import type { ZodType } from "zod";
 import { StorageFormatError } from "./errors";
 

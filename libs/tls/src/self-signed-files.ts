@@ -2,7 +2,8 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf, replaceFile } from "@quorate/base";
+import { messageOf } from "@quorate/base";
+import { replaceFile } from "@quorate/files";
 import { TlsFilesError } from "./certificate-files";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { open, unlink, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { makeDirectory } from "@quorate/base";
+import { makeDirectory } from "@quorate/files";
 
 /** Consecutive bytes that are not written yet. */
 interface Region {

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { maxOf, syncDirectory } from "@quorate/base";
+import { maxOf } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 
 /* Data that a member gives up are never deleted. They go to a directory whose name has a prefix and a number. */
 

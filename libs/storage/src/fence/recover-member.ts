@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import { freeAsideName } from "./aside";
 import { explainFence, FENCE_FILE, fenceOf } from "./fence-mark";
 

@@ -1,6 +1,5 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { replaceFileAsync } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
 import {
   isEncryptedUrl,
@@ -23,6 +22,7 @@ import {
   BrokerProcess,
   NatsEntrance,
 } from "@quorate/broker";
+import { replaceFileAsync } from "@quorate/files";
 import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";

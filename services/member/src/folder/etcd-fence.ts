@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 
 /**
  * etcd refuses a data folder that has an entry of this name, which its former proxy mode used. It looks for the name before it opens

@@ -1,6 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { messageOf, replaceFileAsync } from "@quorate/base";
+import { messageOf } from "@quorate/base";
+import { replaceFileAsync } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
 import { DamagedJsonError, ID, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
 import * as z from "zod";

@@ -1,6 +1,6 @@
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import type { Identity, MemberRecord } from "@quorate/lifecycle";
 import { FOUNDING_FILE, hasBegun, RECORD_FILE, restoreMembers } from "@quorate/raft-node";
 import { namesIn, type Logger } from "@quorate/service";

@@ -2,7 +2,8 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { access } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, messageOf, parseHexId, pause, syncDirectory } from "@quorate/base";
+import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import { ancestorsOf, ANY_MARK, lineageOf, type Fork, type Lineage } from "@quorate/lifecycle";
 import {
   isLogInUse,

@@ -2,7 +2,8 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import { crc32, hexId, pause, utf8, syncDirectory } from "@quorate/base";
+import { crc32, hexId, pause, utf8 } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import type { Logger } from "@quorate/service";
 import type {
   AppliedPosition,

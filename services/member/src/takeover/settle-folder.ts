@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import { readRecord } from "@quorate/raft-node";
 
 /*

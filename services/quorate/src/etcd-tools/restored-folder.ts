@@ -1,13 +1,13 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { syncDirectory } from "@quorate/base";
 import {
   firstLog,
   writeRestoredDatabase,
   type DatabaseReader,
   type RestoreRequest,
 } from "@quorate/etcd-data";
+import { syncDirectory } from "@quorate/files";
 import { CommandError } from "../terminal/command-error";
 
 /**

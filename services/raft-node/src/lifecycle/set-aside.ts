@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start */
 import { existsSync, lstatSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import { fileSystemOf } from "@quorate/service";
 import {
   asideNames,

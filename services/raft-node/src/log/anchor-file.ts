@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts */
 import { closeSync, fdatasyncSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { messageOf, syncDirectory } from "@quorate/base";
+import { messageOf } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate/storage";
 
 /** The anchor's slots, in a file of the member's directory beside the databases. Only the thread that opened it may use it. */

@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import { type Clock, type Timer, replaceFileAsync } from "@quorate/base";
+import { type Clock, type Timer } from "@quorate/base";
+import { replaceFileAsync } from "@quorate/files";
 import type { EventRecord, RevisionSpan } from "@quorate/inspection";
 import { ID, jsonWithIds, readJsonFileIfWhole } from "@quorate/storage";
 import * as z from "zod";

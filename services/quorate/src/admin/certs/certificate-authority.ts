@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { replaceFile } from "@quorate/base";
+import { replaceFile } from "@quorate/files";
 import {
   issueCertificate,
   issueRevocations,

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { replaceFile } from "@quorate/base";
+import { replaceFile } from "@quorate/files";
 import { readRevocations, type CertificateRequest } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
 import { CertificateAuthority } from "./certificate-authority";

@@ -1,7 +1,7 @@
 import { open, rename, rm, type FileHandle } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncDirectoryAsync } from "@quorate/base";
+import { syncDirectoryAsync } from "@quorate/files";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason } from "@quorate/service";
 

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { syncDirectory } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
 import { lineageMarkOf, type Agreement } from "@quorate/lifecycle";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
