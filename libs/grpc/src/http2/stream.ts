@@ -123,6 +123,15 @@ export class Http2Stream extends EventEmitter {
     this.connection.pump(this);
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** For a reader that has kept a part of the last data: it gets empty data when the stream resumes, and so before the end. */
+  callAgainOnResume(): void {
+    this.#received.push(Buffer.alloc(0));
+  }
+
   pause(): this {
     this.#isPaused = true;
     return this;

@@ -68,6 +68,7 @@ export class WatchApi {
   readonly #probe: LeaderProbe;
   readonly #answers: AnswerBudget;
   readonly #turns: WatchTurns;
+  readonly #allWaiting = { bytes: 0 };
   #opened = 0;
 
   constructor(
@@ -173,6 +174,7 @@ export class WatchApi {
         newest,
         answers: this.#answers,
         turns: this.#turns,
+        allWaiting: this.#allWaiting,
         memory: this.dependencies.clientMemory,
         watchable,
         quotas: this.dependencies.quotas,

@@ -342,6 +342,29 @@ describe("the memory of a watch stream", () => {
     expect(expectedBytes()).toBe(0);
   });
 
+  it("is limited for the waiting requests of all streams together, and each stream still gets its turn", () => {
+    const { gateway } = new Bench().parts;
+    const never = { onChange: () => () => undefined, whenCurrent: () => () => undefined } as never;
+    const create = { kind: "create", range: { key: utf8("a") } } as Create;
+    /** Opens a stream whose requests wait for ever, and sends requests until the stream takes no more. */
+    const flood = () => {
+      let [isBusy, requests] = [false, 0];
+      const sink = {
+        write: () => true,
+        writeShared: () => true,
+        fail: jest.fn(),
+        busy: () => (isBusy = true),
+      };
+      const stream = gateway.watch.open(sink, false, undefined, undefined, never)!;
+      for (; !isBusy; requests += 1) stream.receive(create);
+      return { stream, requests };
+    };
+    const floods = Array.from({ length: 19 }, flood);
+    expect(floods.map(({ requests }) => requests)).toEqual([...Array(15).fill(1022), 1007, 1, 1, 1]);
+    for (const { stream } of floods) stream.end();
+    expect(flood().requests).toBe(1022);
+  });
+
   it("is counted with the keys of its watchers, until they or the stream end", () => {
     const bench = new Bench();
     const { clientMemory } = bench.parts.gateway;

@@ -75,6 +75,8 @@ export interface WatchStreamDependencies {
   readonly answers: AnswerBudget;
   readonly turns: WatchTurns;
   readonly memory: ClientMemory | undefined;
+  /** The memory of the waiting requests of all streams. */
+  readonly allWaiting: { bytes: number };
   readonly connect: (
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
   ) => WatchConnection;
@@ -137,8 +139,8 @@ const NO_WATCH_ID = -1n;
 /** Leaves the id out of the part of an answer that several watchers share. */
 const SHARED_ID = 0n;
 const LEADER_CHECKS = 3;
-/** No more requests are read while those that wait for their turn or check take this much memory. */
-const WAITING_BYTES_MAX = 1024 * 1024;
+/** A stream reads no more requests while those that wait for their turn or check take this much memory: its own, or those of all streams. */
+const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 6 * 1024;
 /**
@@ -241,9 +243,17 @@ export class WatchStream {
             ),
           )
         : turn;
-    this.#waitingBytes += bytesOf(request);
+    this.#countWaiting(bytesOf(request));
     this.#requests.add(() => this.#handle(request, overQuota), wait);
-    if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#setBusy(true);
+    const { own, all } = WAITING_BYTES_MAX;
+    const isTooMuch = this.#waitingBytes >= own || this.dependencies.allWaiting.bytes >= all;
+    // The stream reads again when its last waiting request is done, so it must have one.
+    if (isTooMuch && this.#requests.size > 0) this.#setBusy(true);
+  }
+
+  #countWaiting(bytes: number): void {
+    this.#waitingBytes += bytes;
+    this.dependencies.allWaiting.bytes += bytes;
   }
 
   /** Waits for room in the user's quota of watchers. */
@@ -271,7 +281,7 @@ export class WatchStream {
   }
 
   #handle(request: WatchRequest, overQuota: string | undefined): void {
-    this.#waitingBytes -= bytesOf(request);
+    this.#countWaiting(-bytesOf(request));
     this.#carryOut(request, overQuota);
     if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
   }
@@ -308,6 +318,7 @@ export class WatchStream {
     this.#leaderTimer?.cancel();
     this.#forgetPermissions?.();
     this.#requests.clear();
+    this.#countWaiting(-this.#waitingBytes);
     this.#deliveries.clear();
     this.#connection.close();
     for (const each of this.#outgoing.drain()) {

@@ -103,6 +103,11 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
       for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
         if (next instanceof Uint8Array) handler.receive(next);
         else this.#abort(definite(next.code, next.detail));
+        // One frame may hold thousands of small messages. Those after a pause stay in the reader.
+        if (this.#open && stream.isPaused && reader.isPartial) {
+          if (this.#isIncomplete) this.#noteIncomplete(0);
+          return stream.callAgainOnResume();
+        }
       }
       if (this.#open && (reader.isPartial || this.#isIncomplete)) this.#noteIncomplete(reader.partialBytes);
       if (this.#isIncomplete && !this.#isLarge) this.#awaitTurn(reader.announcedBytes);
