@@ -5,15 +5,16 @@ import { dirname } from "node:path";
 
 /**
  * Replaces a text file atomically: a crash or power loss leaves the old file or the new one. The new file is durable when this
- * returns. Only one process at a time may write a path.
+ * returns.
  *
  * @param mode By default, only the owner can read the file.
+ * @param unfinished The text is written here first. Processes that may write `path` at the same time must each give another name.
  */
-export function replaceFile(path: string, text: string, mode = 0o600): void {
+export function replaceFile(path: string, text: string, mode = 0o600, unfinished = `${path}.new`): void {
   // A file that a crash has left would keep its mode.
-  rmSync(`${path}.new`, { force: true });
-  writeFileSync(`${path}.new`, text, { mode, flag: "wx", flush: true });
-  renameSync(`${path}.new`, path);
+  rmSync(unfinished, { force: true });
+  writeFileSync(unfinished, text, { mode, flag: "wx", flush: true });
+  renameSync(unfinished, path);
   syncDirectory(dirname(path));
 }
 

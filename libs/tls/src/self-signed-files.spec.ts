@@ -27,6 +27,14 @@ describe("selfSignedFiles", () => {
       expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600);
   });
 
+  it("leave the unfinished files of another process alone", () => {
+    const shared = mkdtempSync(join(root, "shared-"));
+    const others = ["cert.pem.new", "key.pem.new"].map((name) => join(shared, name));
+    for (const path of others) writeFileSync(path, "half");
+    selfSignedFiles(shared, request);
+    expect(others.map((path) => readFileSync(path, "utf8"))).toEqual(["half", "half"]);
+  });
+
   it.each<[string, () => void]>([
     ["is missing", () => rmSync(join(directory, "key.pem"))],
     ["is half written", () => writeFileSync(join(directory, "cert.pem"), "-----BEGIN CERT")],

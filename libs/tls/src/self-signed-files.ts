@@ -1,6 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
+import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import { replaceFile } from "@quorate/files";
@@ -22,8 +22,8 @@ export function selfSignedFiles(
     if (!isUsable(files)) {
       const { cert, key } = selfSignedCertificate(request);
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      replaceFile(files.key, key);
-      replaceFile(files.cert, cert);
+      write(files.key, key);
+      write(files.cert, cert);
     }
     return files;
   } catch (error) {
@@ -39,6 +39,16 @@ export function hasSelfSignedFiles(directory: string): boolean {
     return isUsable(filesIn(directory));
   } catch {
     return false; // they can't be read
+  }
+}
+
+/** Several gateways may share the directory and start at the same time. So each writes under a name of its own. */
+function write(path: string, text: string): void {
+  const unfinished = `${path}.${randomUUID()}`;
+  try {
+    replaceFile(path, text, 0o600, unfinished);
+  } finally {
+    rmSync(unfinished, { force: true });
   }
 }
 
