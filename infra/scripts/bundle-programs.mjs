@@ -92,6 +92,7 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
   return [...packagesIn(metafile), ...(hasPage ? packages : [])];
 }
 
+/** Keeps each part out of the bundle that imports it. The program loads the part from its own folder. */
 const partsBeside = {
   name: "parts-beside",
   setup: ({ onResolve }) =>

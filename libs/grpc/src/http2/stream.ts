@@ -127,7 +127,7 @@ export class Http2Stream extends EventEmitter {
     return this.#isPaused;
   }
 
-  /** For a reader that has kept a part of the last data: it gets empty data when the stream resumes, and so before the end. */
+  /** Makes the stream emit empty data when it resumes. A reader that has kept some messages can then handle them before the end. */
   callAgainOnResume(): void {
     this.#received.push(Buffer.alloc(0));
   }

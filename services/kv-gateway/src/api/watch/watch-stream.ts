@@ -139,7 +139,7 @@ const NO_WATCH_ID = -1n;
 /** Leaves the id out of the part of an answer that several watchers share. */
 const SHARED_ID = 0n;
 const LEADER_CHECKS = 3;
-/** A stream reads no more requests while those that wait for their turn or check take this much memory: its own, or those of all streams. */
+/** The memory for requests that wait for their turn or check, for one stream and for all. At either limit, a stream stops reading. */
 const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 6 * 1024;
@@ -247,7 +247,7 @@ export class WatchStream {
     this.#requests.add(() => this.#handle(request, overQuota), wait);
     const { own, all } = WAITING_BYTES_MAX;
     const isTooMuch = this.#waitingBytes >= own || this.dependencies.allWaiting.bytes >= all;
-    // The stream reads again when its last waiting request is done, so it must have one.
+    // A stream resumes when its last waiting request is done. Without a waiting request, it would never resume.
     if (isTooMuch && this.#requests.size > 0) this.#setBusy(true);
   }
 
