@@ -16,6 +16,8 @@ export interface FakeStream {
 export class FakeStreams {
   readonly #unseen: FakeStream[] = [];
   #wake: (() => void) | undefined;
+  /** Makes each stream pause after each of its requests. */
+  pausesAfterEach = false;
 
   readonly method: StreamMethod = (context, sink): StreamCall => {
     const events: string[] = [];
@@ -33,6 +35,7 @@ export class FakeStreams {
       receive: (bytes) => {
         const { createRequest } = etcdserverpb.WatchRequest.decode(bytes);
         note(Buffer.from(createRequest?.key ?? []).toString());
+        if (this.pausesAfterEach) sink.pause();
       },
       endOfRequests: () => note("end"),
       drained: () => note("drained"),

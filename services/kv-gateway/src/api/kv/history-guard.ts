@@ -25,10 +25,10 @@ const TINY = { bytes: 1024, partMax: 1 / 256 };
 const SHRINKING_DEPTH = 0.8;
 /** Shorter times would forget a client between two of its bursts. */
 const RECENT_MS_MIN = 10_000;
-/** The leader tells only large changes. So an answered write counts until its notice, but no longer than this. */
-const UNTOLD_MS_MAX = 1000;
+/** The leader reports only large changes. So an answered write is pending until the leader's report, but no longer than this. */
+const UNCOUNTED_MS_MAX = 1000;
 /** A write that is smaller than this part of the free space can't matter in that time. */
-const UNTOLD_PART_MIN = 2 ** -16;
+const UNCOUNTED_PART_MIN = 2 ** -16;
 /** With less free space, a few batches of writes with `ignore_value` could fill the store. */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
 const RETRY_MS_MIN = 100;
@@ -73,7 +73,7 @@ export class HistoryGuard {
     if (room === undefined) return undefined;
     // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
     if (room.freeBytes === 0 && hasMarginMark(call.bytes)) return undefined;
-    this.#forgetTold(room, call.startedAt);
+    this.#forgetCountedWrites(room, call.startedAt);
     const bytes = storedBytesOf(call.bytes.length);
     const historyBytes = room.historyBytes + this.#pendingBytes;
     const reserveBytes = reserveBytesOf(room);
@@ -106,7 +106,7 @@ export class HistoryGuard {
   ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
     if (bytes === 0) return;
     const { tracker, newest } = this.routing;
-    if (outcome?.kind === "ok" && bytes > UNTOLD_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
+    if (outcome?.kind === "ok" && bytes > UNCOUNTED_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
       this.#uncountedWrites.push({ bytes, revision: newest.revision, at: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
@@ -125,13 +125,13 @@ export class HistoryGuard {
     if (host !== undefined) this.#recentOfHosts.add(host, prefix, bytes);
   }
 
-  #forgetTold({ revision }: KnownRoom, now: number): void {
+  #forgetCountedWrites({ revision }: KnownRoom, now: number): void {
     for (
       let write = this.#uncountedWrites.peek();
       write !== undefined;
       write = this.#uncountedWrites.peek()
     ) {
-      if (write.revision > revision && now - write.at < UNTOLD_MS_MAX) return;
+      if (write.revision > revision && now - write.at < UNCOUNTED_MS_MAX) return;
       this.#pendingBytes -= write.bytes;
       this.#uncountedWrites.shift();
     }

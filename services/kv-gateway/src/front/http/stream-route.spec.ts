@@ -137,4 +137,17 @@ describe("a stream over HTTP/JSON", () => {
     await fake.heard(3);
     expect(fake.events).toEqual(["a", "b", "end"]);
   });
+
+  it("keeps the other requests of the same chunk, and the end, until the method resumes", async () => {
+    streams.pausesAfterEach = true;
+    api.connection().send(postText("/v3/watch", ["a", "b", "c"].map(create).join("")));
+    const fake = await streams.next();
+    await api.get("/version"); // answered after the above has arrived
+    for (const expected of [["a"], ["a", "b"], ["a", "b", "c"]]) {
+      expect(fake.events).toEqual(expected);
+      fake.sink.resume();
+    }
+    await fake.heard(4);
+    expect(fake.events).toEqual(["a", "b", "c", "end"]);
+  });
 });

@@ -1,4 +1,4 @@
-import { type Instant, utf8 } from "@quorate/base";
+import { Deque, type Instant, utf8 } from "@quorate/base";
 import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/service";
 import { messageFromJson, messageToJson, parseJson, rpcSchemaOf, type RpcSchema } from "@quorate/wire";
 import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
@@ -13,6 +13,8 @@ import { JsonSplitter, JsonStreamError } from "./json-splitter";
 
 /** How long a client may still send after the stream ended, in milliseconds. */
 const LINGER_MS = 5000;
+
+const END = Symbol("end of the requests");
 
 /** The running streams. A server that stops ends them. */
 export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
@@ -61,8 +63,11 @@ interface HttpStreamDependencies {
 class HttpStream implements StreamSink, IncompleteRequest {
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
+  /** One chunk may hold thousands of small objects. Those after a pause wait here, and so does the end of the requests. */
+  readonly #unread = new Deque<string | typeof END>();
   #call: StreamCall | undefined;
   #open = true;
+  #isPaused = false;
   #json: CallContext["json"];
 
   constructor(
@@ -86,13 +91,10 @@ class HttpStream implements StreamSink, IncompleteRequest {
     response.on("drain", () => {
       if (this.#open) call.drained();
     });
-    request.on("data", (chunk: Buffer) => this.#receive(() => this.#splitter.push(chunk), call));
+    request.on("data", (chunk: Buffer) => this.#receive(chunk));
     request.on("end", () => {
-      this.#receive(() => {
-        this.#splitter.end();
-        return [];
-      }, call);
-      if (this.#open) call.endOfRequests();
+      this.#unread.push(END);
+      this.#receive();
     });
   }
 
@@ -108,11 +110,15 @@ class HttpStream implements StreamSink, IncompleteRequest {
   }
 
   pause(): void {
+    this.#isPaused = true;
     if (this.#open) this.request.pause();
   }
 
   resume(): void {
-    if (this.#open) this.request.resume();
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.#receive();
+    if (this.#open && !this.#isPaused) this.request.resume();
   }
 
   end(failure?: RequestFailure): void {
@@ -139,13 +145,21 @@ class HttpStream implements StreamSink, IncompleteRequest {
     call?.cancel();
   }
 
-  #receive(split: () => readonly string[], call: StreamCall): void {
+  /** Passes the received objects to the call until the call pauses the stream. */
+  #receive(chunk?: Buffer): void {
     if (!this.#open) return;
     const { request } = this.dependencies.schema;
     try {
-      const messages = split().map((text) => messageFromJson(request, parseJson(text), this.#json));
-      this.#noteIncomplete();
-      for (const message of messages) if (this.#open) call.receive(message);
+      if (chunk !== undefined) for (const text of this.#splitter.push(chunk)) this.#unread.push(text);
+      while (this.#call !== undefined && !this.#isPaused) {
+        const next = this.#unread.shift();
+        if (next === undefined) break;
+        if (next === END) {
+          this.#splitter.end();
+          this.#call.endOfRequests();
+        } else this.#call.receive(messageFromJson(request, parseJson(next), this.#json));
+      }
+      if (this.#open) this.#noteIncomplete();
     } catch (error) {
       const failure = unreadable(request, error);
       if (failure === undefined) throw error;
@@ -164,7 +178,8 @@ class HttpStream implements StreamSink, IncompleteRequest {
   #noteIncomplete(): void {
     const { incomplete } = this.dependencies;
     const { partialBytes } = this.#splitter;
-    if (partialBytes > 0) incomplete.hold(this, partialBytes);
+    // While the stream is paused, the client can't send the rest of its object.
+    if (partialBytes > 0 && !this.#isPaused) incomplete.hold(this, partialBytes);
     else incomplete.release(this);
   }
 
