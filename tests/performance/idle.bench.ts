@@ -15,12 +15,15 @@ const SETTLED_MS = 15_000;
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { seconds: { type: "string", default: "60" }, program: { type: "string" } },
+    options: {
+      seconds: { type: "string", default: "60" },
+      program: { type: "string", multiple: true, default: [] },
+    },
   });
   const seconds = Number(values.seconds);
   if (!(seconds >= 1)) throw new TypeError("--seconds needs a number from 1 on");
   await using cleanUp = new AsyncDisposableStack();
-  const targets = await startStackedTargets(cleanUp, 0, values.program);
+  const targets = await startStackedTargets(cleanUp, { builds: values.program });
   // Members that have worked have compiled their code. It takes hours until then without any load.
   await fillTargets(targets);
   await pause(SETTLED_MS);

@@ -22,20 +22,21 @@ export interface StackedTarget {
   readonly pids: () => readonly number[];
 }
 
-/**
- * Starts three members of etcd, of Quorate, and of another build of it if one is given.
- *
- * @param roundTripMs The delay of the network between members.
- * @param build The folder of a checkout that is built.
- * @returns etcd comes first.
- */
+export interface StackedTargetOptions {
+  readonly members?: number;
+  /** The delay of the network between members. */
+  readonly roundTripMs?: number;
+  /** The folders of other checkouts of Quorate, which are built. */
+  readonly builds: readonly string[];
+}
+
+/** Starts a cluster of etcd, one of Quorate, and one of each other build. etcd comes first in the result. */
 export async function startStackedTargets(
   cleanUp: AsyncDisposableStack,
-  roundTripMs: number,
-  build: string | undefined,
+  { members: count = MEMBERS, roundTripMs = 0, builds }: StackedTargetOptions,
 ): Promise<readonly StackedTarget[]> {
   const network = roundTripMs === 0 ? {} : { advertised: cleanUp.use(new DelayedHost(roundTripMs)) };
-  const etcd = cleanUp.use(await EtcdServer.start(MEMBERS, QUOTA_FLAGS, network));
+  const etcd = cleanUp.use(await EtcdServer.start(count, QUOTA_FLAGS, network));
   const targets: StackedTarget[] = [
     targetOf(
       "etcd",
@@ -44,8 +45,8 @@ export async function startStackedTargets(
       () => etcd.pids,
     ),
   ];
-  const cluster = { members: MEMBERS, flags: QUOTA_FLAGS, environment: WITHOUT_BALLAST, ...network };
-  for (const folder of build === undefined ? [undefined] : [undefined, resolve(build)]) {
+  const cluster = { members: count, flags: QUOTA_FLAGS, environment: WITHOUT_BALLAST, ...network };
+  for (const folder of [undefined, ...builds.map((build) => resolve(build))]) {
     const options = { ...cluster, build: folder };
     const { cluster: members, pids } = await startStackedMembers(cleanUp, options);
     const leader = async (): Promise<string> => members.planOf(await members.leader()).address;

@@ -43,7 +43,7 @@ async function main(): Promise<void> {
       seconds: { type: "string", default: "1" },
       only: { type: "string", default: "" },
       "round-trips": { type: "string" },
-      program: { type: "string" },
+      program: { type: "string", multiple: true, default: [] },
       list: { type: "boolean", default: false },
     },
   });
@@ -61,7 +61,7 @@ async function main(): Promise<void> {
   for (const roundTripMs of roundTrips) {
     await using cleanUp = new AsyncDisposableStack();
     progress(`starting and filling the members, with a round trip of ${roundTripMs} ms`);
-    const targets = await startStackedTargets(cleanUp, roundTripMs, values.program);
+    const targets = await startStackedTargets(cleanUp, { roundTripMs, builds: values.program });
     const measure = await suite.start(targets, cleanUp);
     // Our generator warms up within each measurement.
     if (suite !== ownGenerator) await warmUp(targets, chosen, measure);
