@@ -87,15 +87,19 @@ export class ClusterTraffic implements Disposable {
     );
   }
 
-  /** Sends the traffic for some time, and waits for the answers. The next run goes on where this one ends. */
-  async run(seconds: number): Promise<TrafficTimes> {
+  /**
+   * Sends the traffic for some time, and waits for the answers. The next run goes on where this one ends.
+   *
+   * @param speed Seconds of traffic that are sent in each second.
+   */
+  async run(seconds: number, speed = 1): Promise<TrafficTimes> {
     const times = (this.#times = { writes: [], reads: [], events: [], failures: 0 });
     const calls = new Set<Promise<unknown>>();
-    const zero = performance.now() - this.#ranMs;
-    const endMs = this.#ranMs + seconds * 1000;
+    const zero = performance.now() * speed - this.#ranMs;
+    const endMs = this.#ranMs + seconds * speed * 1000;
     while (this.#ranMs < endMs) {
       await pause(1);
-      this.#ranMs = Math.min(endMs, performance.now() - zero);
+      this.#ranMs = Math.min(endMs, performance.now() * speed - zero);
       for (const job of this.#jobs) {
         while (job.begun < (this.#ranMs / 1000) * job.perSecond) {
           const call: Promise<unknown> = job

@@ -20,6 +20,9 @@ const usage = `Sends the traffic of a Kubernetes at a fixed rate to \`quorate me
 
 The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
 
+/** The warm-up has the rate of this many nodes, so that V8 has soon compiled as much as in a member that has run for minutes. */
+const WARM_UP_NODES = 4000;
+
 async function main(): Promise<void> {
   const number = (otherwise: number) => ({ type: "string", default: `${otherwise}` }) as const;
   const { values } = parseArgs({
@@ -41,7 +44,7 @@ async function main(): Promise<void> {
   for (const target of await startStackedTargets(cleanUp, { members, builds: values.program })) {
     const traffic = cleanUp.use(new ClusterTraffic(await target.addresses(), nodes));
     await traffic.prepare();
-    await traffic.run(warmUp);
+    await traffic.run(warmUp, WARM_UP_NODES / nodes);
     stores.push({ target, traffic, samples: [] as Sample[] });
   }
   for (let round = 0; round < rounds; round += 1) {
