@@ -30,6 +30,18 @@ describe("ApplyBatcher", () => {
     expect(told).toEqual(["2 3", "4", "5"]);
   });
 
+  it.each([
+    [5, 80],
+    [15, APPLY_HOLD_MS],
+  ])("applies entries that come %d ms apart in a batch every %d ms", (gapMs, batchMs) => {
+    const { clock, held, told } = holding();
+    for (let index = 4; index < 4 + 2400 / gapMs; index += 1) {
+      clock.advance(gapMs);
+      held.tell(apply(index));
+    }
+    expect(Math.abs(told.length - 2400 / batchMs)).toBeLessThanOrEqual(4);
+  });
+
   it.each<[string, ApplierMessage, string[]]>([
     ["a read", { kind: "read" } as never, ["2 3", "read"]],
     ["a request for history", { kind: "history" } as never, ["2 3", "history"]],

@@ -4,6 +4,8 @@ import type { ApplierMessage, ApplyMessage } from "../messages/applier-messages"
 
 /** How long entries that nobody waits for may stay unapplied, in milliseconds. */
 export const APPLY_HOLD_MS = 20;
+/** The same while an entry comes at least every `gapMs`. Only the member's status shows this delay, because reads end it. */
+const BUSY = { gapMs: 10, holdMs: 80 };
 /** A batch of this size gains nothing by growing further. */
 const HELD_BYTES_MAX = 256 * 1024;
 
@@ -29,7 +31,7 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   tell(message: ApplierMessage): void {
     if (message.kind === "apply" && this.#canWait(message)) {
       if (this.#timer !== undefined) return this.#hold(message);
-      this.#startTimer();
+      this.#startTimer(APPLY_HOLD_MS);
     }
     if (message.kind === "feed") this.#isWatched = message.mode === "full" || message.mode === "events";
     this.#release();
@@ -57,10 +59,11 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
     if (this.#bytes >= HELD_BYTES_MAX) this.#release();
   }
 
-  #startTimer(): void {
-    this.#timer = this.dependencies.clock.setTimer(APPLY_HOLD_MS, () => {
+  #startTimer(holdMs: number): void {
+    this.#timer = this.dependencies.clock.setTimer(holdMs, () => {
       this.#timer = undefined;
-      if (this.#entries.length > 0) this.#startTimer();
+      const { length } = this.#entries;
+      if (length > 0) this.#startTimer(length * BUSY.gapMs > holdMs ? BUSY.holdMs : APPLY_HOLD_MS);
       this.#release();
     });
   }

@@ -26,7 +26,8 @@ function append(commit: number, entries: number, type: Entry["type"] = "command"
   };
 }
 
-function start() {
+/** @param gapMs The time between the writes so far. */
+function start(gapMs = 1) {
   const time = new VirtualTime();
   const sent: Envelope[] = [];
   const peers = { send: (envelopes: readonly Envelope[]): void => void sent.push(...envelopes) };
@@ -38,10 +39,44 @@ function start() {
       .map(({ to, message }) =>
         message.kind === "append" ? [to, message.commit, message.entries.length] : [to, message.kind],
       );
-  return { time, notices, taken };
+  const write = (count: number, afterMs: number): void => {
+    for (let at = 0; at < count; at += 1) {
+      time.advance(afterMs);
+      notices.send([{ to: B, message: append(0, 1) }]);
+    }
+    taken();
+  };
+  write(30, gapMs);
+  return { time, notices, taken, write };
 }
 
 describe("CommitNotices", () => {
+  it("sends a notice at once if the next write is not likely to replace it", () => {
+    const { notices, taken } = start(6);
+    notices.send([{ to: B, message: append(1, 0) }]);
+    expect(taken()).toEqual([[B, 1, 0]]);
+  });
+
+  it("goes on holding notices after one pause, but not once writes have become rare", () => {
+    const { notices, taken, write } = start();
+    write(1, 60_000);
+    notices.send([{ to: B, message: append(1, 0) }]);
+    expect(taken()).toEqual([]);
+    write(1, 60_000);
+    notices.send([{ to: B, message: append(2, 0) }]);
+    expect(taken()).toEqual([[B, 2, 0]]);
+  });
+
+  it("sends the empty append for a follower that lags, although entries keep going to another one", () => {
+    const { time, notices, taken } = start();
+    notices.send([{ to: C, message: append(1, 0) }]);
+    for (let ms = 0; ms < 10; ms += 1) {
+      notices.send([{ to: B, message: append(1, 1) }]);
+      time.advance(1);
+    }
+    expect(taken()).toContainEqual([C, 1, 0]);
+  });
+
   it("holds an append without entries for a moment, and then sends it", () => {
     const { time, notices, taken } = start();
     notices.send([

@@ -1,30 +1,27 @@
-import type { Clock, Timer } from "@quorate/base";
+import type { Clock, Instant, Timer } from "@quorate/base";
 import type { AppendMessage, Envelope, LogIndex, MemberId } from "@quorate/raft";
 
 export interface CommitNoticesOptions {
-  /** How long an append without entries waits for an append that replaces it, in milliseconds. */
+  /** How long a notice waits for an append that replaces it, in milliseconds. */
   readonly holdMs: number;
 }
 
-interface Held {
-  readonly envelope: Envelope;
-  readonly since: number;
-}
-
 /**
- * Delays appends without entries. Raft sends one after each commit to tell its followers, unless there are entries to
- * send. If a client makes one write after the other, these are half of all messages, and on a small machine they slow
- * down the write that the client waits for. The next append to the same follower tells it of the commit as well.
+ * Saves commit notices while writes are frequent. A notice is an append without entries, which Raft sends after each commit. Notices and
+ * their answers would be half of all messages, although the next append tells a follower of the commit as well. So a notice waits if that
+ * append is likely to come soon. After a rare write it leaves at once, and serializable reads at followers soon see the write.
  *
- * To Raft a delayed append looks like a late or lost message. Other kinds of messages may rely on a known commit: a
- * leader that leaves the cluster names its successor, for example. So held appends are sent before them. An append that
- * commits something other than commands is not held, because a client that has just changed the membership may ask any
- * member for it.
+ * To Raft, a notice that waits looks like a late or lost message. Two kinds of notices never wait:
+ * - A notice before a message that may rely on the commit. For example, a leader that leaves the cluster names its successor.
+ * - A notice about an entry that is no command. A client that has just changed the membership may ask any member for it.
  */
 export class CommitNotices {
-  readonly #held = new Map<MemberId, Held>();
+  readonly #waiting = new Map<MemberId, { readonly envelope: Envelope; readonly until: Instant }>();
   /** For each follower: the last entry that is not a command, and whose commit the follower does not know yet. */
   readonly #urgent = new Map<MemberId, LogIndex>();
+  #entriesSentAt: Instant = -Infinity;
+  /** The recent average of the time between two appends with entries. */
+  #gapMs: number;
   #timer: Timer | undefined;
 
   constructor(
@@ -33,7 +30,9 @@ export class CommitNotices {
       readonly clock: Clock;
       readonly peers: { send(envelopes: readonly Envelope[]): void };
     },
-  ) {}
+  ) {
+    this.#gapMs = options.holdMs;
+  }
 
   send(envelopes: readonly Envelope[]): void {
     const { clock, peers } = this.dependencies;
@@ -41,47 +40,53 @@ export class CommitNotices {
       this.#release(Infinity);
       return peers.send(envelopes);
     }
-    const since = clock.now();
-    const now: Envelope[] = [];
-    for (const envelope of envelopes) {
+    const now = clock.now();
+    if (envelopes.some(({ message }) => message.kind === "append" && message.entries.length > 0))
+      this.#noteEntries(now);
+    const sent = envelopes.filter((envelope) => {
       const { to, message } = envelope;
-      if (message.kind === "append") this.#held.delete(to);
-      if (message.kind === "append" && this.#canWait(to, message)) this.#held.set(to, { envelope, since });
-      else now.push(envelope);
-    }
-    if (now.length > 0) peers.send(now);
-    if (this.#held.size > 0) this.#timer ??= clock.setTimer(this.options.holdMs, this.#expired);
+      if (message.kind !== "append") return true;
+      if (this.#canWait(to, message)) this.#waiting.set(to, { envelope, until: now + this.options.holdMs });
+      else this.#waiting.delete(to);
+      return !this.#waiting.has(to);
+    });
+    if (sent.length > 0) peers.send(sent);
+    if (this.#waiting.size > 0) this.#timer ??= clock.setTimer(this.options.holdMs, this.#expired);
   }
 
   stop(): void {
     this.#timer?.cancel();
-    this.#held.clear();
+    this.#waiting.clear();
+  }
+
+  #noteEntries(now: Instant): void {
+    const gapMs = Math.min(now - this.#entriesSentAt, 2 * this.options.holdMs);
+    this.#gapMs += (gapMs - this.#gapMs) / 8;
+    this.#entriesSentAt = now;
   }
 
   #canWait(to: MemberId, { entries, commit }: AppendMessage): boolean {
     const last = entries.findLast(({ type }) => type !== "command");
     if (last !== undefined) this.#urgent.set(to, last.index);
     if (entries.length > 0) return false;
-    const urgent = this.#urgent.get(to);
-    if (urgent === undefined || commit < urgent) return true;
+    if (commit < (this.#urgent.get(to) ?? Infinity)) return this.#gapMs < this.options.holdMs / 2;
     this.#urgent.delete(to);
     return false;
   }
 
-  /** The first held append starts the timer, so a later one may have time left. */
+  /** The first waiting notice has started the timer, so a later one may have time left. */
   readonly #expired = (): void => {
     const { clock } = this.dependencies;
-    const { holdMs } = this.options;
     const now = clock.now();
-    this.#release(now - holdMs);
-    const [next] = [...this.#held.values()].sort((a, b) => a.since - b.since);
-    this.#timer = next && clock.setTimer(Math.max(1, next.since + holdMs - now), this.#expired);
+    this.#release(now);
+    const leftMs = Math.min(...Array.from(this.#waiting.values(), ({ until }) => until - now));
+    this.#timer = leftMs < Infinity ? clock.setTimer(Math.ceil(leftMs), this.#expired) : undefined;
   };
 
-  /** Sends the appends that have been held since `until` or longer. */
-  #release(until: number): void {
-    const due = [...this.#held.values()].filter(({ since }) => since <= until);
-    for (const { envelope } of due) this.#held.delete(envelope.to);
+  /** Sends the notices whose wait is over at `time`. */
+  #release(time: Instant): void {
+    const due = [...this.#waiting.values()].filter(({ until }) => until <= time);
+    for (const { envelope } of due) this.#waiting.delete(envelope.to);
     if (due.length > 0) this.dependencies.peers.send(due.map(({ envelope }) => envelope));
   }
 }

@@ -94,11 +94,8 @@ export interface ConsensusDependencies
 /** Far above the limits of proposals, reads and windows together: only a bug reaches it. */
 const MAILBOX_CAPACITY = 1_000_000;
 const TURN_MAX = 4096;
-/**
- * How long the last commit of an idle leader may stay unknown to its followers, in milliseconds. The next write usually
- * comes sooner.
- */
-const COMMIT_NOTICE_HOLD_MS = 5;
+/** While writes are frequent, the last commit may stay unknown to followers for this many milliseconds. */
+const COMMIT_NOTICE_HOLD_MS = 20;
 /** How long a read waits for the quickest members before the leader asks the others as well, in milliseconds. */
 const HEARTBEAT_HOLD_MS = 10;
 
