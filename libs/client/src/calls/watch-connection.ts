@@ -52,6 +52,8 @@ export interface WatchConnectionOptions {
   readonly windowBytes: number;
   /** The interval of heartbeats to the fan-out, in milliseconds. */
   readonly heartbeatMs: number;
+  /** Heartbeats are sent when the clock shows a multiple of this, together with those of other streams. Default: 1. */
+  readonly heartbeatGridMs?: number;
   /** The timeout of a heartbeat in milliseconds. After two missing answers another fan-out is used. */
   readonly answerMs: number;
 }
@@ -282,7 +284,7 @@ export class WatchConnection {
         // close the stream after a while.
         return this.#sendHeartbeat();
       }
-      if (commands.length > 0) this.#later(this.options.heartbeatMs);
+      if (commands.length > 0) this.#planHeartbeat();
       else this.#sendHeartbeat(); // without watchers, no delivery comes by itself
       if (this.#subscriber.hasUnsentCommands) this.#sendCommandsSoon();
     });
@@ -372,9 +374,13 @@ export class WatchConnection {
     });
   }
 
-  #later(ms: number): void {
+  #planHeartbeat(): void {
+    const { clock } = this.dependencies;
+    const { heartbeatMs, heartbeatGridMs: gridMs = 1 } = this.options;
+    const now = Math.round(clock.now());
+    const at = Math.round((now + heartbeatMs) / gridMs) * gridMs;
     this.#timer?.cancel();
-    this.#timer = this.dependencies.clock.setTimer(ms, () => this.#sendHeartbeat());
+    this.#timer = clock.setTimer(at - now, () => this.#sendHeartbeat());
   }
 
   #sendHeartbeat(): void {
@@ -385,8 +391,8 @@ export class WatchConnection {
   #sendHeartbeatNow(): void {
     const { stream, source } = this.#subscriber;
     if (this.#closed || this.#isReopening || source === undefined) return;
-    const { heartbeatMs, controlSubject } = this.options;
-    this.#later(heartbeatMs);
+    const { controlSubject } = this.options;
+    this.#planHeartbeat();
     const control = this.#control(false);
     const { transport, pace } = this.dependencies;
     const session = this.#session;

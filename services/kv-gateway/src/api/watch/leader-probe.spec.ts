@@ -3,7 +3,7 @@ import type { NodeStatus } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { LeaderAt, LeaderReport } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
-import { LeaderProbe } from "./watch-api";
+import { LeaderProbe } from "./leader-probe";
 
 const leaderAt = (member: bigint, term: number): LeaderAt => ({ member, term }) as unknown as LeaderAt;
 
@@ -21,15 +21,15 @@ class Bench {
   readonly probe: LeaderProbe;
 
   constructor() {
-    this.probe = new LeaderProbe(
-      1000,
-      this.time,
-      this.tracker as unknown as LeaderTracker,
-      {
+    this.probe = new LeaderProbe(1000, {
+      clock: this.time,
+      tracker: this.tracker as unknown as LeaderTracker,
+      lost: () => undefined,
+      queries: {
         status: (_member: bigint, _timeoutMs: number, answer: (status: NodeStatus | undefined) => void) =>
           void this.asked.push({ at: this.time.now(), answer }),
       } as unknown as NodeQueries,
-    );
+    });
   }
 }
 

@@ -1,5 +1,5 @@
 import { WatchConnection } from "@quorate/client";
-import type { Clock, Prng, Scheduler, Timer } from "@quorate/base";
+import type { Clock, Prng, Scheduler } from "@quorate/base";
 import { parseTraceContext, type ClientMemory, type Tracer } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Transport } from "@quorate/transport";
@@ -13,6 +13,7 @@ import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
 import { WatchStream, type WatchSink } from "./watch-stream";
 import { newWatchTurns, type WatchTurns } from "./watch-turns";
+import { LeaderProbe } from "./leader-probe";
 
 export interface WatchApiOptions {
   /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
@@ -53,6 +54,11 @@ export interface WatchApiDependencies {
 }
 
 const HEARTBEAT_MS = 1000;
+/**
+ * The first streams send their heartbeats at common moments, so the process wakes 5 times a second and not once for each stream. With
+ * more streams, the heartbeats of one moment would hold up other work.
+ */
+const SHARED_HEARTBEATS = { gridMs: 200, streamsMax: 500 };
 const ANSWER_MS = 1000;
 /** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
@@ -65,7 +71,7 @@ export class WatchApi {
   readonly probe: WatchProbe;
   readonly #unserved: UnservedStreams<WatchStream>;
   readonly #streams = new Set<WatchStream>();
-  readonly #probe: LeaderProbe;
+  readonly #leaderProbe: LeaderProbe;
   readonly #answers: AnswerBudget;
   readonly #turns: WatchTurns;
   readonly #allWaiting = { bytes: 0 };
@@ -92,12 +98,15 @@ export class WatchApi {
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
     this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
-    this.#probe = new LeaderProbe(
-      options.electionTimeoutMs,
-      dependencies.clock,
-      dependencies.tracker,
-      dependencies.queries,
-    );
+    this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, {
+      clock,
+      tracker,
+      queries,
+      lost: () => {
+        for (const stream of [...this.#streams])
+          if (stream.requiresLeader) stream.fail(definite("no-leader"));
+      },
+    });
   }
 
   get streamCount(): number {
@@ -154,21 +163,20 @@ export class WatchApi {
       sink.fail(definite("no-leader"));
       return undefined;
     }
-    const { watchProgressNotifyMs, electionTimeoutMs, fragmentBytes, watchStreamWatchersMax } = this.options;
+    const { watchProgressNotifyMs, fragmentBytes, watchStreamWatchersMax } = this.options;
     const jitter = 1 + (prng.next() % 1000) / 10_000;
     const stream: WatchStream = new WatchStream(
       {
         share,
         isOwn: share === OWN_SHARE,
         progressNotifyMs: watchProgressNotifyMs * jitter,
-        leaderCheckMs: requireLeader ? electionTimeoutMs : undefined,
+        requiresLeader: requireLeader,
         fragmentBytes,
         answerBytesMax,
         watchersMax: watchStreamWatchersMax,
       },
       {
         clock,
-        tracker,
         sink,
         answerAs,
         newest,
@@ -188,11 +196,11 @@ export class WatchApi {
         ended: () => {
           this.#streams.delete(stream);
           this.#unserved.forget(stream);
-          if (requireLeader) this.#probe.release();
+          if (requireLeader) this.#leaderProbe.release();
         },
       },
     );
-    if (requireLeader) this.#probe.acquire();
+    if (requireLeader) this.#leaderProbe.acquire();
     this.#streams.add(stream);
     return stream;
   }
@@ -225,6 +233,7 @@ export class WatchApi {
         deliverSubject: subjects.watchDelivery(this.options.gateway, this.#opened.toString(36)),
         windowBytes: this.#newWindowBytes(),
         heartbeatMs: HEARTBEAT_MS,
+        heartbeatGridMs: this.#streams.size < SHARED_HEARTBEATS.streamsMax ? SHARED_HEARTBEATS.gridMs : 1,
         answerMs: ANSWER_MS,
       },
       {
@@ -234,45 +243,5 @@ export class WatchApi {
         lost,
       },
     );
-  }
-}
-
-/**
- * Checks regularly that the leader still leads, while a stream requires it. A gateway without requests wouldn't notice
- * otherwise that the leader crashed.
- */
-export class LeaderProbe {
-  #timer: Timer | undefined;
-  #users = 0;
-
-  constructor(
-    private readonly intervalMs: number,
-    private readonly clock: Clock,
-    private readonly tracker: LeaderTracker,
-    private readonly queries: NodeQueries,
-  ) {}
-
-  acquire(): void {
-    this.#users += 1;
-    if (this.#users === 1) this.#later();
-  }
-
-  release(): void {
-    this.#users -= 1;
-    if (this.#users === 0) this.#timer?.cancel();
-  }
-
-  #later(): void {
-    this.#timer = this.clock.setTimer(this.intervalMs, () => this.#probe());
-  }
-
-  #probe(): void {
-    this.#later();
-    const { leader } = this.tracker;
-    if (leader === undefined) return;
-    this.queries.status(leader.member, this.intervalMs, (status) => {
-      if (status === undefined) this.tracker.doubt(leader);
-      else this.tracker.learn({ sender: status.memberId, term: status.term, leader: status.leader });
-    });
   }
 }

@@ -39,8 +39,8 @@ class Bench {
     this.stream = gateway.watch.open({ write, writeShared, fail }, requireLeader)!;
   }
 
-  create(more: Partial<Create> = {}): void {
-    this.stream.receive({
+  create(more: Partial<Create> = {}, stream = this.stream): void {
+    stream.receive({
       kind: "create",
       range: { key: utf8("a"), rangeEnd: undefined },
       startRevision: 0 as Revision,
@@ -227,6 +227,22 @@ describe("WatchStream", () => {
     bench.reads = true;
     bench.stream.drained();
     expect(watch.lag).toEqual({ revisions: 0, watchers: 0 });
+  });
+
+  it("sends the heartbeats of streams that began at different times together", () => {
+    const bench = new Bench();
+    const { network, subjects, gateway } = bench.parts;
+    for (let streams = 0; streams < 30; streams += 1) {
+      const sink = { write: () => true, writeShared: () => true, fail: jest.fn() };
+      bench.create({}, gateway.watch.open(sink, false));
+      bench.time.advance(33);
+    }
+    bench.time.advance(2000);
+    const moments: number[] = [];
+    network.connect("observer").subscribe(subjects.watchControl(7n), () => moments.push(bench.time.now()));
+    bench.time.advance(1000);
+    expect(moments).toHaveLength(30);
+    expect(new Set(moments.map((ms) => Math.round(ms / 20))).size).toBe(5);
   });
 
   it("ends a stream that requires a leader after three checks without one", () => {

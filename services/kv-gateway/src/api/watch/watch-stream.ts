@@ -28,7 +28,6 @@ import {
   type RequestFailure,
 } from "../../call/request-failure";
 import type { WatchableRanges } from "../../call/api-method";
-import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AnswerBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
 import { fragmentsOf, RevisionAnswers, type AnswerForm, type AnswerPart } from "./revision-answers";
@@ -55,8 +54,8 @@ export interface WatchStreamOptions {
   /** True if the gateway watches for a lock or an election. That call was admitted already, so its watchers need no room in memory. */
   readonly isOwn: boolean;
   readonly progressNotifyMs: number;
-  /** The interval of checks for a leader. `undefined`: the stream doesn't need one. */
-  readonly leaderCheckMs: number | undefined;
+  /** True if the client wants the stream to end when the cluster has no leader. */
+  readonly requiresLeader: boolean;
   readonly fragmentBytes: number;
   /** The largest answer that the client accepts, in bytes. */
   readonly answerBytesMax: number;
@@ -66,7 +65,6 @@ export interface WatchStreamOptions {
 
 export interface WatchStreamDependencies {
   readonly clock: Clock;
-  readonly tracker: LeaderTracker;
   readonly sink: WatchSink;
   /** Returns the member that answer headers name. */
   readonly answerAs: () => AnswerAs;
@@ -138,7 +136,6 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 const NO_WATCH_ID = -1n;
 /** Leaves the id out of the part of an answer that several watchers share. */
 const SHARED_ID = 0n;
-const LEADER_CHECKS = 3;
 /** The memory for requests that wait for their turn or check, for one stream and for all. At either limit, a stream stops reading. */
 const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
@@ -188,8 +185,6 @@ export class WatchStream {
   /** The revision whose next part waits for memory. The output queue waits with it. */
   #waiting: LargeRevision | undefined;
   #progressTimer: Timer | undefined;
-  #leaderTimer: Timer | undefined;
-  #leaderless = 0;
   #isEnded = false;
   readonly #forgetPermissions: (() => void) | undefined;
 
@@ -201,7 +196,6 @@ export class WatchStream {
       this.#admit(items, delivery, origin),
     );
     this.#count(STREAM_BYTES);
-    if (options.leaderCheckMs !== undefined) this.#checkLeader(options.leaderCheckMs);
     this.#forgetPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
   }
 
@@ -210,7 +204,7 @@ export class WatchStream {
   }
 
   get requiresLeader(): boolean {
-    return this.options.leaderCheckMs !== undefined;
+    return this.options.requiresLeader;
   }
 
   /** True while no fan-out serves it. */
@@ -315,7 +309,6 @@ export class WatchStream {
     this.#expect(-this.#expectedBytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
-    this.#leaderTimer?.cancel();
     this.#forgetPermissions?.();
     this.#requests.clear();
     this.#countWaiting(-this.#waitingBytes);
@@ -659,14 +652,6 @@ export class WatchStream {
       for (const watcher of notified) watcher.isActive = false;
       if (quiet.length > 0) this.#connection.progress(quiet.map(({ number }) => number));
       if (notified.length > 0) this.#startProgress();
-    });
-  }
-
-  #checkLeader(everyMs: number): void {
-    this.#leaderTimer = this.dependencies.clock.setTimer(everyMs, () => {
-      this.#leaderless = this.dependencies.tracker.leader === undefined ? this.#leaderless + 1 : 0;
-      if (this.#leaderless >= LEADER_CHECKS) return this.fail(definite("no-leader"));
-      this.#checkLeader(everyMs);
     });
   }
 

@@ -1,0 +1,59 @@
+import type { Clock, Timer } from "@quorate/base";
+import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { NodeQueries } from "../../routing/node-queries";
+
+/** As in etcd, the leader counts as lost after this many checks in a row without one. */
+const LEADERLESS_CHECKS = 3;
+
+export interface LeaderProbeDependencies {
+  readonly clock: Clock;
+  readonly tracker: LeaderTracker;
+  readonly queries: NodeQueries;
+  /** Ends the streams that require a leader. */
+  readonly lost: () => void;
+}
+
+/**
+ * Checks regularly that the leader still leads, while a stream requires a leader. Otherwise a gateway without requests wouldn't notice
+ * that the leader has crashed.
+ */
+export class LeaderProbe {
+  #timer: Timer | undefined;
+  #streams = 0;
+  #leaderlessChecks = 0;
+
+  constructor(
+    private readonly intervalMs: number,
+    private readonly dependencies: LeaderProbeDependencies,
+  ) {}
+
+  /** A stream that requires a leader has begun. */
+  acquire(): void {
+    this.#streams += 1;
+    if (this.#streams > 1) return;
+    this.#leaderlessChecks = 0;
+    this.#later();
+  }
+
+  release(): void {
+    this.#streams -= 1;
+    if (this.#streams === 0) this.#timer?.cancel();
+  }
+
+  #later(): void {
+    this.#timer = this.dependencies.clock.setTimer(this.intervalMs, () => this.#probe());
+  }
+
+  #probe(): void {
+    this.#later();
+    const { tracker, queries, lost } = this.dependencies;
+    const { leader } = tracker;
+    this.#leaderlessChecks = leader === undefined ? this.#leaderlessChecks + 1 : 0;
+    if (this.#leaderlessChecks >= LEADERLESS_CHECKS) lost();
+    if (leader === undefined) return;
+    queries.status(leader.member, this.intervalMs, (status) => {
+      if (status === undefined) tracker.doubt(leader);
+      else tracker.learn({ sender: status.memberId, term: status.term, leader: status.leader });
+    });
+  }
+}
