@@ -62,7 +62,7 @@ export function runStateless<Options extends StatelessOptions>(
   const { name, cluster, logLevel } = options;
   const logger = createLogger({ service, name, level: logLevel });
   keepMemoryLimit(options.memoryLimit, logger);
-  tuneV8();
+  tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));
   const stopRequested = new Promise<NodeJS.Signals>((resolve) => onStopSignals(logger, resolve));
   void run().catch((error: unknown) => end("cannot start", error));

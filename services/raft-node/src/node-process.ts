@@ -132,7 +132,7 @@ export class NodeProcess {
       });
       if (this.#isFencing) return; // the process ends once the other members have been told
       await host[Symbol.asyncDispose](); // from now on the raft-node answers the other founders
-      tuneV8();
+      tuneV8(options.memoryLimit);
       logger.info("member is up", {
         member: hexId(options.memberId),
         cluster: options.cluster,

@@ -40,6 +40,16 @@ describe("HeapKeeper", () => {
     expect(collected).toEqual(["young", "young", "all"]);
   });
 
+  it.each([
+    [0, 468],
+    [1500, 120],
+    [12_000, 60],
+  ])("wakes a quiet thread with %d MiB of room %d times a minute", (roomMib, expected) => {
+    const { time, looks } = build(roomMib);
+    time.advance(60_000);
+    expect(Math.abs(looks.length - expected)).toBeLessThanOrEqual(2);
+  });
+
   it("leaves garbage to V8 while there is room", () => {
     const { grow, collected } = build(3000);
     grow("old", 500);

@@ -26,8 +26,10 @@ export interface HeapKeeperDependencies {
   readonly looked?: (hasCleanedUp: boolean) => void;
 }
 
-/** The time between two looks. It is short while the heap grows fast. */
-const LOOK_MS = { min: 4, max: 128 };
+/** The time between two looks. It is short while the heap grows fast, and longest in a process with much room. */
+const LOOK_MS = { min: 4, usual: 128, max: 1000 };
+/** No thread makes more garbage in a millisecond. */
+const GROWTH_BYTES_MAX = 1024 * 1024;
 /** The part of its time that a thread spends in these full collections at most, unless the process is about to reach its limit. */
 const FULL_SHARE_MAX = 0.25;
 /** A thread that allocates less than {@link IDLE_BYTES} in this time is idle. */
@@ -45,7 +47,7 @@ const ROUTINE_MS = 120_000;
  * keep hundreds of MiB of garbage, mostly buffers. A hard limit of the heap would not count buffers, and would end the process.
  */
 export class HeapKeeper {
-  #lookMs = LOOK_MS.max;
+  #lookMs = LOOK_MS.usual;
   #bytes: number;
   /** The least use since the last collection of each kind. What is above may be garbage. */
   #youngFloor: number;
@@ -79,14 +81,26 @@ export class HeapKeeper {
     const use = this.dependencies.measure();
     const change = Math.abs(sum(use) - this.#bytes);
     this.#bytes = sum(use);
-    if (change > this.options.garbageBytes / 8) this.#lookMs = Math.max(LOOK_MS.min, this.#lookMs / 4);
-    else if (change < this.options.garbageBytes / 32) this.#lookMs = Math.min(LOOK_MS.max, this.#lookMs * 2);
+    this.#planNextLook(change);
     const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
     const isRoutine = this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX;
     if (isDue) this.#collect("shrink");
     else if (isRoutine) this.#collect("all");
     else this.#collectGarbage();
     this.dependencies.looked?.(isDue || isRoutine);
+  }
+
+  #planNextLook(change: number): void {
+    const { garbageBytes } = this.options;
+    const safeMs = Math.min(LOOK_MS.max, Math.max(LOOK_MS.usual, this.#allowedBytes() / GROWTH_BYTES_MAX));
+    if (change > garbageBytes / 8) this.#lookMs = Math.max(LOOK_MS.min, this.#lookMs / 4);
+    else if (change < garbageBytes / 32) this.#lookMs *= 2;
+    this.#lookMs = Math.min(this.#lookMs, safeMs);
+  }
+
+  /** Collections cost time, and the survivors of two young ones need a full one. So garbage may use the room that there is. */
+  #allowedBytes(): number {
+    return Math.max(this.options.garbageBytes, this.dependencies.roomBytes() / 3);
   }
 
   #hasOldGarbage(): boolean {
@@ -98,8 +112,7 @@ export class HeapKeeper {
 
   #collectGarbage(): void {
     const { clock, roomBytes } = this.dependencies;
-    // Collections cost time, and the survivors of two young ones need a full one. So garbage may use the room that there is.
-    const allowed = Math.max(this.options.garbageBytes, roomBytes() / 3);
+    const allowed = this.#allowedBytes();
     this.#youngFloor = Math.min(this.#youngFloor, this.#bytes); // V8 collects too
     if (this.#bytes - this.#youngFloor > allowed) this.#collect("young");
     this.#floor = Math.min(this.#floor, this.#bytes);
