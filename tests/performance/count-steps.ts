@@ -1,5 +1,6 @@
 // Preloaded into a member by steps.spec.ts. Each thread appends a line for each step to a file of the process.
 import { openSync, writeSync } from "node:fs";
+import { Socket } from "node:net";
 import { join } from "node:path";
 import { isMainThread, MessagePort } from "node:worker_threads";
 
@@ -10,18 +11,19 @@ const valueBytes = Number(process.env["STEPS_VALUE_BYTES"]);
 
 type Call = (...parameters: unknown[]) => unknown;
 
-function countCalls(owner: object, name: string, step: string): void {
+/** True while the main thread does what a timer has begun. The number of such steps grows with the time that a call takes. */
+let isTimed = false;
+
+function countCalls(owner: object, name: string, step: string, counts = () => true): void {
   const original = Reflect.get(owner, name) as Call;
   Reflect.set(owner, name, function (this: unknown, ...parameters: unknown[]) {
     const result = original.apply(this, parameters);
-    writeSync(file, `${step}\n`);
+    if (counts()) writeSync(file, `${step}\n`);
     return result;
   });
 }
 
-/** Leaves out the turns that timers cause. Their number grows with the time that a call takes, and so with the load. */
 function countTurns(): void {
-  let isTimed = false;
   const timed =
     (task: Call): Call =>
     (...parameters) => {
@@ -44,6 +46,7 @@ function countTurns(): void {
 }
 
 countCalls(Atomics, "notify", "messages");
+for (const name of ["_write", "_writev"]) countCalls(Socket.prototype, name, "writes", () => !isTimed);
 countCalls(MessagePort.prototype, "postMessage", "clones");
 // Another thread takes a further turn whenever the system interrupts it until its next message has come.
 if (isMainThread) countTurns();

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { QuorateClient } from "@quorate/client";
 import type { Overview } from "@quorate/inspection";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 
@@ -19,31 +20,32 @@ const CALLS = 60;
  * - messages: a thread is woken with bytes in shared memory.
  * - clones: an object or a buffer goes through a port.
  * - turns: work of the main thread waits for a further turn of the event loop. What a timer has begun doesn't count.
+ * - writes: bytes go to a socket, and wake another process. What a timer has begun doesn't count.
  * - copies: JavaScript copies the value, or moves it within a buffer. Sockets and RocksDB copy it as well.
  */
-const STEPS = ["messages", "clones", "turns", "copies"] as const;
+const STEPS = ["messages", "clones", "turns", "writes", "copies"] as const;
 type Steps = Record<(typeof STEPS)[number], number>;
 
-describe("the steps in all threads of the leader of three members", () => {
+describe("the steps in all threads of three members", () => {
   const cleanUp = new AsyncDisposableStack();
   let client: EtcdClient;
-  let address: string;
-  let file: string;
+  let cluster: MemberCluster;
+  let folder: string;
+  let leader: string;
 
   beforeAll(async () => {
-    const folder = cleanUp.use(await temporaryFolder("steps"));
+    folder = cleanUp.use(await temporaryFolder("steps")).path;
     const environment = {
       NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(COUNT_STEPS)}`,
-      STEPS_FOLDER: folder.path,
+      STEPS_FOLDER: folder,
       STEPS_VALUE_BYTES: `${VALUE.length}`,
     };
     // A long election timeout keeps the leader on a busy machine, and makes heartbeats rare.
     const flags = ["--election-timeout", "3000"];
-    const cluster = cleanUp.use(await MemberCluster.plan({ members: 3, environment, flags }));
+    cluster = cleanUp.use(await MemberCluster.plan({ members: 3, environment, flags }));
     cluster.startFounders();
-    const leader = await cluster.leader();
-    address = cluster.planOf(leader).address;
-    file = join(folder.path, `${cluster.pidOf(leader)}`);
+    leader = await cluster.leader();
+    const { address } = cluster.planOf(leader);
     client = cleanUp.adopt(new EtcdClient({ address }), (opened) => opened.close());
     // A cluster begins with the first version, under which a value is stored twice.
     await eventually("the newest cluster version", { withinMs: 30_000 }, async () => {
@@ -55,13 +57,18 @@ describe("the steps in all threads of the leader of three members", () => {
   afterAll(() => cleanUp.disposeAsync());
 
   /** Heartbeats and timers add steps to some calls, and a late step moves to the next one. So the first quartile counts. */
-  async function expectAtMost(limits: Steps, call: () => Promise<unknown>): Promise<void> {
+  async function expectAtMost(
+    members: readonly string[],
+    limits: Steps,
+    call: () => Promise<unknown>,
+  ): Promise<void> {
+    const read = () => members.map((name) => readFileSync(join(folder, `${cluster.pidOf(name)}`), "latin1"));
     const calls: string[][] = [];
-    for (let seen = readFileSync(file).length; calls.length < CALLS;) {
+    for (let before = read(); calls.length < CALLS;) {
       await call();
-      const all = readFileSync(file, "latin1");
-      calls.push(all.slice(seen).split("\n"));
-      seen = all.length;
+      const after = read();
+      calls.push(after.flatMap((steps, at) => steps.slice(before[at]!.length).split("\n")));
+      before = after;
     }
     const counted = STEPS.map((step) => {
       const counts = calls.map((steps) => steps.filter((one) => one === step).length);
@@ -74,22 +81,54 @@ describe("the steps in all threads of the leader of three members", () => {
   let keys = 0;
   const put = () => client.put({ key: Buffer.from(`key/${(keys += 1)}`), value: VALUE });
 
-  it("don't grow for a put", () => expectAtMost({ messages: 4, clones: 0, turns: 1, copies: 18 }, put));
+  /** Puts a key, and waits until a watcher at each of the members has got its event. */
+  async function expectWatchedPutAtMost(members: readonly string[], limits: Steps): Promise<void> {
+    using watching = new DisposableStack();
+    const watches = members.map((name) =>
+      watching.adopt(new EtcdWatch(cluster.planOf(name).address), (opened) => opened.close()),
+    );
+    for (const watch of watches) {
+      watch.create({ key: Buffer.from("key/"), rangeEnd: Buffer.from("key0") });
+      await watch.untilCreated();
+    }
+    let puts = 0;
+    await expectAtMost(members, limits, async () => {
+      await put();
+      puts += 1;
+      await eventually("the events", { withinMs: 10_000, everyMs: 1 }, () =>
+        watches.every(({ events }) => events.length >= puts),
+      );
+    });
+  }
 
-  it("don't grow for a linearizable read", async () => {
+  // The limits include the commit notices and a batch for each follower's applier, which a slow machine needs for every put.
+  // The limits for all members together also leave room for three answers to heartbeats and probes.
+
+  it("don't grow for a put, at the leader", () =>
+    expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 18 }, put));
+
+  it("don't grow for a linearizable read, at the leader", async () => {
     const key = Buffer.from("read");
     await client.put({ key, value: VALUE });
-    await expectAtMost({ messages: 2, clones: 0, turns: 1, copies: 5 }, () => client.range({ key }));
+    await expectAtMost([leader], { messages: 2, clones: 0, turns: 1, writes: 3, copies: 5 }, () =>
+      client.range({ key }),
+    );
   });
 
-  it("don't grow for a put and its event", async () => {
-    const watch = cleanUp.adopt(new EtcdWatch(address), (opened) => opened.close());
-    watch.create({ key: Buffer.from("key/"), rangeEnd: Buffer.from("key0") });
-    await watch.untilCreated();
-    await expectAtMost({ messages: 5, clones: 0, turns: 2, copies: 26 }, async () => {
-      const before = watch.events.length;
-      await put();
-      await eventually("the event", { withinMs: 10_000, everyMs: 1 }, () => watch.events.length > before);
+  // The broker hands two of three puts to a follower's gateway. These take two writes more.
+  it("don't grow for a put over NATS", async () => {
+    await using library = await QuorateClient.connect({
+      servers: cluster.planOf(leader).natsUrl,
+      cluster: cluster.name,
     });
+    await expectAtMost(cluster.founders, { messages: 12, clones: 0, turns: 3, writes: 17, copies: 36 }, () =>
+      library.put(`key/${(keys += 1)}`, VALUE),
+    );
   });
+
+  it("don't grow for a put and its event, at the leader", () =>
+    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 26 }));
+
+  it("don't grow for a put with a watcher at each member", () =>
+    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 54 }));
 });
