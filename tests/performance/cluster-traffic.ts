@@ -12,7 +12,7 @@ const PODS_OF_NODE = 10;
 const BYTES = { leases: 500, pods: 8000, events: 700 };
 type Resource = keyof typeof BYTES;
 /** An API server watches every resource. Most of them hardly ever change. */
-const QUIET_RESOURCES = 48;
+const RESOURCES = 50;
 const EVENT_LEASE = 7;
 /** Kubernetes compacts every five minutes. With this shorter time, a short run has compactions too. */
 const COMPACTION_MS = 30_000;
@@ -78,13 +78,14 @@ export class ClusterTraffic implements Disposable {
     this.#compactTo = this.#revision;
     const grant = LeaseGrantRequest.encode({ TTL: 36_000, ID: EVENT_LEASE }).finish();
     await this.#server(0).others.call("/etcdserverpb.Lease/LeaseGrant", grant, () => undefined);
-    await Promise.all(
-      this.#servers.flatMap(({ leases, pods, others }) => [
-        this.#watch(leases, "leases"),
-        this.#watch(pods, "pods"),
-        ...Array.from({ length: QUIET_RESOURCES }, (_, at) => this.#watch(others, `resource-${at}`)),
-      ]),
-    );
+    // An API server begins its watches one after the other, so their timers don't all fire at the same moment.
+    for (let at = 0; at < RESOURCES; at += 1) {
+      const busy = (["leases", "pods"] as const)[at];
+      await Promise.all(
+        this.#servers.map((server) => this.#watch(server[busy ?? "others"], busy ?? `resource-${at}`)),
+      );
+      await pause(1000 / RESOURCES);
+    }
   }
 
   /**

@@ -13,7 +13,7 @@ const usage = `Sends the traffic of a Kubernetes at a fixed rate to \`quorate me
   --nodes N        nodes of the Kubernetes, each with ten pods (1000)
   --members N      members of each store, each with one API server (3)
   --rounds N       (5)
-  --seconds N      length of one round (10)
+  --seconds N      length of one round (6)
   --warm-up N      seconds of traffic before the first round (30)
   --program DIR    also measures another build of Quorate: the folder of its checkout; may be repeated
   --threads        also shows the share of a core and the wake-ups of each kind of thread
@@ -22,12 +22,13 @@ The environment variable ETCD_PROGRAM can name another etcd than that on the PAT
 
 /** The warm-up has the rate of this many nodes, so that V8 has soon compiled as much as in a member that has run for minutes. */
 const WARM_UP_NODES = 4000;
+const WARM_UP_TURN_SECONDS = 2;
 
 async function main(): Promise<void> {
   const number = (otherwise: number) => ({ type: "string", default: `${otherwise}` }) as const;
   const { values } = parseArgs({
     options: {
-      ...{ nodes: number(1000), members: number(3), rounds: number(5), seconds: number(10) },
+      ...{ nodes: number(1000), members: number(3), rounds: number(5), seconds: number(6) },
       "warm-up": number(30),
       program: { type: "string", multiple: true, default: [] },
       threads: { type: "boolean", default: false },
@@ -44,9 +45,11 @@ async function main(): Promise<void> {
   for (const target of await startStackedTargets(cleanUp, { members, builds: values.program })) {
     const traffic = cleanUp.use(new ClusterTraffic(await target.addresses(), nodes));
     await traffic.prepare();
-    await traffic.run(warmUp, WARM_UP_NODES / nodes);
     stores.push({ target, traffic, samples: [] as Sample[] });
   }
+  // The stores take short turns, because a member that is idle for half a minute drops its compiled code.
+  for (let second = 0; second < warmUp; second += WARM_UP_TURN_SECONDS)
+    for (const { traffic } of stores) await traffic.run(WARM_UP_TURN_SECONDS, WARM_UP_NODES / nodes);
   for (let round = 0; round < rounds; round += 1) {
     // Every second round has the reverse order, so that no store always follows the same one.
     for (const { target, traffic, samples } of round % 2 === 0 ? stores : stores.toReversed())
