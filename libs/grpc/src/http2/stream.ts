@@ -127,9 +127,12 @@ export class Http2Stream extends EventEmitter {
     return this.#isPaused;
   }
 
-  /** Makes the stream emit empty data when it resumes. A reader that has kept some messages can then handle them before the end. */
+  /**
+   * Makes the stream emit empty data first when it resumes. A reader that has kept some messages can then handle them, while later frames
+   * stay here and keep the client's window closed.
+   */
   callAgainOnResume(): void {
-    this.#received.push(Buffer.alloc(0));
+    this.#received.unshift(Buffer.alloc(0));
   }
 
   pause(): this {

@@ -25,7 +25,9 @@ export function watchMethod(api: WatchApi): StreamMethod {
         fail: (failure) => sink.end(failure),
         busy: (is) => {
           isBusy = is;
-          steer();
+          // A stream that resumes inside the turn of its last request could give another stream its turn, and so on without a limit.
+          if (isBusy) steer();
+          else queueMicrotask(steer);
         },
       },
       requireLeader,
