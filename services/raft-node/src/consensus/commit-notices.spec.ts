@@ -57,20 +57,17 @@ describe("CommitNotices", () => {
     expect(taken()).toEqual([[B, 1, 0]]);
   });
 
-  it("goes on holding notices after one pause, but not once writes have become rare", () => {
+  it("sends the notice of the first write after a pause at once", () => {
     const { notices, taken, write } = start();
     write(1, 60_000);
     notices.send([{ to: B, message: append(1, 0) }]);
-    expect(taken()).toEqual([]);
-    write(1, 60_000);
-    notices.send([{ to: B, message: append(2, 0) }]);
-    expect(taken()).toEqual([[B, 2, 0]]);
+    expect(taken()).toEqual([[B, 1, 0]]);
   });
 
-  it("sends the empty append for a follower that lags, although entries keep going to another one", () => {
+  it("sends the empty append for a follower that lags, although Raft keeps repeating it", () => {
     const { time, notices, taken } = start();
-    notices.send([{ to: C, message: append(1, 0) }]);
     for (let ms = 0; ms < 10; ms += 1) {
+      notices.send([{ to: C, message: append(1, 0) }]);
       notices.send([{ to: B, message: append(1, 1) }]);
       time.advance(1);
     }
@@ -104,10 +101,12 @@ describe("CommitNotices", () => {
     expect(taken()).toEqual([[C, 1, 0]]);
   });
 
-  it("holds a later append for its full time", () => {
+  it("holds the notice of a later write for its full time", () => {
     const { time, notices, taken } = start();
     notices.send([{ to: B, message: append(1, 0) }]);
     time.advance(6);
+    notices.send([{ to: B, message: append(1, 1) }]);
+    taken();
     notices.send([{ to: B, message: append(2, 0) }]);
     time.advance(9);
     expect(taken()).toEqual([]);

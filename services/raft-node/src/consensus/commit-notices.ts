@@ -46,7 +46,9 @@ export class CommitNotices {
     const sent = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "append") return true;
-      if (this.#canWait(to, message)) this.#waiting.set(to, { envelope, until: now + this.options.holdMs });
+      // Raft also finds lost entries by empty appends. So one that replaces another must not wait longer than the first.
+      const until = this.#waiting.get(to)?.until ?? now + this.options.holdMs;
+      if (this.#canWait(to, message)) this.#waiting.set(to, { envelope, until });
       else this.#waiting.delete(to);
       return !this.#waiting.has(to);
     });
@@ -60,7 +62,8 @@ export class CommitNotices {
   }
 
   #noteEntries(now: Instant): void {
-    const gapMs = Math.min(now - this.#entriesSentAt, 2 * this.options.holdMs);
+    // One long pause ends the waiting, and the next dozen frequent writes begin it again.
+    const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.holdMs);
     this.#gapMs += (gapMs - this.#gapMs) / 8;
     this.#entriesSentAt = now;
   }
