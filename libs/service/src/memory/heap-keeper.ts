@@ -28,7 +28,7 @@ export interface HeapKeeperDependencies {
 
 /** The time between two looks. It is short while the heap grows fast, and longest in a process with much room. */
 const LOOK_MS = { min: 4, usual: 128, max: 1000 };
-/** No thread makes more garbage in a millisecond. */
+/** The most garbage that a thread can make in a millisecond. */
 const GROWTH_BYTES_MAX = 1024 * 1024;
 /** The part of its time that a thread spends in these full collections at most, unless the process is about to reach its limit. */
 const FULL_SHARE_MAX = 0.25;

@@ -28,7 +28,7 @@ export interface MemoryBudget {
   readonly blockCacheBytes: number;
   readonly logMemtableBytes: number;
   readonly logCacheBytes: number;
-  /** Raft's newest entries. Only a follower that lags needs older ones, and the log's thread reads those. */
+  /** Raft's newest entries. More than `inflightBytes`, so that the next entries for a slow follower are still in memory. */
   readonly entryCacheBytes: number;
   /** The rows written last. */
   readonly rowCacheBytes: number;
@@ -105,7 +105,7 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     blockCacheBytes: share(12, 6 * MIB, 8192 * MIB),
     logMemtableBytes: share(24, 6 * MIB, 32 * MIB),
     logCacheBytes: share(100, MIB, 8 * MIB),
-    entryCacheBytes: share(40, 2 * MIB, 8 * MIB),
+    entryCacheBytes: share(40, 2 * MIB, 16 * MIB),
     rowCacheBytes: share(40, 2 * MIB, 32 * MIB),
     scannedBytes: share(32, MIB, 16 * MIB),
     keptAnswerBytes: share(16, 0, 32 * MIB),

@@ -92,7 +92,7 @@ describe("memoryBudget", () => {
       incompleteBytes: 256 * MIB,
       largeAnswerBytes: 512 * MIB,
       largeRequestBytes: undefined,
-      entryCacheBytes: 8 * MIB,
+      entryCacheBytes: 16 * MIB,
       rowCacheBytes: 32 * MIB,
       watchStreamBytes: MIB,
       connections: 50_000,

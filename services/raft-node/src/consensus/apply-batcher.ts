@@ -4,7 +4,7 @@ import type { ApplierMessage, ApplyMessage } from "../messages/applier-messages"
 
 /** How long entries that nobody waits for may stay unapplied, in milliseconds. */
 export const APPLY_HOLD_MS = 20;
-/** The same while an entry comes at least every `gapMs`. Only the member's status shows this delay, because reads end it. */
+/** Entries that arrive less than `gapMs` apart may stay unapplied for `holdMs`. */
 const BUSY = { gapMs: 10, holdMs: 80 };
 /** A batch of this size gains nothing by growing further. */
 const HELD_BYTES_MAX = 256 * 1024;
