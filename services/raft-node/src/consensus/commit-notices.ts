@@ -1,4 +1,4 @@
-import type { Clock, Instant, Timer } from "@quorate/base";
+import { type Clock, type Instant, type Timer, minOf } from "@quorate/base";
 import type { AppendMessage, Envelope, LogIndex, MemberId } from "@quorate/raft";
 
 export interface CommitNoticesOptions {
@@ -82,7 +82,7 @@ export class CommitNotices {
     const { clock } = this.dependencies;
     const now = clock.now();
     this.#release(now);
-    const leftMs = Math.min(...Array.from(this.#waiting.values(), ({ until }) => until - now));
+    const leftMs = minOf(Array.from(this.#waiting.values(), ({ until }) => until - now));
     this.#timer = leftMs < Infinity ? clock.setTimer(Math.ceil(leftMs), this.#expired) : undefined;
   };
 
