@@ -166,7 +166,7 @@ describe("a new watch", () => {
     expect(answers).toEqual([["created"], [], []]);
   });
 
-  it("shares its read with all others that wait, and no more requests are read meanwhile", () => {
+  it("shares its read with all others that wait, and no more requests are read meanwhile", async () => {
     const bench = new Bench(NO_AUTH);
     const { create, got } = bench.watch(NOBODY);
     for (let at = 1; at < 2000; at += 1) create();
@@ -174,6 +174,7 @@ describe("a new watch", () => {
     expect(got()).toHaveLength(2000);
     bench.fanout.put("a", 11);
     expect(got()).toHaveLength(2000);
+    await Promise.resolve(); // the stream resumes in a microtask
     expect([bench.linearizableReads, bench.isPaused]).toEqual([2, false]);
   });
 });
