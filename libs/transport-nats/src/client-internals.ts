@@ -140,6 +140,8 @@ function isProtocol(protocol: Partial<Protocol> | undefined): protocol is Protoc
 }
 
 interface EndpointStats {
+  /** Counts a request that began at this time, in milliseconds since 1970. */
+  countLatency(startedAt: number): void;
   countError(error: Error): void;
 }
 

@@ -37,6 +37,11 @@ export function readHeaderBlock(block: Uint8Array): HeaderBlock {
   return { status, headers: Object.fromEntries(values) };
 }
 
+export function writeHeaderBlock(headers: Headers): Uint8Array {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return Buffer.from(`NATS/1.0\r\n${lines.join("")}\r\n`);
+}
+
 function lineEnd(text: string, from: number): number {
   const end = text.indexOf("\r\n", from);
   return end === -1 ? text.length : end;

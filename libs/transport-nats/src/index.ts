@@ -2,6 +2,7 @@ export * from "./broker-access";
 export { askBroker, independentBrokers, type BrokerInfo } from "./broker-info";
 export * from "./connect-patiently";
 export * from "./errors";
+export { readHeaderBlock, writeHeaderBlock } from "./header-block";
 export { natsHeaders } from "./nats-message";
 export * from "./nats-transport";
 export * from "./notice";

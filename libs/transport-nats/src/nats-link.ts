@@ -168,6 +168,7 @@ export class NatsLink implements BrokerLink {
       });
     }
     return {
+      countRequest: (endpoint) => endpointStatsOf(service, endpoint)?.countLatency(Date.now()),
       countError: (endpoint, why) => endpointStatsOf(service, endpoint)?.countError(new Error(why)),
       stop: async () => void (await service.stop()),
     };

@@ -61,6 +61,11 @@ export interface ShortWay {
   join(link: BrokerLink): BrokerLink;
 }
 
+/** Combines ways. The first one that can carry a message does. */
+export function shortWays(...ways: readonly (ShortWay | undefined)[]): ShortWay {
+  return { join: (link) => ways.reduceRight((below, way) => way?.join(below) ?? below, link) };
+}
+
 export type LinkReceiver = (message: LinkMessage) => void;
 
 export interface LinkMessage extends InboundMessage {
@@ -78,15 +83,14 @@ export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoint
 }
 
 export interface LinkServiceHandle extends ServiceHandle {
+  /** Counts a request that has reached the endpoint of this name without the broker. */
+  countRequest(endpoint: string): void;
   /** Counts a failed request to the endpoint of this name. */
   countError(endpoint: string, why: string): void;
 }
 
 /** What a link that sends some messages another way leaves to the link below it. */
-export abstract class LinkLayer implements Pick<
-  BrokerLink,
-  "inbox" | "connected" | "messageBytesMax" | "serve" | "flush"
-> {
+export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
   readonly inbox: string;
 
   protected constructor(protected readonly link: BrokerLink) {
@@ -101,11 +105,31 @@ export abstract class LinkLayer implements Pick<
     return this.link.messageBytesMax;
   }
 
+  attach(...listeners: Parameters<BrokerLink["attach"]>): void {
+    this.link.attach(...listeners);
+  }
+
+  isDirect(subject: string): boolean {
+    return this.link.isDirect?.(subject) === true;
+  }
+
+  carriesWhole(subject: string, bytes: number): boolean {
+    return this.link.carriesWhole?.(subject, bytes) === true;
+  }
+
+  subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
+    return this.link.subscribe(subject, queue, receive);
+  }
+
   serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle> {
     return this.link.serve(definition);
   }
 
   flush(): Promise<void> {
     return this.link.flush();
+  }
+
+  close(): Promise<void> {
+    return this.link.close();
   }
 }

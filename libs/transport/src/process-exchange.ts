@@ -7,7 +7,7 @@ import {
   LinkLayer,
 } from "./broker-link";
 import { inboxOf } from "./subject";
-import type { Headers, Subscription, TransportStatus } from "./transport";
+import type { Headers, Subscription } from "./transport";
 
 export interface ProcessExchangeOptions {
   /**
@@ -105,19 +105,8 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     super(link);
   }
 
-  attach(
-    statusChanged: (status: TransportStatus) => void,
-    answerersLost: (subjects: ReadonlySet<string>) => void,
-  ): void {
-    this.link.attach(statusChanged, answerersLost);
-  }
-
-  carriesWhole(subject: string, bytes: number): boolean {
-    return this.exchange.find(subject) !== undefined || this.link.carriesWhole?.(subject, bytes) === true;
-  }
-
-  isDirect(subject: string): boolean {
-    return this.link.isDirect?.(subject) === true;
+  override carriesWhole(subject: string, bytes: number): boolean {
+    return this.exchange.find(subject) !== undefined || super.carriesWhole(subject, bytes);
   }
 
   send(
@@ -142,7 +131,7 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     return true;
   }
 
-  subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
+  override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     const subscription = this.link.subscribe(subject, queue, receive);
     const registered = this.#register(subject, queue, receive);
     if (registered === undefined) return subscription;
@@ -156,7 +145,7 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     };
   }
 
-  close(): Promise<void> {
+  override close(): Promise<void> {
     for (const registered of this.#registered) registered.unsubscribe();
     this.#registered.clear();
     return this.link.close();

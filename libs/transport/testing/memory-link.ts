@@ -110,7 +110,9 @@ export class MemoryLink implements BrokerLink {
       this.subscribe(subject, definition.queue, receive),
     );
     return Promise.resolve({
-      countError: () => undefined, // there is no discovery
+      // There is no discovery.
+      countRequest: () => undefined,
+      countError: () => undefined,
       stop: () => {
         for (const subscription of subscriptions) subscription.unsubscribe();
         return Promise.resolve();

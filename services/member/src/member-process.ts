@@ -3,7 +3,7 @@ import { asError, promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
 import type { Identity, Run } from "@quorate/lifecycle";
 import { NodeProcess, runLifecycle, type StoppableService, type RunningNode } from "@quorate/raft-node";
-import { ProcessExchange, type DirectConnections, type ShortWay } from "@quorate/transport";
+import { ProcessExchange, type DirectConnections, type ShortWay, shortWays } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
@@ -105,7 +105,7 @@ export class MemberProcess {
     const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });
     const direct = memberDirectWay(this.options.directConnections, directHosts(this.options), { logger });
     this.#direct = direct;
-    const shortWay: ShortWay = { join: (link) => exchange.join(direct?.join(link) ?? link) };
+    const shortWay = shortWays(exchange, direct);
     const failed = (error: BrokerDeniedError): void => member.denied(error);
     const member: NodeProcess = new NodeProcess(nodeOptionsOf(this.options, this.#settings, run), {
       logger,
@@ -165,6 +165,7 @@ export class MemberProcess {
     const gateway = await startGateway(gatewayOptionsOf(this.options, this.#settings, memberId), {
       logger: gatewayLogger,
       ...shared,
+      shortWay: shortWays(this.#host.broker?.gatewayWay, shared.shortWay),
       history,
       otherCluster: () => node.otherCluster(),
       nearFanout: fanout.source,

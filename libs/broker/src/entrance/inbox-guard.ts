@@ -1,4 +1,3 @@
-import { Transform, type TransformCallback } from "node:stream";
 import { loginOf } from "@quorate/transport-nats";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER } from "@quorate/wire";
 import { REFUSED_PREFIX } from "../config/broker-users";
@@ -10,10 +9,16 @@ export interface InboxGuardOptions {
   readonly onlyKey?: string | undefined;
 }
 
-/** The broker's own limit for a line, `max_control_line`. */
-const LINE_BYTES_MAX = 4096;
-const LINE_END_BYTES = 2;
-const NEWLINE = 0x0a;
+/** A line of a client. */
+export interface Command {
+  readonly verb: string;
+  readonly words: readonly string[];
+  readonly reply?: string | undefined;
+  /** The size of the message that follows, with its headers. The broker closes the connection unless CR LF comes after it. */
+  readonly payloadBytes?: number;
+  readonly headerBytes: number;
+}
+
 /** How many words may follow each verb, at least and at most. */
 const ARGUMENTS = new Map<string, readonly [number, number]>([
   ["PUB", [2, 3]],
@@ -23,69 +28,28 @@ const ARGUMENTS = new Map<string, readonly [number, number]>([
   ["PING", [0, 0]],
   ["PONG", [0, 0]],
 ]);
-
-/** A client has sent something that is not the NATS protocol. */
-export class NatsProtocolError extends Error {
-  override readonly name = "NatsProtocolError";
-  readonly code = "nats-protocol";
-}
+const SIZE = /^\d{1,9}$/;
 
 /**
- * Passes on what a client without a secret sends to the broker after its login, and keeps it from the inboxes of others. These clients are
+ * Reads a line that a client without a secret sends after its login, and keeps the client from the inboxes of others. These clients are
  * one user to the broker, whose permissions can't tell `_INBOX.*` from `_INBOX.name`. So an inbox belongs to whoever knows its random name.
  *
- * Each line is written anew, so the broker can't read it differently. The broker itself sends the refusals: an error of ours could land in
- * the middle of a message.
+ * A forbidden command gets a subject that the broker refuses. So clients see the broker's usual error.
+ *
+ * @returns `undefined` if the line is no command of a client.
  */
-export class InboxGuard extends Transform {
-  /** The beginning of a line whose end hasn't arrived. */
-  #line = "";
-  #payloadBytesLeft = 0;
-
-  constructor(private readonly options: InboxGuardOptions) {
-    super();
-  }
-
-  override _transform(chunk: Buffer, _encoding: BufferEncoding, done: TransformCallback): void {
-    const parts: Buffer[] = [];
-    for (let at = 0; at < chunk.length;) {
-      if (this.#payloadBytesLeft > 0) {
-        const payload = chunk.subarray(at, at + this.#payloadBytesLeft);
-        parts.push(payload);
-        this.#payloadBytesLeft -= payload.length;
-        at += payload.length;
-        continue;
-      }
-      const end = chunk.indexOf(NEWLINE, at) + 1;
-      this.#line += chunk.toString("latin1", at, end || chunk.length);
-      if (this.#line.length > LINE_BYTES_MAX) return done(new NatsProtocolError("a line is too long"));
-      if (end === 0) break;
-      const line = this.#checked(this.#line);
-      if (line === undefined) return done(new NatsProtocolError("a line is no command of a client"));
-      parts.push(Buffer.from(line, "latin1"));
-      this.#line = "";
-      at = end;
-    }
-    done(undefined, parts.length === 1 ? parts[0] : Buffer.concat(parts));
-  }
-
-  /** Returns the line for the broker, or `undefined` if it is invalid. */
-  #checked(line: string): string | undefined {
-    const [first = "", ...words] = line.match(/[^ \t\r\n]+/g) ?? [];
-    const verb = first.toUpperCase();
-    const [min, max] = ARGUMENTS.get(verb) ?? [];
-    if (min === undefined || max === undefined || words.length < min || words.length > max) return undefined;
-    let isRefused = verb === "SUB" && hearsOthers(words[0]!, this.options);
-    if (verb === "PUB" || verb === "HPUB") {
-      const bytes = words.at(-1)!;
-      if (!/^\d{1,9}$/.test(bytes)) return undefined;
-      // The broker closes the connection unless exactly this many bytes and CR LF follow.
-      this.#payloadBytesLeft = Number(bytes) + LINE_END_BYTES;
-      isRefused = words.length === max && isForeignReply(words[1]!, this.options);
-    }
-    if (isRefused) words[0] = `${REFUSED_PREFIX}.${words[0]}`;
-    return `${[verb, ...words].join(" ")}\r\n`;
-  }
+export function guardedCommand(line: string, options: InboxGuardOptions): Command | undefined {
+  const [first = "", ...words] = line.match(/[^ \t\r\n]+/g) ?? [];
+  const verb = first.toUpperCase();
+  const [min, max] = ARGUMENTS.get(verb) ?? [];
+  if (min === undefined || max === undefined || words.length < min || words.length > max) return undefined;
+  if (verb === "SUB" && hearsOthers(words[0]!, options)) words[0] = `${REFUSED_PREFIX}.${words[0]}`;
+  if (verb !== "PUB" && verb !== "HPUB") return { verb, words, headerBytes: 0 };
+  const [headerBytes, bytes] = [verb === "HPUB" ? words.at(-2)! : "0", words.at(-1)!];
+  if (!SIZE.test(headerBytes) || !SIZE.test(bytes)) return undefined;
+  const reply = words.length === max ? words[1] : undefined;
+  if (reply !== undefined && isForeignReply(reply, options)) words[0] = `${REFUSED_PREFIX}.${words[0]}`;
+  return { verb, words, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };
 }
 
 /**

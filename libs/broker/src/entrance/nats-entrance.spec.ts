@@ -1,15 +1,17 @@
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EMPTY_BYTES, systemClock } from "@quorate/base";
+import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/service";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
 import { brokerAccess, loginOf, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
-import { parseClusterName } from "@quorate/wire";
+import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/wire";
 import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
+import { answerTo, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
 const cluster = parseClusterName("c");
@@ -26,6 +28,7 @@ describe("NatsEntrance", () => {
   let entrance: NatsEntrance;
   let url: string;
   let brokerCredentials: string;
+  let gatewayCredentials: string;
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), "quorate-entrance-"));
@@ -37,7 +40,11 @@ describe("NatsEntrance", () => {
       { url, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
       { logger: SILENT_LOGGER },
     );
-    const logins = [{ name: "admin", roles: ["admin"], publicKey }] as const;
+    gatewayCredentials = join(folder, "gateway.nkey");
+    const logins = [
+      { name: "admin", roles: ["admin"], publicKey },
+      { name: "gateway", roles: ["gateway"], publicKey: writeNewCredentials(gatewayCredentials) },
+    ] as const;
     const users = { cluster, logins, allowsAnonymous: true, anonymousPassword: entrance.password };
     broker = await startNatsServer({ port, config: brokerUsersText(users) });
     await entrance.listen();
@@ -60,6 +67,75 @@ describe("NatsEntrance", () => {
     const settings = { natsUrl: [url], brokerTrustedCaFile: testCertificate("authority") };
     await talk(settings);
     await talk({ ...settings, brokerCredentials });
+  });
+
+  describe("with a gateway in its process, and another one elsewhere", () => {
+    const cleanUp = new AsyncDisposableStack();
+    const settings = (): BrokerSettings => ({
+      natsUrl: [url],
+      brokerTrustedCaFile: testCertificate("authority"),
+    });
+    let own: ServiceHandle;
+
+    async function open(given: BrokerSettings, shortWay?: ShortWay): Promise<Transport> {
+      const { login, ...access } = brokerAccess(given);
+      const inboxPrefix = login === undefined ? "_INBOX" : `quorate.c.inbox.${login}`;
+      const options = { ...access, inboxPrefix, name: "test" };
+      return cleanUp.use(await NatsTransport.connect(options, { clock: systemClock, shortWay }));
+    }
+
+    /** It answers with its name and the request. */
+    async function serve(name: string, shortWay?: ShortWay): Promise<ServiceHandle> {
+      const transport = await open(
+        { natsUrl: [broker.url], brokerCredentials: gatewayCredentials },
+        shortWay,
+      );
+      const handle = await transport.serve({
+        ...{ name: SERVICE_NAME.gateway, queue: SERVICE_QUEUE.gateway, version: "1.0.0", description: name },
+        endpoints: ["kv", "maintenance"].map((service) => ({
+          name: service,
+          subject: `quorate.c.${service}.*`,
+          handler: ({ reply, payload }) => transport.publish(reply!, Buffer.concat([utf8(name), payload])),
+        })),
+      });
+      await transport.flush();
+      return handle;
+    }
+
+    async function answerers(client: Transport, subject: string): Promise<string[]> {
+      const asked = Array.from({ length: 50 }, () => answerTo(client, subject, EMPTY_BYTES, 10_000));
+      return [...new Set((await Promise.all(asked)).map((answer) => textOf(answer!)))].sort();
+    }
+
+    beforeAll(async () => {
+      own = await serve("own", entrance.gatewayWay(cluster));
+      await serve("other");
+    });
+    afterAll(() => cleanUp.disposeAsync());
+
+    it("gives it the requests of clients without a secret, and leaves others to the broker", async () => {
+      expect(await answerers(await open(settings()), "quorate.c.kv.put")).toEqual(["own"]);
+      const admin = await open({ ...settings(), brokerCredentials });
+      expect(await answerers(admin, "quorate.c.kv.put")).toEqual(["other", "own"]);
+    });
+
+    it("leaves it to the broker to refuse the methods for operators", async () => {
+      const client = await open(settings());
+      expect(await answerers(client, "quorate.c.maintenance.status")).toEqual(["other", "own"]);
+      expect(await answerTo(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
+    });
+
+    it.each([1, 300_000, 3_000_000])("carries a first request and its answer of %d bytes", async (bytes) => {
+      const payload = randomBytes(bytes);
+      const answer = await answerTo(await open(settings()), "quorate.c.kv.put", payload, 10_000);
+      expect(Buffer.concat([utf8("own"), payload]).equals(answer!)).toBe(true);
+    });
+
+    it("lets the other gateway answer once its own has stopped", async () => {
+      const client = await open(settings());
+      await own.stop();
+      expect(await answerers(client, "quorate.c.kv.put")).toEqual(["other"]);
+    });
   });
 
   it("leaves no way around TLS for programs without credentials", async () => {

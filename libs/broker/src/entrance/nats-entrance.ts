@@ -1,10 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { systemClock } from "@quorate/base";
 import { listenOn, parseListenUrl, PROCESS_FILES, type Logger } from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
-import { ANONYMOUS_USER } from "@quorate/wire";
+import type { ShortWay } from "@quorate/transport";
+import { ANONYMOUS_USER, type ClusterName } from "@quorate/wire";
+import { ApplicationConnection } from "./application-connection";
 import { reachableUrls } from "./default-host";
-import { InboxGuard, type InboxGuardOptions } from "./inbox-guard";
+import { GatewayLink } from "./gateway-link";
+import type { InboxGuardOptions } from "./inbox-guard";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
   /** Where applications connect: `tls://HOST:PORT` or `nats://HOST:PORT`. */
@@ -29,6 +33,7 @@ export class NatsEntrance {
   readonly #termination: TlsTermination | undefined;
   /** The connection to the broker for each client, by the client's address, until the end of its handshake. */
   readonly #waiting = new Map<string, Socket>();
+  #gateway: GatewayLink | undefined;
 
   /** @throws {TlsFilesError} */
   constructor(
@@ -57,6 +62,11 @@ export class NatsEntrance {
   /** @throws {ListenError} The address can't be used. */
   async listen(): Promise<void> {
     await listenOn(this.#server, this.options.url);
+  }
+
+  /** Returns the way for the connections of this process's gateway. It then gets the requests of clients without a secret from here. */
+  gatewayWay(cluster: ClusterName): ShortWay {
+    return { join: (link) => new GatewayLink(link, cluster, (serving) => (this.#gateway = serving)) };
   }
 
   /** Accepts no more connections. The broker ends those that exist. */
@@ -102,8 +112,12 @@ export class NatsEntrance {
     broker.write(login);
     // A client with a secret has an inbox of its own, which the broker guards.
     if (!login.includes(this.password)) return void client.pipe(broker);
-    const guard = new InboxGuard(this.options).on("error", () => client.destroy());
-    client.pipe(guard).pipe(broker);
+    broker.unpipe(client);
+    // Only the broker confirms each command, takes the headers off an answer, or copies it to a shared inbox.
+    const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
+    const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
+    const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
+    new ApplicationConnection(this.options, { client, broker, gateway, clock: systemClock });
   }
 
   /** Nobody needs credentials here, but whoever has some signs the nonce. */
@@ -129,12 +143,16 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** Changes the JSON of a protocol line. The broker refuses other lines itself. */
 function changed(line: string, verb: string, change: (fields: Fields) => Fields): string {
-  const [, json] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
-  if (json === undefined) return line;
+  const fields = fieldsOf(line, verb);
+  return fields === undefined ? line : `${verb} ${JSON.stringify(change(fields))}\r\n`;
+}
+
+function fieldsOf(line: string, verb: string): Fields | undefined {
+  const [, json = ""] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
   try {
-    return `${verb} ${JSON.stringify(change(JSON.parse(json) as Fields))}\r\n`;
+    return JSON.parse(json) as Fields;
   } catch {
-    return line;
+    return undefined;
   }
 }
 

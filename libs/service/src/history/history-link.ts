@@ -8,6 +8,7 @@ import {
   type LinkReceiver,
   type ShortWay,
   type Subscription,
+  shortWays,
 } from "@quorate/transport";
 import { decodeLeaderNotice, tryDecode } from "@quorate/wire";
 
@@ -36,12 +37,7 @@ const LEADER = /^q\.[^.]+\.leader$/;
  * @param shortWay Its messages need no stamp, so a put costs no more: only a stamped message can open a direct connection.
  */
 export function withinHistory(scope: HistoryScope, isNode: boolean, shortWay?: ShortWay): ShortWay {
-  return {
-    join: (link) => {
-      const own = new HistoryLink(link, scope, isNode);
-      return shortWay?.join(own) ?? own;
-    },
-  };
+  return shortWays(shortWay, { join: (link) => new HistoryLink(link, scope, isNode) });
 }
 
 export function historyText({ clusterId, mark }: History): string {
@@ -68,10 +64,6 @@ class HistoryLink extends LinkLayer implements BrokerLink {
     return this.link.isEncrypted === true;
   }
 
-  attach(...listeners: Parameters<BrokerLink["attach"]>): void {
-    this.link.attach(...listeners);
-  }
-
   send(
     subject: string,
     payload: Uint8Array,
@@ -84,7 +76,7 @@ class HistoryLink extends LinkLayer implements BrokerLink {
     return this.link.send(subject, payload, reply, stamp ? { ...headers, ...stamp } : headers, lasting);
   }
 
-  subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
+  override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     if (STAMPED.test(subject))
       return this.link.subscribe(subject, queue, (message) => this.#receiveStamped(message, receive));
     if (this.isNode || !LEADER.test(subject)) return this.link.subscribe(subject, queue, receive);
@@ -95,10 +87,6 @@ class HistoryLink extends LinkLayer implements BrokerLink {
       if (leader !== undefined) this.scope.heardLeader?.();
       receive(message);
     });
-  }
-
-  close(): Promise<void> {
-    return this.link.close();
   }
 
   #stampFor(subject: string): Headers | undefined {

@@ -87,7 +87,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (localAddress !== undefined) dependencies.channels.reachableAt(localAddress, isEncrypted);
   }
 
-  attach(
+  override attach(
     statusChanged: (status: TransportStatus) => void,
     answerersLost: (subjects: ReadonlySet<string>) => void,
   ): void {
@@ -98,11 +98,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     }, answerersLost);
   }
 
-  carriesWhole(subject: string, bytes: number): boolean {
+  override carriesWhole(subject: string, bytes: number): boolean {
     return bytes <= WHOLE_BYTES_MAX && this.#sessionFor(subject, this.#ways.get(subject))?.isSlow === false;
   }
 
-  isDirect(subject: string): boolean {
+  override isDirect(subject: string): boolean {
     return this.#ways.get(subject)?.session !== undefined;
   }
 
@@ -129,7 +129,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     );
   }
 
-  subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
+  override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     if (subject === `${this.inbox}.*.*`) {
       this.#receivePrivate = receive;
       return this.link.subscribe(subject, queue, this.#receiveFromBroker);
@@ -149,7 +149,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     };
   }
 
-  async close(): Promise<void> {
+  override async close(): Promise<void> {
     await this.link.close();
     this.#endAll();
     this.dependencies.closed?.();

@@ -23,6 +23,8 @@ import {
   NatsEntrance,
 } from "@quorate/broker";
 import { replaceFileAsync } from "@quorate/files";
+import type { ShortWay } from "@quorate/transport";
+import { parseClusterName } from "@quorate/wire";
 import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
@@ -32,7 +34,10 @@ import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut"> &
-  Pick<BrokerRoutes, "connect">;
+  Pick<BrokerRoutes, "connect"> & {
+    /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
+    readonly gatewayWay: ShortWay | undefined;
+  };
 
 export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
@@ -106,6 +111,7 @@ export async function startMemberBroker(
     get fault() {
       return broker.fault;
     },
+    gatewayWay: entrance?.gatewayWay(parseClusterName(options.cluster)),
     keptOut: () => broker.keptOut(),
     connect: (peerUrls) => routes.connect(peerUrls),
     listening: async () => {

@@ -1,0 +1,176 @@
+import type { Duplex } from "node:stream";
+import { utf8, type Clock } from "@quorate/base";
+import { subjectMatches, type Headers } from "@quorate/transport";
+import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
+import { PAYLOAD_BYTES_MAX } from "../config/broker-config";
+import type { GatewayLink } from "./gateway-link";
+import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
+import { LINE_END, NatsPipe } from "./nats-pipe";
+
+export interface ApplicationConnectionDependencies {
+  readonly client: Duplex;
+  /** The client's own connection to the broker, on which its login was sent. */
+  readonly broker: Duplex;
+  /** The gateway of this process. `undefined`: the broker must get all requests. */
+  readonly gateway: () => Pick<GatewayLink, "takes" | "call"> | undefined;
+  readonly clock: Pick<Clock, "now">;
+}
+
+/** A request for the gateway whose payload is being read. */
+interface Request {
+  readonly command: Command;
+  /** The id of the client's subscription for the answer. */
+  readonly sid: string;
+  readonly parts: Buffer[];
+}
+
+/** The broker's own limit for a line, `max_control_line`. */
+const LINE_BYTES_MAX = 4096;
+/** A client has one subscription for its answers, or a few. The broker delivers the answers to further ones. */
+const INBOXES_MAX = 16;
+/** Further answers go through the broker, which has the buffers and the limits for clients that read slowly. */
+const UNSENT_BYTES_MAX = 256 * 1024;
+/** Less than the broker's `ping_interval`. */
+const SIGN_OF_LIFE_MS = 1000;
+const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
+const MESSAGE_END = utf8(LINE_END);
+
+/**
+ * Serves a client without a secret. Its requests go to the gateway of this process, and all else goes to the broker. Through the broker, a
+ * request and its answer would cross four more sockets, only to come back to this thread or to go to another member.
+ */
+export class ApplicationConnection {
+  readonly #toBroker: NatsPipe;
+  readonly #toClient: NatsPipe;
+  /** The subjects that end in `*`, by the ids of their subscriptions. NATS libraries receive answers there. */
+  readonly #inboxes = new Map<string, string>();
+  #request: Request | undefined;
+  #unansweredPings = 0;
+  /** True if the broker may not have read the login or the last subscription yet. */
+  #isBrokerBehind = true;
+  #signOfLifeAt: number;
+
+  constructor(
+    private readonly options: InboxGuardOptions,
+    private readonly dependencies: ApplicationConnectionDependencies,
+  ) {
+    const { client, broker, clock } = dependencies;
+    this.#signOfLifeAt = clock.now();
+    this.#toBroker = new NatsPipe(client, broker, {
+      lineBytesMax: LINE_BYTES_MAX,
+      line: (text) => this.#clientLine(text),
+      payload: (bytes, isLast) => this.#clientPayload(bytes, isLast),
+    });
+    this.#toClient = new NatsPipe(broker, client, {
+      lineBytesMax: Infinity,
+      line: (text) => this.#brokerLine(text),
+      payload: (bytes) => this.#toClient.pass(bytes),
+    });
+  }
+
+  #clientLine(text: string): number | undefined {
+    const command = guardedCommand(text, this.options);
+    if (command === undefined) return undefined;
+    this.#note(command);
+    const sid = this.#sidForAnswer(command);
+    if (sid === undefined) this.#toBroker.pass(lineOf(command));
+    else {
+      this.#request = { command, sid, parts: [] };
+      if (this.#isBrokerBehind) this.#awaitBroker();
+    }
+    return command.payloadBytes === undefined ? 0 : command.payloadBytes + LINE_END.length;
+  }
+
+  #note({ verb, words }: Command): void {
+    if (verb === "PING") this.#unansweredPings += 1;
+    else if (verb === "UNSUB") this.#inboxes.delete(words[0]!);
+    else if (verb === "SUB") {
+      this.#isBrokerBehind = true;
+      const isInbox = words.length === 2 && words[0]!.endsWith(".*");
+      if (isInbox && this.#inboxes.size < INBOXES_MAX) this.#inboxes.set(words[1]!, words[0]!);
+    }
+  }
+
+  /** @returns `undefined` unless this is a request for the gateway, whose answer is for this client. */
+  #sidForAnswer({ words: [subject = ""], reply, payloadBytes = 0 }: Command): string | undefined {
+    if (reply === undefined || payloadBytes > PAYLOAD_BYTES_MAX) return undefined;
+    // Lines are read as Latin-1 here, and as UTF-8 behind the broker.
+    if (/[^!-~]/.test(subject + reply) || this.dependencies.gateway()?.takes(subject) !== true)
+      return undefined;
+    for (const [sid, inbox] of this.#inboxes) if (subjectMatches(inbox, reply)) return sid;
+    return undefined;
+  }
+
+  /** A request must not overtake a subscription, which may be the one for its event or its answer. */
+  #awaitBroker(): void {
+    this.#unansweredPings += 1;
+    this.#toBroker.pass(`PING${LINE_END}`);
+    this.#toBroker.hold();
+  }
+
+  #brokerLine(text: string): number {
+    if (text === `PONG${LINE_END}`) this.#unansweredPings -= 1;
+    // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
+    if (this.#toBroker.isHeld && this.#unansweredPings === 0) {
+      this.#isBrokerBehind = false;
+      this.#toBroker.release();
+      return 0;
+    }
+    this.#toClient.pass(text);
+    const bytes = MESSAGE_LINE.exec(text)?.[1];
+    return bytes === undefined ? 0 : Number(bytes) + LINE_END.length;
+  }
+
+  #clientPayload(bytes: Buffer, isLast: boolean): void {
+    const request = this.#request;
+    if (request === undefined) return this.#toBroker.pass(bytes);
+    request.parts.push(bytes);
+    if (!isLast) return;
+    this.#request = undefined;
+    const whole = request.parts.length === 1 ? bytes : Buffer.concat(request.parts);
+    if (this.#callGateway(request, whole)) return this.#giveSignOfLife();
+    this.#toBroker.pass(lineOf(request.command));
+    this.#toBroker.pass(whole);
+  }
+
+  /** @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then tells the client. */
+  #callGateway({ command, sid }: Request, bytes: Buffer): boolean {
+    const { words, reply = "", headerBytes } = command;
+    const end = bytes.length - LINE_END.length;
+    if (bytes.toString("latin1", end) !== LINE_END || headerBytes > end) return false;
+    const message = {
+      subject: words[0]!,
+      reply,
+      headers: headerBytes === 0 ? undefined : readHeaderBlock(bytes.subarray(0, headerBytes)).headers,
+      payload: bytes.subarray(headerBytes, end),
+      noResponders: false,
+    };
+    return this.dependencies.gateway()?.call(message, this.#answer.bind(this, reply, sid)) === true;
+  }
+
+  /** The broker ends a connection from which it hears nothing. The client's own pongs may wait for long behind its requests. */
+  #giveSignOfLife(): void {
+    const now = this.dependencies.clock.now();
+    if (now - this.#signOfLifeAt < SIGN_OF_LIFE_MS) return;
+    this.#signOfLifeAt = now;
+    this.#toBroker.pass(`PONG${LINE_END}`);
+  }
+
+  #answer(subject: string, sid: string, payload: Uint8Array, reply?: string, headers?: Headers): boolean {
+    if (!this.#inboxes.has(sid)) return false;
+    const route = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
+    if (headers === undefined) return this.#send(`MSG ${route} ${payload.length}`, [payload]);
+    const block = writeHeaderBlock(headers);
+    return this.#send(`HMSG ${route} ${block.length} ${block.length + payload.length}`, [block, payload]);
+  }
+
+  #send(line: string, parts: readonly Uint8Array[]): boolean {
+    const head = Buffer.from(line + LINE_END, "latin1");
+    return this.#toClient.insert([head, ...parts, MESSAGE_END], UNSENT_BYTES_MAX);
+  }
+}
+
+/** Each line is written anew, so the broker can't read it differently. */
+function lineOf({ verb, words }: Command): string {
+  return [verb, ...words].join(" ") + LINE_END;
+}

@@ -1,0 +1,89 @@
+import {
+  LinkLayer,
+  type BrokerLink,
+  type Headers,
+  type LinkMessage,
+  type LinkReceiver,
+  type LinkServiceDefinition,
+  type LinkServiceHandle,
+} from "@quorate/transport";
+import { brokerPermissions, type ClusterName } from "@quorate/wire";
+
+/** Gives an answer to the client that asked. Returns false if the answer must go through the broker. */
+export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
+
+/** A gateway drops some malformed requests without an answer. So this many waiting callers are forgotten: the broker finds them too. */
+const CALLERS_MAX = 65_536;
+
+/** A gateway's link to the broker, on which the gateway also gets requests from the entrance in its process. */
+export class GatewayLink extends LinkLayer implements BrokerLink {
+  /** By the subject of their service, such as `quorate.<cluster>.kv.*`. */
+  readonly #endpoints = new Map<string, LinkReceiver>();
+  /** By the subject of the answer. */
+  readonly #callers = new Map<string, AnswerWriter>();
+
+  /** @param serving Called once the gateway serves requests on this link. */
+  constructor(
+    link: BrokerLink,
+    private readonly cluster: ClusterName,
+    private readonly serving: (link: GatewayLink) => void,
+  ) {
+    super(link);
+  }
+
+  takes(subject: string): boolean {
+    return this.#endpointOf(subject) !== undefined;
+  }
+
+  /** @returns False if the gateway doesn't take the request. */
+  call(message: LinkMessage & { readonly reply: string }, answer: AnswerWriter): boolean {
+    const receive = this.#endpointOf(message.subject);
+    if (receive === undefined) return false;
+    if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
+    this.#callers.set(message.reply, answer);
+    receive(message);
+    return true;
+  }
+
+  override async serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle> {
+    const handle = await this.link.serve(definition);
+    // Some services have methods for operators only. The broker checks who calls these.
+    const { publish: open } = brokerPermissions(this.cluster, { roles: ["client"], user: undefined });
+    for (const { name, subject, receive } of definition.endpoints) {
+      if (!open.includes(subject)) continue;
+      this.#endpoints.set(subject, (message) => {
+        handle.countRequest(name);
+        receive(message);
+      });
+    }
+    this.serving(this);
+    return {
+      ...handle,
+      stop: () => {
+        this.#endpoints.clear();
+        return handle.stop();
+      },
+    };
+  }
+
+  send(
+    subject: string,
+    payload: Uint8Array,
+    reply: string | undefined,
+    headers: Headers | undefined,
+    lasting?: boolean,
+  ): boolean {
+    const answer = this.#callers.get(subject);
+    if (answer !== undefined) this.#callers.delete(subject);
+    return (
+      answer?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, lasting)
+    );
+  }
+
+  /** A gateway without its broker reaches no member, so it takes nothing. */
+  #endpointOf(subject: string): LinkReceiver | undefined {
+    return this.connected
+      ? this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`)
+      : undefined;
+  }
+}
