@@ -12,6 +12,7 @@ export * from "./bytes";
 export * from "./checksum";
 export * from "./chunk-pool";
 export * from "./clock";
+export * from "./deadline-timer";
 export * from "./deque";
 export * from "./disk-full";
 export * from "./error-codes";

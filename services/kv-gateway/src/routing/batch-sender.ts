@@ -1,12 +1,11 @@
 import type { Headers, Transport, RequestResult } from "@quorate/transport";
 import { memberWaitsOf, type Subjects, type AnswerAs, type Result } from "@quorate/wire";
-import type { Clock, Instant, Scheduler, ActorRef } from "@quorate/base";
+import { type Clock, type Instant, type Scheduler, type ActorRef, DeadlineTimer } from "@quorate/base";
 import { traceHeaders } from "@quorate/service";
 import type { RoutedCall, Attempt } from "../call/routed-call";
 import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { NewestRevision } from "./newest-revision";
 import { CallQueue, type CallQueueOptions, type QueueLimit } from "./call-queue";
-import { DeadlineTimer } from "./deadline-timer";
 
 /** What the proposer and the readers work with. */
 export interface BatchDependencies {

@@ -1,9 +1,15 @@
-import { assertNever, EMPTY_BYTES, type Instant, BackOff, type BackOffOptions } from "@quorate/base";
+import {
+  assertNever,
+  EMPTY_BYTES,
+  type Instant,
+  BackOff,
+  type BackOffOptions,
+  DeadlineTimer,
+} from "@quorate/base";
 import type { RequestResult, Subscription } from "@quorate/transport";
 import { backlogHeaders, batchCostOf, encodeProposal, type Refusal, type CommandTrace } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
-import { DeadlineTimer } from "./deadline-timer";
 import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
 import type { LeaderAt, MemberId } from "./leader-view";

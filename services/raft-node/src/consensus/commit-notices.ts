@@ -1,5 +1,6 @@
-import { type Clock, type Instant, type Timer, minOf } from "@quorate/base";
+import type { Clock, Instant } from "@quorate/base";
 import type { AppendMessage, Envelope, LogIndex, MemberId } from "@quorate/raft";
+import { HeldMessages, type PeerSender } from "./held-messages";
 
 export interface CommitNoticesOptions {
   /** How long a notice waits for an append that replaces it, in milliseconds. */
@@ -16,48 +17,41 @@ export interface CommitNoticesOptions {
  * - A notice about an entry that is no command. A client that has just changed the membership may ask any member for it.
  */
 export class CommitNotices {
-  readonly #waiting = new Map<MemberId, { readonly envelope: Envelope; readonly until: Instant }>();
+  readonly #waiting: HeldMessages;
   /** For each follower: the last entry that is not a command, and whose commit the follower does not know yet. */
   readonly #urgent = new Map<MemberId, LogIndex>();
   #entriesSentAt: Instant = -Infinity;
   /** The recent average of the time between two appends with entries. */
   #gapMs: number;
-  #timer: Timer | undefined;
 
   constructor(
     private readonly options: CommitNoticesOptions,
-    private readonly dependencies: {
-      readonly clock: Clock;
-      readonly peers: { send(envelopes: readonly Envelope[]): void };
-    },
+    private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
     this.#gapMs = options.holdMs;
+    this.#waiting = new HeldMessages(options.holdMs, dependencies.clock, dependencies.peers);
   }
 
   send(envelopes: readonly Envelope[]): void {
     const { clock, peers } = this.dependencies;
     if (envelopes.some(({ message }) => message.kind !== "append" && message.kind !== "heartbeat")) {
-      this.#release(Infinity);
+      this.#waiting.release();
       return peers.send(envelopes);
     }
-    const now = clock.now();
     if (envelopes.some(({ message }) => message.kind === "append" && message.entries.length > 0))
-      this.#noteEntries(now);
+      this.#noteEntries(clock.now());
     const sent = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "append") return true;
-      // Raft also finds lost entries by empty appends. So one that replaces another must not wait longer than the first.
-      const until = this.#waiting.get(to)?.until ?? now + this.options.holdMs;
-      if (this.#canWait(to, message)) this.#waiting.set(to, { envelope, until });
-      else this.#waiting.delete(to);
-      return !this.#waiting.has(to);
+      const canWait = this.#canWait(to, message);
+      if (canWait) this.#waiting.hold(envelope);
+      else this.#waiting.drop((notice) => notice.to === to);
+      return !canWait;
     });
     if (sent.length > 0) peers.send(sent);
-    if (this.#waiting.size > 0) this.#timer ??= clock.setTimer(this.options.holdMs, this.#expired);
   }
 
   stop(): void {
-    this.#timer?.cancel();
     this.#waiting.clear();
   }
 
@@ -75,21 +69,5 @@ export class CommitNotices {
     if (commit < (this.#urgent.get(to) ?? Infinity)) return this.#gapMs < this.options.holdMs / 2;
     this.#urgent.delete(to);
     return false;
-  }
-
-  /** The first waiting notice has started the timer, so a later one may have time left. */
-  readonly #expired = (): void => {
-    const { clock } = this.dependencies;
-    const now = clock.now();
-    this.#release(now);
-    const leftMs = minOf(Array.from(this.#waiting.values(), ({ until }) => until - now));
-    this.#timer = leftMs < Infinity ? clock.setTimer(Math.ceil(leftMs), this.#expired) : undefined;
-  };
-
-  /** Sends the notices whose wait is over at `time`. */
-  #release(time: Instant): void {
-    const due = [...this.#waiting.values()].filter(({ until }) => until <= time);
-    for (const { envelope } of due) this.#waiting.delete(envelope.to);
-    if (due.length > 0) this.dependencies.peers.send(due.map(({ envelope }) => envelope));
   }
 }

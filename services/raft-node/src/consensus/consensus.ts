@@ -201,7 +201,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.leaderNotices.stop();
     this.#leaderLoss.stop();
     this.#commitNotices.stop();
-    this.#heartbeats.stop();
+    this.#heartbeats.clear();
     this.peers.stop();
     this.#ticker[Symbol.dispose]();
     this.#mailbox.close();
@@ -316,7 +316,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       leader: leader === undefined ? "none" : hexId(leader),
       established,
     });
-    this.#heartbeats.leadershipChanged();
+    this.#heartbeats.clear();
     this.#leaderLoss.changed(leadership);
     this.leaderNotices.changed(leadership);
     this.dependencies.leaderChanged(leadership);

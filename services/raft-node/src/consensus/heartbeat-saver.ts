@@ -1,5 +1,6 @@
-import type { Clock, Instant, Timer } from "@quorate/base";
+import type { Clock, Instant } from "@quorate/base";
 import type { Configuration, Envelope, MemberId, Message } from "@quorate/raft";
+import { HeldMessages, type PeerSender } from "./held-messages";
 
 export interface HeartbeatSaverOptions {
   readonly memberId: MemberId;
@@ -7,14 +8,6 @@ export interface HeartbeatSaverOptions {
   readonly holdMs: number;
   /** Every member gets a heartbeat at least this often, in milliseconds. */
   readonly heartbeatMs: number;
-}
-
-type Heartbeat = Extract<Message, { readonly kind: "heartbeat" }>;
-
-interface Held {
-  readonly envelope: Envelope;
-  readonly round: number;
-  readonly since: Instant;
 }
 
 /** How quickly a member answers heartbeats. */
@@ -52,20 +45,24 @@ class Speed {
  */
 export class HeartbeatSaver {
   readonly #speeds = new Map<MemberId, Speed>();
-  readonly #held = new Map<MemberId, Held>();
+  readonly #held: HeldMessages;
   /** The other voters. Empty: everybody is asked. */
   #others: readonly MemberId[] = [];
   /** How many of them make a majority with this member. */
   #needed = 0;
-  #timer: Timer | undefined;
 
   constructor(
     private readonly options: HeartbeatSaverOptions,
-    private readonly dependencies: {
-      readonly clock: Clock;
-      readonly peers: { send(envelopes: readonly Envelope[]): void };
-    },
-  ) {}
+    private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
+  ) {
+    const { clock, peers } = dependencies;
+    this.#held = new HeldMessages(options.holdMs, clock, {
+      send: (due) => {
+        for (const { to } of due) this.#speedOf(to).sent(clock.now());
+        peers.send(due);
+      },
+    });
+  }
 
   /** In a joint configuration, and if this member has no vote, everybody is asked. */
   configured({ incoming, outgoing }: Configuration): void {
@@ -84,15 +81,15 @@ export class HeartbeatSaver {
     const sent = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "heartbeat") return true;
-      this.#held.delete(to);
       const speed = this.#speedOf(to);
       const isDue = now - speed.sentAt >= this.options.heartbeatMs / 2;
       // Beside another message to the same member, the heartbeat costs next to nothing.
       const isAlone = !envelopes.some((other) => other.to === to && other !== envelope);
       if (isAlone && !isDue && !quickest.includes(to)) {
-        this.#hold(envelope, message, now);
+        this.#held.hold(envelope);
         return false;
       }
+      this.#held.drop((held) => held.to === to);
       speed.sent(now);
       return true;
     });
@@ -104,17 +101,12 @@ export class HeartbeatSaver {
     for (const message of messages) {
       if (message.kind !== "heartbeat-response") continue;
       this.#speedOf(from).heard(message.round, this.dependencies.clock.now());
-      for (const [to, { round }] of this.#held) if (this.#isAnswered(round)) this.#held.delete(to);
+      this.#held.drop(({ message: held }) => held.kind === "heartbeat" && this.#isAnswered(held.round));
     }
   }
 
-  /** Drops what is held: a member sends no heartbeats for a term that is over. */
-  leadershipChanged(): void {
-    this.#held.clear();
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
+  /** Drops what is held: a member sends no heartbeats for a term that is over, or after its stop. */
+  clear(): void {
     this.#held.clear();
   }
 
@@ -126,27 +118,6 @@ export class HeartbeatSaver {
   #isAnswered(round: number): boolean {
     return this.#others.filter((member) => this.#speedOf(member).answered >= round).length >= this.#needed;
   }
-
-  #hold(envelope: Envelope, { round }: Heartbeat, since: Instant): void {
-    this.#held.set(envelope.to, { envelope, round, since });
-    this.#timer ??= this.dependencies.clock.setTimer(this.options.holdMs, this.#expired);
-  }
-
-  /** Sends what has been held long enough. */
-  readonly #expired = (): void => {
-    const { clock, peers } = this.dependencies;
-    const now = clock.now();
-    this.#timer = undefined;
-    const due = [...this.#held.values()].filter(({ since }) => now - since >= this.options.holdMs);
-    for (const { envelope } of due) {
-      this.#held.delete(envelope.to);
-      this.#speedOf(envelope.to).sent(now);
-    }
-    const [next] = this.#held.values();
-    if (next !== undefined)
-      this.#timer = clock.setTimer(Math.max(1, next.since + this.options.holdMs - now), this.#expired);
-    if (due.length > 0) peers.send(due.map(({ envelope }) => envelope));
-  };
 
   #speedOf(member: MemberId): Speed {
     let speed = this.#speeds.get(member);

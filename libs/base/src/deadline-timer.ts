@@ -1,4 +1,4 @@
-import type { Clock, Instant, Timer } from "@quorate/base";
+import type { Clock, Instant, Timer } from "./clock";
 
 /**
  * One timer for any number of deadlines. It calls back at the earliest of them and forgets the others, so the callback looks
