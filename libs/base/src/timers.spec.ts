@@ -1,5 +1,5 @@
 import { VirtualTime } from "./actors/virtual-time";
-import { pause, startTimer } from "./timers";
+import { everyBeat, pause, startTimer } from "./timers";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 
@@ -55,5 +55,38 @@ describe("pause", () => {
     expect(resolved).not.toHaveBeenCalled();
     clock.advance(1);
     await pausing;
+  });
+});
+
+describe("everyBeat", () => {
+  it("runs tasks that began at different times together, and none before half an interval", () => {
+    const time = new VirtualTime();
+    const runs = [100, 400, 700].map((startAt) => {
+      const times: number[] = [];
+      time.setTimer(startAt, () => everyBeat(time, 1000, () => times.push(time.now())));
+      return times;
+    });
+    time.advance(2500);
+    expect(runs).toEqual([[1000, 2000], [1000, 2000], [2000]]);
+  });
+
+  it.each([
+    ["early", 999.5, 1001],
+    ["after a pause", 7900, 1100],
+  ])("runs once if the timer fires %s", (_, firedAt, nextDelayMs) => {
+    let now = 0;
+    const setTimer = jest.fn((_ms: number, _task: () => void) => ({ cancel: () => undefined }));
+    everyBeat({ now: () => now, setTimer }, 1000, () => undefined);
+    now = firedAt;
+    setTimer.mock.calls[0]![1]();
+    expect(setTimer.mock.calls.map(([delayMs]) => delayMs)).toEqual([1000, nextDelayMs]);
+  });
+
+  it("can be cancelled by its own task", () => {
+    const time = new VirtualTime();
+    const task = jest.fn(() => timer.cancel());
+    const timer: { cancel(): void } = everyBeat(time, 10, task);
+    time.advance(100);
+    expect(task).toHaveBeenCalledTimes(1);
   });
 });

@@ -18,6 +18,25 @@ export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise
   });
 }
 
+/**
+ * Runs `task` once, when the clock reaches a multiple of `intervalMs`: after half an interval at the earliest. All regular work of a thread
+ * keeps to this beat, so the thread wakes once for it. Waking up costs more than most of these tasks.
+ */
+export function onBeat(clock: Clock, intervalMs: number, task: () => void): Timer {
+  const now = clock.now();
+  return clock.setTimer(Math.ceil(Math.ceil(now / intervalMs + 0.5) * intervalMs - now), task);
+}
+
+/** Runs `task` at each beat until it is cancelled; see {@link onBeat}. After a pause of the process, it runs only once. */
+export function everyBeat(clock: Clock, intervalMs: number, task: () => void): Timer {
+  const beat = (): void => {
+    timer = onBeat(clock, intervalMs, beat);
+    task();
+  };
+  let timer = onBeat(clock, intervalMs, beat);
+  return { cancel: () => timer.cancel() };
+}
+
 /** Waits in steps that Node's timers support. */
 function startLongTimer(delayMs: number, task: () => void): Timer {
   const end = performance.now() + delayMs;

@@ -1,31 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
-
-/** Calls all its tasks at the same moments, so that a process wakes once for all of them. */
-class CommonBeat {
-  readonly #tasks = new Set<() => void>();
-  #timer: Timer | undefined;
-
-  constructor(private readonly intervalMs: number) {}
-
-  /** Calls `task` at each beat. The first one may come at once. */
-  add(task: () => void, clock: Clock): Timer {
-    this.#tasks.add(task);
-    this.#timer ??= clock.setTimer(this.intervalMs, () => this.#beat(clock));
-    return {
-      cancel: () => {
-        this.#tasks.delete(task);
-        if (this.#tasks.size > 0) return;
-        this.#timer?.cancel();
-        this.#timer = undefined;
-      },
-    };
-  }
-
-  #beat(clock: Clock): void {
-    this.#timer = clock.setTimer(this.intervalMs, () => this.#beat(clock));
-    for (const task of [...this.#tasks]) task();
-  }
-}
+import { type Clock, type Timer, everyBeat } from "@quorate/base";
 
 export interface BrokerPingsOptions {
   readonly intervalMs: number;
@@ -41,9 +14,6 @@ export interface BrokerPingsDependencies {
   readonly stale: () => void;
 }
 
-/** By interval. All connections of a process share them. */
-const beats = new Map<number, CommonBeat>();
-
 /**
  * Finds out whether a broker still answers. The library can do this too, but each connection would wake the process at moments of its
  * own, and a member has six.
@@ -57,10 +27,7 @@ export class BrokerPings {
     private readonly options: BrokerPingsOptions,
     private readonly dependencies: BrokerPingsDependencies,
   ) {
-    const { intervalMs } = options;
-    let beat = beats.get(intervalMs);
-    if (beat === undefined) beats.set(intervalMs, (beat = new CommonBeat(intervalMs)));
-    this.#beat = beat.add(() => this.#next(), dependencies.clock);
+    this.#beat = everyBeat(dependencies.clock, options.intervalMs, () => this.#next());
   }
 
   stop(): void {

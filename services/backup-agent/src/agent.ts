@@ -5,7 +5,7 @@ import {
   type BlobStore,
   type RetentionPolicy,
 } from "@quorate/backup";
-import { utf8, type Clock, type Timer } from "@quorate/base";
+import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
 import { processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
@@ -74,7 +74,7 @@ export class BackupAgent {
   readonly #clockJumps: ClockJumpDetector;
   readonly #self: AgentStatus["active"];
   readonly #startedAt: number;
-  readonly #timers = new Map<string, Timer>();
+  readonly #timers: Timer[] = [];
   /** Time at which the connection to the broker was lost. */
   #disconnectedAt: number | undefined;
   #isMarking = false;
@@ -164,24 +164,19 @@ export class BackupAgent {
 
   start(): void {
     this.#election.start();
-    this.#every("tick", TICK_MS, () => this.#tick());
-    this.#every("mark", MARK_MS, () => void this.#mark());
+    const { clock } = this.dependencies;
+    this.#timers.push(
+      everyBeat(clock, TICK_MS, () => this.#tick()),
+      everyBeat(clock, MARK_MS, () => void this.#mark()),
+    );
   }
 
   /** Aborts the current backup. Idempotent. */
   async stop(): Promise<void> {
-    for (const timer of this.#timers.values()) timer.cancel();
+    for (const timer of this.#timers) timer.cancel();
     this.#election.stop();
     await this.#server.close();
     await this.#scheduler.stop();
-  }
-
-  #every(name: string, intervalMs: number, task: () => void): void {
-    const again = (): void => {
-      this.#timers.set(name, this.dependencies.clock.setTimer(intervalMs, again));
-      task();
-    };
-    this.#timers.set(name, this.dependencies.clock.setTimer(intervalMs, again));
   }
 
   #tick(): void {

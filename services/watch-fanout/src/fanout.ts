@@ -1,4 +1,4 @@
-import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer } from "@quorate/base";
+import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, everyBeat } from "@quorate/base";
 import { WorkTurns } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
 import {
@@ -228,7 +228,7 @@ export class Fanout {
 
   /** Resolves once applications can discover it. It serves gateways at once. */
   async start(): Promise<void> {
-    const { transport, subjects } = this.dependencies;
+    const { transport, subjects, clock } = this.dependencies;
     const { source } = this.options;
     this.#subscriptions = [
       transport.subscribe(subjects.watchOpen, (message) => this.#open(message, false), { queue: QUEUE }),
@@ -242,7 +242,7 @@ export class Fanout {
         transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus),
       );
     this.#quotas.start();
-    this.#tick();
+    this.#ticker = everyBeat(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));
     this.#service = await transport.serve({
       name: SERVICE_NAME.fanout,
       version: QUORATE_VERSION,
@@ -271,13 +271,6 @@ export class Fanout {
     this.#actor.stop();
     this.#mailbox.close();
     await this.#service?.stop();
-  }
-
-  #tick(): void {
-    this.#ticker = this.dependencies.clock.setTimer(TICK_MS, () => {
-      this.#mailbox.tell({ kind: "tick" });
-      this.#tick();
-    });
   }
 
   #createCandidate(): PublisherCandidate {

@@ -15,7 +15,7 @@ function watched() {
     isExpected: () => broker.isExpected,
     pid: () => 1,
     replace: () => void (broker.kills += 1),
-    clock: { setTimer: (_ms, task) => ((nextRound = task), { cancel: () => undefined }) },
+    clock: { now: () => 0, setTimer: (_ms, task) => ((nextRound = task), { cancel: () => undefined }) },
     ask: (_url, heard) => ((waiting = heard), () => (waiting = undefined)),
     activity: () => Promise.resolve(broker.activity()),
   });

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { systemClock, type Clock, type Timer } from "@quorate/base";
+import { systemClock, type Clock, type Timer, everyBeat } from "@quorate/base";
 import { addressOf, processActivity, type ProcessActivity } from "@quorate/programs";
 
 /** "unknown": this process could not ask, for example for lack of file descriptors. */
@@ -11,7 +11,7 @@ export interface BrokerWatchdogDependencies {
   readonly pid: () => number | undefined;
   /** Kills the broker, so that it is started again. */
   readonly replace: () => void;
-  readonly clock?: Pick<Clock, "setTimer">;
+  readonly clock?: Clock;
   /** Calls `heard` at most once. Returns how to give up. */
   readonly ask?: (url: string, heard: (greeting: Greeting) => void) => () => void;
   readonly activity?: (pid: number) => Promise<ProcessActivity | undefined>;
@@ -30,10 +30,10 @@ const REPLACEMENT_ROUNDS = 15;
 /**
  * Replaces a broker that hangs. A sound one greets each new connection, before any login.
  *
- * It counts rounds and reads no clock. So a pause of this process, or of the whole machine, is one round however long it was.
+ * It counts rounds, not time. So a pause of this process, or of the whole machine, is one round however long it was.
  */
 export class BrokerWatchdog implements Disposable {
-  #timer: Timer | undefined;
+  readonly #timer: Timer;
   /** Ends the open question. */
   #giveUp: (() => void) | undefined;
   #greeting: Greeting | undefined = "unknown";
@@ -45,7 +45,7 @@ export class BrokerWatchdog implements Disposable {
     private readonly url: string,
     private readonly dependencies: BrokerWatchdogDependencies,
   ) {
-    this.#schedule();
+    this.#timer = everyBeat(dependencies.clock ?? systemClock, ROUND_MS, () => this.#round());
   }
 
   /** Why the broker's owner should be restarted, if it should. */
@@ -56,17 +56,12 @@ export class BrokerWatchdog implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#timer?.cancel();
+    this.#timer.cancel();
     this.#silence = undefined;
     this.#giveUp?.();
   }
 
-  #schedule(): void {
-    this.#timer = (this.dependencies.clock ?? systemClock).setTimer(ROUND_MS, () => this.#round());
-  }
-
   #round(): void {
-    this.#schedule();
     if (this.#replacingRounds !== undefined && this.#greeting !== "unknown") this.#replacingRounds += 1;
     if (!this.dependencies.isExpected()) return this.#forget();
     if (this.#greeting === undefined || this.#greeting === "refused") void this.#judgeSilence();

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, hexId, type Clock, type Timer } from "@quorate/base";
+import { EMPTY_BYTES, hexId, type Clock, type Timer, onBeat } from "@quorate/base";
 import { ancestorIn, isSameHistory, remedyText, type History, type Lineage } from "@quorate/lifecycle";
 import type { Transport } from "@quorate/transport";
 import { decodeLeaderNotice, tryDecode, type Subjects } from "@quorate/wire";
@@ -88,13 +88,14 @@ export class HistoryBinding implements HistoryScope {
         if (!isChoosing) firstAnswered();
         // Without a broker, the silence of members says nothing about them.
         if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject })) this.#round += 1;
-        timer = clock.setTimer(isChoosing ? CHOOSE_MS : WATCH_MS, () => {
+        const judge = (): void => {
           this.#judge();
           // The service has missed the notices that came while they were hidden.
           if (isChoosing && !this.isChoosing) transport.publish(subjects.leader, EMPTY_BYTES);
           firstAnswered();
           ask();
-        });
+        };
+        timer = isChoosing ? clock.setTimer(CHOOSE_MS, judge) : onBeat(clock, WATCH_MS, judge);
       };
       ask();
     });

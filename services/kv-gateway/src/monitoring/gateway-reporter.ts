@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
@@ -18,7 +18,7 @@ const REPEAT_MS = 10_000;
 
 /** Leaves a note about this gateway with a member. So the overview of any gateway has the load of all. */
 export class GatewayReporter {
-  #timer: Timer | undefined;
+  readonly #timer: Timer;
   #kept: { readonly json: string; readonly at: number } | undefined;
   /** After each failure the next member gets the note. */
   #failures = 0;
@@ -34,11 +34,12 @@ export class GatewayReporter {
     >,
     private readonly clock: Clock,
   ) {
+    this.#timer = everyBeat(clock, EVERY_MS, () => this.#report());
     this.#report();
   }
 
   close(): void {
-    this.#timer?.cancel();
+    this.#timer.cancel();
   }
 
   #tellRefusals(member: MemberId): void {
@@ -52,7 +53,6 @@ export class GatewayReporter {
   #report(): void {
     const { name, id, homeMember } = this.options;
     const at = this.clock.now();
-    this.#timer = this.clock.setTimer(EVERY_MS, () => this.#report());
     const json = JSON.stringify({
       name,
       watchers: this.gateway.watch.watcherCount,

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, onBeat } from "@quorate/base";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
@@ -63,7 +63,7 @@ export class MemberDirectory {
     const candidates = [...new Set([...this.all, ...this.#announced()])];
     const target = candidates[this.#turn % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#turn += 1;
-    this.#timer = this.clock.setTimer(known ? REFRESH_MS : SEARCH_MS, () => this.#refresh());
+    this.#timer = onBeat(this.clock, known ? REFRESH_MS : SEARCH_MS, () => this.#refresh());
     if (target === undefined) return;
     this.queries.status(target, NODE_ANSWER_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import { socketPathOf, type Logger } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
 import type { Identity } from "@quorate/lifecycle";
@@ -23,7 +23,7 @@ export class PeerKeeper implements Disposable {
   #stored: Identity;
   #isStoring = false;
   #hasWarned = false;
-  #timer: Timer | undefined;
+  readonly #timer: Timer;
 
   /** @param stored What `member.json` holds now. */
   constructor(
@@ -31,16 +31,16 @@ export class PeerKeeper implements Disposable {
     private readonly dependencies: PeerKeeperDependencies,
   ) {
     this.#stored = stored;
+    this.#timer = everyBeat(dependencies.clock, CHECK_MS, () => this.#check());
     this.#check();
   }
 
   [Symbol.dispose](): void {
-    this.#timer?.cancel();
+    this.#timer.cancel();
   }
 
   #check(): void {
-    const { members, connect, clock } = this.dependencies;
-    this.#timer = clock.setTimer(CHECK_MS, () => this.#check());
+    const { members, connect } = this.dependencies;
     const all = members();
     if (all.length === 0) return; // a member that joins has not applied anything yet
     const others = all.filter(({ id }) => id !== this.#stored.memberId);

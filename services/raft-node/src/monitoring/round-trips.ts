@@ -1,4 +1,4 @@
-import { Histogram, ROUND_TRIP_SECONDS, type Clock, type Timer } from "@quorate/base";
+import { Histogram, ROUND_TRIP_SECONDS, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
@@ -32,13 +32,13 @@ export class RoundTrips implements Disposable {
   /** By the member's id in hexadecimal. */
   readonly #peers = new Map<string, Peer>();
   #registry: MetricRegistry | undefined;
-  #timer: Timer;
+  readonly #timer: Timer;
 
   constructor(
     private readonly options: RoundTripsOptions,
     private readonly dependencies: RoundTripsDependencies,
   ) {
-    this.#timer = dependencies.clock.setTimer(options.answerMs, () => this.#askAll());
+    this.#timer = everyBeat(dependencies.clock, options.answerMs, () => this.#askAll());
   }
 
   /** The current members that answered the last request. */
@@ -68,10 +68,8 @@ export class RoundTrips implements Disposable {
   }
 
   #askAll(): void {
-    const { clock, members } = this.dependencies;
-    const others = members().filter(({ id }) => id !== this.options.memberId);
+    const others = this.dependencies.members().filter(({ id }) => id !== this.options.memberId);
     for (const { id } of others) this.#ask(id);
-    this.#timer = clock.setTimer(this.options.answerMs, () => this.#askAll());
   }
 
   #ask(member: MemberId): void {

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, everyBeat } from "@quorate/base";
 
 /** The cells of a pulse: ticks of the thread's timer, and its calls of the storage engine. */
 const [TICKS, CALLS] = [0, 1];
@@ -35,19 +35,16 @@ type Signs = Pick<ThreadPulse, "ticks" | "calls">;
 
 /**
  * Finds threads that are stuck. A thread lives if its timer fires, or if it calls the engine: so a long job that goes on is no fault.
- * It counts rounds and reads no clock, so a pause of the whole process is one round.
+ * It counts rounds, not time, so a pause of the whole process is one round.
  */
 export class ThreadWatch implements Disposable {
   readonly #threads: { name: string; pulse: Signs; last: Signs; silentRounds: number; busyRounds: number }[];
-  #timer: Timer;
+  readonly #timer: Timer;
 
-  constructor(
-    pulses: Readonly<Record<string, Signs>>,
-    private readonly clock: Pick<Clock, "setTimer">,
-  ) {
+  constructor(pulses: Readonly<Record<string, Signs>>, clock: Clock) {
     const unseen = { last: { ticks: 0, calls: 0 }, silentRounds: 0, busyRounds: 0 };
     this.#threads = Object.entries(pulses).map(([name, pulse]) => ({ name, pulse, ...unseen }));
-    this.#timer = clock.setTimer(ROUND_MS, () => this.#round());
+    this.#timer = everyBeat(clock, ROUND_MS, () => this.#round());
   }
 
   /** Why the member isn't ready, if a thread is the reason. */
@@ -75,7 +72,6 @@ export class ThreadWatch implements Disposable {
   }
 
   #round(): void {
-    this.#timer = this.clock.setTimer(ROUND_MS, () => this.#round());
     for (const thread of this.#threads) {
       const { ticks, calls } = thread.pulse;
       const hasTicked = ticks !== thread.last.ticks;

@@ -1,4 +1,4 @@
-import { ByteArena, type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
+import { ByteArena, type ActorRef, type Clock, hexId, type Timer, onBeat } from "@quorate/base";
 import { traceContextOf, type Logger, type TraceContext } from "@quorate/service";
 import {
   lastingPayload,
@@ -199,7 +199,9 @@ export class FeedFollower {
   #later(ms: number): void {
     this.#timer?.cancel();
     if (this.#closed) return;
-    this.#timer = this.dependencies.clock.setTimer(ms, () => this.#renew());
+    const { clock } = this.dependencies;
+    const renew = (): void => this.#renew();
+    this.#timer = ms === RENEW_MS ? onBeat(clock, ms, renew) : clock.setTimer(ms, renew);
   }
 
   #renew(): void {

@@ -1,5 +1,5 @@
 import { SYSTEM } from "@quorate/auth";
-import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer } from "@quorate/base";
+import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@quorate/base";
 import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, quotaDefinitionOf, saturatingNumber, tryDecode } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
@@ -42,7 +42,7 @@ export class QuotaSampler {
   }
 
   #pause(pages: number): void {
-    this.#timer = this.clock.setTimer(pages * PAGE_PAUSE_MS, () => {
+    this.#timer = onBeat(this.clock, pages * PAGE_PAUSE_MS, () => {
       this.#idlePauses -= 1;
       if (this.#idlePauses > 0 && this.#changes === this.guard.changes) return this.#pause(1);
       this.#changes = this.guard.changes;

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
 
@@ -32,7 +32,7 @@ export class LeaderProbe {
     this.#streams += 1;
     if (this.#streams > 1) return;
     this.#leaderlessChecks = 0;
-    this.#later();
+    this.#timer = everyBeat(this.dependencies.clock, this.intervalMs, () => this.#probe());
   }
 
   release(): void {
@@ -40,12 +40,7 @@ export class LeaderProbe {
     if (this.#streams === 0) this.#timer?.cancel();
   }
 
-  #later(): void {
-    this.#timer = this.dependencies.clock.setTimer(this.intervalMs, () => this.#probe());
-  }
-
   #probe(): void {
-    this.#later();
     const { tracker, queries, lost } = this.dependencies;
     const { leader } = tracker;
     this.#leaderlessChecks = leader === undefined ? this.#leaderlessChecks + 1 : 0;
