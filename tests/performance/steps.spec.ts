@@ -115,13 +115,12 @@ describe("the steps in all threads of three members", () => {
     );
   });
 
-  // The broker hands two of three puts to a follower's gateway. These take two writes more.
-  it("don't grow for a put over NATS", async () => {
+  it("don't grow for a put over NATS, at the leader", async () => {
     await using library = await QuorateClient.connect({
       servers: cluster.planOf(leader).natsUrl,
       cluster: cluster.name,
     });
-    await expectAtMost(cluster.founders, { messages: 12, clones: 0, turns: 3, writes: 17, copies: 36 }, () =>
+    await expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 18 }, () =>
       library.put(`key/${(keys += 1)}`, VALUE),
     );
   });

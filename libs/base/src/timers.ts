@@ -19,8 +19,8 @@ export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise
 }
 
 /**
- * Runs `task` once, when the clock reaches a multiple of `intervalMs`: after half an interval at the earliest. All regular work of a thread
- * keeps to this beat, so the thread wakes once for it. Waking up costs more than most of these tasks.
+ * Runs `task` once, when the clock reaches a multiple of `intervalMs`: after 0.5 to 1.5 intervals. A thread wakes once for all
+ * tasks that keep to this beat. Waking up costs more than most of these tasks.
  */
 export function onBeat(clock: Clock, intervalMs: number, task: () => void): Timer {
   const now = clock.now();

@@ -37,6 +37,7 @@ export function readHeaderBlock(block: Uint8Array): HeaderBlock {
   return { status, headers: Object.fromEntries(values) };
 }
 
+/** Names and values must have no line breaks. */
 export function writeHeaderBlock(headers: Headers): Uint8Array {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return Buffer.from(`NATS/1.0\r\n${lines.join("")}\r\n`);

@@ -5,6 +5,7 @@ import type {
   ServiceHandle,
   Subscription,
   TransportStatus,
+  ServiceEndpoint,
 } from "./transport";
 
 /**
@@ -74,12 +75,11 @@ export interface LinkMessage extends InboundMessage {
 }
 
 export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoints"> {
-  readonly endpoints: readonly {
-    readonly name: string;
-    readonly subject: string;
-    readonly metadata?: Readonly<Record<string, string>> | undefined;
-    readonly receive: LinkReceiver;
-  }[];
+  readonly endpoints: readonly LinkEndpoint[];
+}
+
+export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler"> {
+  readonly receive: LinkReceiver;
 }
 
 export interface LinkServiceHandle extends ServiceHandle {

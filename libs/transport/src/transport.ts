@@ -149,6 +149,8 @@ export interface ServiceEndpoint {
   readonly subject: string;
   /** Shown by discovery with the endpoint. */
   readonly metadata?: Readonly<Record<string, string>>;
+  /** True while clients that are connected to this process may bypass the queue group. Default: never. */
+  readonly takesOwnClients?: (() => boolean) | undefined;
   /** @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last error. */
   readonly handler: (message: InboundMessage, failed: (why: string) => void) => void;
 }

@@ -130,6 +130,7 @@ export class Gateway {
   readonly clientMemory: ClientMemory;
   readonly answers: AnswerBudget;
   readonly #routing: Routing;
+  readonly #audit: RequestAudit | undefined;
   readonly users: AuthView;
   readonly #passwords: Passwords;
   readonly #tokens: TokenProvider;
@@ -139,6 +140,7 @@ export class Gateway {
     const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
     const { homeMember, electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.homeMember = homeMember;
+    this.#audit = audit;
     const routing = (this.#routing = new Routing(options, dependencies));
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;
@@ -286,6 +288,13 @@ export class Gateway {
       "linearizable-range": long.linearizable,
       "serializable-range": long.serializable,
     };
+  }
+
+  /** True if it may refuse or delay calls that the gateway of another member would take. */
+  get needsHelp(): boolean {
+    const { directory, tracker, isFilling } = this.#routing;
+    const isLimited = isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
+    return (isLimited || tracker.leader === undefined) && directory.all.length > 1;
   }
 
   /** True if no call is running. */

@@ -44,7 +44,7 @@ export interface BrokerTls {
 }
 
 /** Quorate sends at most 512 KiB in one message. The limit is higher for other clients of this broker. */
-export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
+const MAX_PAYLOAD = "8MB";
 /** The limit that nats-server has by itself. */
 const DEFAULT_CONNECTIONS_MAX = 65_536;
 /** The part of its files that clients may take. */
@@ -69,7 +69,7 @@ export function brokerConfig({
     // Commands with --data-dir read this line.
     ...(entranceUrl === undefined ? [] : [`# entrance: ${entranceUrl}`]),
     ...(advertisedUrl === undefined ? [] : [`client_advertise: ${quoted(hostAndPort(advertisedUrl))}`]),
-    `max_payload: ${PAYLOAD_BYTES_MAX}`,
+    `max_payload: ${MAX_PAYLOAD}`,
     ...(pendingBytesMax === undefined ? [] : [`max_pending: ${pendingBytesMax}`]),
     ...(connectionsMax < DEFAULT_CONNECTIONS_MAX ? [`max_connections: ${connectionsMax}`] : []),
     ...(routes === undefined ? [] : clusterLines(routes)),

@@ -52,7 +52,7 @@ function connect() {
   new ApplicationConnection(
     { sharesInboxes: false },
     {
-      ...{ client: client.socket, broker: broker.socket, clock },
+      ...{ client: client.socket, broker: broker.socket, clock, scheduler: clock },
       gateway: () => ({
         takes: (subject) => state.serves && subject.startsWith("quorate.c.kv."),
         call: ({ payload, headers }, answer) =>
@@ -121,9 +121,10 @@ describe("ApplicationConnection", () => {
     ["whose inbox has ended", `UNSUB 7\r\n${put("v")}`],
     ["whose inbox is in a queue group", `SUB _INBOX.b.* group 8\r\n${put("v", "_INBOX.b.1")}`],
     ["with a subject beyond ASCII", put("v", "_INBOX.a.\xc3\xa4")],
+    ["with a very long subject", put("v", `_INBOX.a.${"1".repeat(250)}`)],
     ["that is longer than it says", "PUB quorate.c.kv.put _INBOX.a.1 1\r\nvvv"],
     ["with more headers than bytes", "HPUB quorate.c.kv.put _INBOX.a.1 2 1\r\nv\r\n"],
-    ["above the broker's limit", "PUB quorate.c.kv.put _INBOX.a.1 8388609\r\nv"],
+    ["above 2 MiB", "PUB quorate.c.kv.put _INBOX.a.1 2097153\r\nv"],
   ])("leaves a request %s to the broker", async (_, sent) => {
     const { client, broker, values } = await inUse();
     await client.sends(sent);
@@ -136,6 +137,15 @@ describe("ApplicationConnection", () => {
     stopGateway();
     await client.sends("ue\r\n");
     expect(await broker.got()).toBe(put("value"));
+  });
+
+  it("gives other work a turn during a flood", async () => {
+    const { client, clock, calls } = await inUse();
+    await client.sends(put("v").repeat(300));
+    expect(calls).toHaveLength(255);
+    clock.advance(0);
+    await turn();
+    expect(calls).toHaveLength(300);
   });
 
   it("tells the broker once a second that a busy client lives", async () => {

@@ -1,8 +1,7 @@
 import type { Duplex } from "node:stream";
-import { utf8, type Clock } from "@quorate/base";
+import { utf8, type Clock, type Scheduler } from "@quorate/base";
 import { subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
-import { PAYLOAD_BYTES_MAX } from "../config/broker-config";
 import type { GatewayLink } from "./gateway-link";
 import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { LINE_END, NatsPipe } from "./nats-pipe";
@@ -14,6 +13,7 @@ export interface ApplicationConnectionDependencies {
   /** The gateway of this process. `undefined`: the broker must get all requests. */
   readonly gateway: () => Pick<GatewayLink, "takes" | "call"> | undefined;
   readonly clock: Pick<Clock, "now">;
+  readonly scheduler: Scheduler;
 }
 
 /** A request for the gateway whose payload is being read. */
@@ -28,6 +28,12 @@ interface Request {
 const LINE_BYTES_MAX = 4096;
 /** A client has one subscription for its answers, or a few. The broker delivers the answers to further ones. */
 const INBOXES_MAX = 16;
+/** A request is kept here until its last byte. The broker keeps those that are larger than gateways take by default. */
+const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
+/** Lines are read as Latin-1 here, and as UTF-8 behind the broker. So only ASCII is the same on both ways. */
+const USUAL_SUBJECT = /^[!-~]{1,256}$/;
+/** After this many requests, Raft and other clients get a turn of the event loop. */
+const TURN_REQUESTS = 256;
 /** Further answers go through the broker, which has the buffers and the limits for clients that read slowly. */
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Less than the broker's `ping_interval`. */
@@ -45,6 +51,7 @@ export class ApplicationConnection {
   /** The subjects that end in `*`, by the ids of their subscriptions. NATS libraries receive answers there. */
   readonly #inboxes = new Map<string, string>();
   #request: Request | undefined;
+  #requests = 0;
   #unansweredPings = 0;
   /** True if the broker may not have read the login or the last subscription yet. */
   #isBrokerBehind = true;
@@ -56,6 +63,7 @@ export class ApplicationConnection {
   ) {
     const { client, broker, clock } = dependencies;
     this.#signOfLifeAt = clock.now();
+    client.once("close", () => (this.#request = undefined));
     this.#toBroker = new NatsPipe(client, broker, {
       lineBytesMax: LINE_BYTES_MAX,
       line: (text) => this.#clientLine(text),
@@ -93,10 +101,9 @@ export class ApplicationConnection {
 
   /** @returns `undefined` unless this is a request for the gateway, whose answer is for this client. */
   #sidForAnswer({ words: [subject = ""], reply, payloadBytes = 0 }: Command): string | undefined {
-    if (reply === undefined || payloadBytes > PAYLOAD_BYTES_MAX) return undefined;
-    // Lines are read as Latin-1 here, and as UTF-8 behind the broker.
-    if (/[^!-~]/.test(subject + reply) || this.dependencies.gateway()?.takes(subject) !== true)
-      return undefined;
+    if (reply === undefined || payloadBytes > REQUEST_BYTES_MAX) return undefined;
+    if (this.dependencies.gateway()?.takes(subject) !== true) return undefined;
+    if (!USUAL_SUBJECT.test(subject) || !USUAL_SUBJECT.test(reply)) return undefined;
     for (const [sid, inbox] of this.#inboxes) if (subjectMatches(inbox, reply)) return sid;
     return undefined;
   }
@@ -111,7 +118,7 @@ export class ApplicationConnection {
   #brokerLine(text: string): number {
     if (text === `PONG${LINE_END}`) this.#unansweredPings -= 1;
     // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
-    if (this.#toBroker.isHeld && this.#unansweredPings === 0) {
+    if (this.#isBrokerBehind && this.#request !== undefined && this.#unansweredPings === 0) {
       this.#isBrokerBehind = false;
       this.#toBroker.release();
       return 0;
@@ -128,7 +135,7 @@ export class ApplicationConnection {
     if (!isLast) return;
     this.#request = undefined;
     const whole = request.parts.length === 1 ? bytes : Buffer.concat(request.parts);
-    if (this.#callGateway(request, whole)) return this.#giveSignOfLife();
+    if (this.#callGateway(request, whole)) return this.#handedOver();
     this.#toBroker.pass(lineOf(request.command));
     this.#toBroker.pass(whole);
   }
@@ -146,6 +153,14 @@ export class ApplicationConnection {
       noResponders: false,
     };
     return this.dependencies.gateway()?.call(message, this.#answer.bind(this, reply, sid)) === true;
+  }
+
+  #handedOver(): void {
+    this.#giveSignOfLife();
+    this.#requests += 1;
+    if (this.#requests % TURN_REQUESTS !== 0) return;
+    this.#toBroker.hold();
+    this.dependencies.scheduler.post(() => this.#toBroker.release());
   }
 
   /** The broker ends a connection from which it hears nothing. The client's own pongs may wait for long behind its requests. */

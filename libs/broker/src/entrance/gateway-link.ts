@@ -6,19 +6,20 @@ import {
   type LinkReceiver,
   type LinkServiceDefinition,
   type LinkServiceHandle,
+  type LinkEndpoint,
 } from "@quorate/transport";
 import { brokerPermissions, type ClusterName } from "@quorate/wire";
 
 /** Gives an answer to the client that asked. Returns false if the answer must go through the broker. */
 export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
-/** A gateway drops some malformed requests without an answer. So this many waiting callers are forgotten: the broker finds them too. */
-const CALLERS_MAX = 65_536;
+/** A gateway drops some malformed requests without an answer. So at this many callers, all are forgotten: the broker finds them too. */
+const CALLERS_MAX = 4096;
 
 /** A gateway's link to the broker, on which the gateway also gets requests from the entrance in its process. */
 export class GatewayLink extends LinkLayer implements BrokerLink {
   /** By the subject of their service, such as `quorate.<cluster>.kv.*`. */
-  readonly #endpoints = new Map<string, LinkReceiver>();
+  readonly #endpoints = new Map<string, LinkEndpoint>();
   /** By the subject of the answer. */
   readonly #callers = new Map<string, AnswerWriter>();
 
@@ -32,12 +33,12 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   }
 
   takes(subject: string): boolean {
-    return this.#endpointOf(subject) !== undefined;
+    return this.#receiverOf(subject) !== undefined;
   }
 
   /** @returns False if the gateway doesn't take the request. */
   call(message: LinkMessage & { readonly reply: string }, answer: AnswerWriter): boolean {
-    const receive = this.#endpointOf(message.subject);
+    const receive = this.#receiverOf(message.subject);
     if (receive === undefined) return false;
     if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
     this.#callers.set(message.reply, answer);
@@ -49,12 +50,13 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     const handle = await this.link.serve(definition);
     // Some services have methods for operators only. The broker checks who calls these.
     const { publish: open } = brokerPermissions(this.cluster, { roles: ["client"], user: undefined });
-    for (const { name, subject, receive } of definition.endpoints) {
-      if (!open.includes(subject)) continue;
-      this.#endpoints.set(subject, (message) => {
-        handle.countRequest(name);
-        receive(message);
-      });
+    for (const endpoint of definition.endpoints) {
+      if (!open.includes(endpoint.subject)) continue;
+      const receive: LinkReceiver = (message) => {
+        handle.countRequest(endpoint.name);
+        endpoint.receive(message);
+      };
+      this.#endpoints.set(endpoint.subject, { ...endpoint, receive });
     }
     this.serving(this);
     return {
@@ -81,9 +83,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   }
 
   /** A gateway without its broker reaches no member, so it takes nothing. */
-  #endpointOf(subject: string): LinkReceiver | undefined {
-    return this.connected
-      ? this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`)
-      : undefined;
+  #receiverOf(subject: string): LinkReceiver | undefined {
+    const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);
+    return this.connected && endpoint?.takesOwnClients?.() === true ? endpoint.receive : undefined;
   }
 }

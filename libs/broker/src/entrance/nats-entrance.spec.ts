@@ -76,6 +76,7 @@ describe("NatsEntrance", () => {
       brokerTrustedCaFile: testCertificate("authority"),
     });
     let own: ServiceHandle;
+    let needsHelp = false;
 
     async function open(given: BrokerSettings, shortWay?: ShortWay): Promise<Transport> {
       const { login, ...access } = brokerAccess(given);
@@ -95,6 +96,7 @@ describe("NatsEntrance", () => {
         endpoints: ["kv", "maintenance"].map((service) => ({
           name: service,
           subject: `quorate.c.${service}.*`,
+          takesOwnClients: () => !needsHelp,
           handler: ({ reply, payload }) => transport.publish(reply!, Buffer.concat([utf8(name), payload])),
         })),
       });
@@ -117,6 +119,14 @@ describe("NatsEntrance", () => {
       expect(await answerers(await open(settings()), "quorate.c.kv.put")).toEqual(["own"]);
       const admin = await open({ ...settings(), brokerCredentials });
       expect(await answerers(admin, "quorate.c.kv.put")).toEqual(["other", "own"]);
+    });
+
+    it("lets the broker spread the requests while its own needs help", async () => {
+      const client = await open(settings());
+      needsHelp = true;
+      const helped = await answerers(client, "quorate.c.kv.put");
+      needsHelp = false;
+      expect([helped, await answerers(client, "quorate.c.kv.put")]).toEqual([["other", "own"], ["own"]]);
     });
 
     it("leaves it to the broker to refuse the methods for operators", async () => {

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { systemClock } from "@quorate/base";
+import { systemClock, systemScheduler } from "@quorate/base";
 import { listenOn, parseListenUrl, PROCESS_FILES, type Logger } from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
@@ -117,7 +117,13 @@ export class NatsEntrance {
     const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
-    new ApplicationConnection(this.options, { client, broker, gateway, clock: systemClock });
+    new ApplicationConnection(this.options, {
+      client,
+      broker,
+      gateway,
+      clock: systemClock,
+      scheduler: systemScheduler,
+    });
   }
 
   /** Nobody needs credentials here, but whoever has some signs the nonce. */

@@ -33,10 +33,6 @@ export class NatsPipe {
     to.on("drain", () => this.#flow());
   }
 
-  get isHeld(): boolean {
-    return this.#isHeld;
-  }
-
   /** Only the reader may call this. */
   pass(part: Buffer | string): void {
     this.#passed.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);

@@ -183,11 +183,11 @@ export class TransportCore implements Transport {
   async serve(definition: ServiceDefinition): Promise<ServiceHandle> {
     const scopes: string[] = [];
     let served: LinkServiceHandle | undefined = undefined;
-    const endpoints = definition.endpoints.map(({ name, subject, metadata, handler }) => {
-      const failed = (why: string): void => served?.countError(name, why);
+    const endpoints = definition.endpoints.map(({ handler, ...endpoint }) => {
+      const failed = (why: string): void => served?.countError(endpoint.name, why);
       const { scope, intake } = this.#openIntake((message) => handler(message, failed));
       scopes.push(scope);
-      return { name, subject, metadata, receive: intake.receive };
+      return { ...endpoint, receive: intake.receive };
     });
     served = await this.#link.serve({ ...definition, endpoints });
     return {

@@ -56,6 +56,10 @@ export abstract class BatchSender<
     return this.queue.size === 0 && this.inFlight.size === 0;
   }
 
+  get isFilling(): boolean {
+    return this.queue.isFilling;
+  }
+
   /** Adds a call. It fails at once if the sender stops, or if the queue is full and its client has the most in it. */
   tell(call: C): void {
     if (this.#stopping) return call.fail(definite("stopped"));

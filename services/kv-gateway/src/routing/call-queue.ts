@@ -20,6 +20,7 @@ export interface CallQueueOptions {
 
 /** What may wait while memory is short, and what a call takes besides its request. */
 const SHORT = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
+const FILLING_PART = 1 / 16;
 /** These free memory, so a shortage never refuses them. */
 const FREEING: ReadonlySet<CallKind> = new Set(["delete-range", "compact", "lease-revoke", "alarm"]);
 
@@ -44,6 +45,13 @@ export class CallQueue<C extends RoutedCall> {
 
   get size(): number {
     return this.#returned.length + this.#turns.size + this.#fresh.size;
+  }
+
+  /** True long before the queue is full. */
+  get isFilling(): boolean {
+    const { callsMax, bytesMax, memory } = this.options;
+    const part = Math.max(this.size / callsMax, this.#bytes / bytesMax);
+    return part > FILLING_PART || memory?.isShort === true;
   }
 
   /** The calls of refused batches that wait, in the order in which they were first sent. */

@@ -87,6 +87,7 @@ export class Routing {
   readonly leaderState: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
+  readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
 
   constructor(
     private readonly options: RoutingOptions,
@@ -126,6 +127,13 @@ export class Routing {
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
     this.leaseLister = this.#newReader(true, "leader", { ...inSteps, attemptMs: electionTimeoutMs });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
+    this.#readers = [
+      ...[this, this.long, this.stepped, this.users].flatMap((pair) => [
+        pair.linearizable,
+        pair.serializable,
+      ]),
+      ...[this.leaseReader, this.leaseKeys, this.leaderState, this.leaseLister],
+    ];
   }
 
   /** The member id in all answers. Clients expect one id from one endpoint, whichever member answers. */
@@ -136,6 +144,11 @@ export class Routing {
     return this.leaderRequests.idle && this.proposer.idle && this.#readers.every((reader) => reader.idle);
   }
 
+  /** True if the calls of one kind have begun to fill their queue. */
+  get isFilling(): boolean {
+    return this.proposer.isFilling || this.#readers.some((reader) => reader.isFilling);
+  }
+
   /** Answers all waiting calls with the error of a stopped server. Idempotent. */
   close(): void {
     this.leaderRequests.close();
@@ -144,21 +157,6 @@ export class Routing {
     this.directory.close();
     this.timeoutCause.close();
     this.tracker.close();
-  }
-
-  get #readers(): readonly Pick<Reader, "idle" | "close">[] {
-    const { linearizable, serializable, long, stepped, users, leaseReader, leaderState, leaseLister } = this;
-    return [
-      linearizable,
-      serializable,
-      ...Object.values(long),
-      ...Object.values(stepped),
-      ...Object.values(users),
-      leaseReader,
-      this.leaseKeys,
-      leaderState,
-      leaseLister,
-    ];
   }
 
   get #queue(): CallQueueOptions {

@@ -196,12 +196,13 @@ export class FeedFollower {
     this.#later(SEARCH_MS);
   }
 
-  #later(ms: number): void {
+  /** @param ms Default: the usual time. */
+  #later(ms?: number): void {
     this.#timer?.cancel();
     if (this.#closed) return;
     const { clock } = this.dependencies;
     const renew = (): void => this.#renew();
-    this.#timer = ms === RENEW_MS ? onBeat(clock, ms, renew) : clock.setTimer(ms, renew);
+    this.#timer = ms === undefined ? onBeat(clock, RENEW_MS, renew) : clock.setTimer(ms, renew);
   }
 
   #renew(): void {
@@ -213,7 +214,7 @@ export class FeedFollower {
     }
     const { transport, subjects } = this.dependencies;
 
-    this.#later(RENEW_MS);
+    this.#later();
     this.#asked += 1;
     const asked = this.#asked;
     const request = encodeFeedRequest({

@@ -10,6 +10,7 @@ import { NatsApi } from "./nats-api";
 const { DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest } = etcdserverpb;
 
 const MESSAGE_BYTES_MAX = 1000;
+const NO_DEADLINE = { timeoutMs: Infinity, requireLeader: false };
 
 interface Answer {
   readonly payload: Uint8Array;
@@ -76,6 +77,45 @@ describe("NatsApi", () => {
     const message = { subject: subjects.api("kv", method), payload, headers, reply: "_INBOX.a" };
     serve.mock.calls[0]![0].endpoints[0]!.handler(message, countError);
     expect(countError.mock.calls).toEqual([[text]]);
+  });
+
+  it("lets only calls for keys and leases bypass the queue group", async () => {
+    const serve = jest.spyOn(parts.transport, "serve");
+    void new NatsApi(
+      parts.transport,
+      {},
+      parts.subjects,
+      [],
+      () => undefined,
+      () => true,
+    ).start();
+    await flushed();
+    const bypassing = serve.mock.calls[0]![0].endpoints.filter((one) => one.takesOwnClients?.());
+    expect(bypassing.map(({ name }) => name)).toEqual(["kv", "lease"]);
+  });
+
+  it("has a gateway that needs help long before its queue is full, and until it is empty again", async () => {
+    await ask("kv", "put", put);
+    const { gateway } = parts;
+    const needsHelpAfter = (calls: number): boolean => {
+      for (let call = 0; call < calls; call += 1) gateway.kv.put(put, NO_DEADLINE, () => undefined);
+      return gateway.needsHelp;
+    };
+    expect([needsHelpAfter(50), needsHelpAfter(50)]).toEqual([false, true]);
+    await ask("kv", "put", put);
+    expect(gateway.needsHelp).toBe(false);
+  });
+
+  it.each([
+    ["no limit", {}, true, false],
+    ["no leader", {}, false, true],
+    ["a rate for users", { userRequestRate: 10 }, true, true],
+    ["a rate for connections", { connectionRequestRate: 10 }, true, true],
+  ])("knows whether a gateway with %s needs help", (_, options, hasLeader, needsHelp) => {
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, options);
+    if (hasLeader) nodes[0].leads(5);
+    time.advance(1000);
+    expect(gateway.needsHelp).toBe(needsHelp);
   });
 
   it("starts although the connection to the broker breaks at that moment", async () => {

@@ -44,11 +44,14 @@ export interface NatsCaller {
   readonly countError: (why: string) => void;
 }
 
-/** All gateways of a cluster share the calls in this queue group. */
+/** The broker spreads calls over the gateways in this queue group. */
 const QUEUE = SERVICE_QUEUE.gateway;
 
 /** The services that gateways answer. `watch` belongs to the watch-fanout. */
 const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease", "auth", "lock", "election"];
+
+/** The calls of the other services are always spread: each gateway has limits of its own for locks, elections and logins. */
+const FREQUENT: readonly ApiService[] = ["kv", "lease"];
 
 /** What is different for the encodings in JSON. Mistakes that etcd ignores are refused. */
 const JSON_CALLS = {
@@ -77,6 +80,8 @@ export class NatsApi {
     private readonly methods: readonly NatsMethod[],
     /** Called for each call that failed. */
     private readonly failed: FailureListener,
+    /** See `ServiceEndpoint`. */
+    private readonly takesOwnClients?: () => boolean,
   ) {}
 
   /** Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes again once it is back. */
@@ -91,6 +96,7 @@ export class NatsApi {
         name: service,
         subject: this.subjects.api(service, "*"),
         metadata: requestFieldsOf(this.methods.filter((method) => method.service === service)),
+        takesOwnClients: FREQUENT.includes(service) ? this.takesOwnClients : undefined,
         handler: this.#dispatcherOf(service),
       })),
     });

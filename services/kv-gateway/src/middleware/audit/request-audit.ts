@@ -94,8 +94,12 @@ export class RequestAudit {
     };
   }
 
+  get isRefusing(): boolean {
+    return this.refusesWhenBehind && this.dependencies.log.isBehind;
+  }
+
   #mustRefuse(operation: NamedOperation, request: Uint8Array): boolean {
-    if (!this.refusesWhenBehind || !this.dependencies.log.isBehind) return false;
+    if (!this.isRefusing) return false;
     const kind = kindOf(operation, request);
     return kind !== undefined && this.dependencies.filter.wantsOperation(operation.name, kind);
   }

@@ -51,7 +51,7 @@ export class RequestRates {
   /** @param name `etcdserverpb.KV/Range` */
   method(name: string, method: ApiMethod): ApiMethod {
     const hasQuotas = !OUTSIDE_QUOTAS.has(name);
-    if (UNLIMITED.has(name) || (!this.#isOn && !hasQuotas)) return method;
+    if (UNLIMITED.has(name) || (!this.isOn && !hasQuotas)) return method;
     return (request, context, done) => {
       const failure =
         this.#refusalOf(context) ??
@@ -73,7 +73,8 @@ export class RequestRates {
     };
   }
 
-  get #isOn(): boolean {
+  /** True if a flag limits the rates. */
+  get isOn(): boolean {
     return this.#ofUsers !== undefined || this.#ofConnections !== undefined;
   }
 
@@ -86,7 +87,7 @@ export class RequestRates {
   }
 
   #refusalOf({ caller, client }: CallContext): RequestFailure | undefined {
-    if (!this.#isOn) return undefined;
+    if (!this.isOn) return undefined;
     const now = this.clock.now();
     const connectionMs = client === undefined ? 0 : (this.#ofConnections?.take(client.address, now) ?? 0);
     if (connectionMs > 0) {
