@@ -168,7 +168,11 @@ export class NatsLink implements BrokerLink {
       });
     }
     return {
-      countRequest: (endpoint) => endpointStatsOf(service, endpoint)?.countLatency(Date.now()),
+      countRequest: (endpoint, handle) => {
+        const startedAt = Date.now();
+        handle();
+        endpointStatsOf(service, endpoint)?.countLatency(startedAt);
+      },
       countError: (endpoint, why) => endpointStatsOf(service, endpoint)?.countError(new Error(why)),
       stop: async () => void (await service.stop()),
     };

@@ -83,8 +83,8 @@ export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler"> {
 }
 
 export interface LinkServiceHandle extends ServiceHandle {
-  /** Counts a request that has reached the endpoint of this name without the broker. */
-  countRequest(endpoint: string): void;
+  /** Runs `handle`, and counts it as a request that has reached the endpoint of this name without the broker. */
+  countRequest(endpoint: string, handle: () => void): void;
   /** Counts a failed request to the endpoint of this name. */
   countError(endpoint: string, why: string): void;
 }

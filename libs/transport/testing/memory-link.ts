@@ -111,7 +111,7 @@ export class MemoryLink implements BrokerLink {
     );
     return Promise.resolve({
       // There is no discovery.
-      countRequest: () => undefined,
+      countRequest: (_endpoint, handle) => handle(),
       countError: () => undefined,
       stop: () => {
         for (const subscription of subscriptions) subscription.unsubscribe();

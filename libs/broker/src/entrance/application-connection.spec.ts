@@ -49,11 +49,13 @@ function connect() {
   const [client, broker, clock] = [end(), end(), new VirtualTime()];
   const calls: { value: string; headers: unknown; answer: AnswerWriter }[] = [];
   const state = { serves: true };
+  const flush = jest.fn(() => Promise.resolve());
   new ApplicationConnection(
     { sharesInboxes: false },
     {
       ...{ client: client.socket, broker: broker.socket, clock, scheduler: clock },
       gateway: () => ({
+        flush,
         takes: (subject) => state.serves && subject.startsWith("quorate.c.kv."),
         call: ({ payload, headers }, answer) =>
           state.serves && calls.push({ value: textOf(payload), headers, answer }) > 0,
@@ -61,7 +63,7 @@ function connect() {
     },
   );
   const values = (): string[] => calls.map(({ value }) => value);
-  return { client, broker, clock, calls, values, stopGateway: () => (state.serves = false) };
+  return { client, broker, clock, calls, values, flush, stopGateway: () => (state.serves = false) };
 }
 
 /** A connection whose first request has reached the gateway. */
@@ -114,7 +116,29 @@ describe("ApplicationConnection", () => {
     expect(await client.got()).toBe("PONG\r\nMSG x 8 6\r\nPONG\r\n\r\n");
   });
 
+  it.each(["resolve", "reject"] as const)(
+    "lets no request overtake one that the broker got, until the gateway's flush can %s",
+    async (outcome) => {
+      const { client, broker, values, flush } = await inUse();
+      const flushed = Promise.withResolvers<undefined>();
+      flush.mockReturnValue(flushed.promise);
+      await client.sends(put("a", "_INBOX.b.1") + put("b"));
+      await broker.sends("PONG\r\nPING\r\n");
+      expect([await client.got(), ...values()]).toEqual(["PING\r\n"]);
+      flushed[outcome](undefined);
+      expect([await broker.got(), ...values()]).toEqual([`${put("a", "_INBOX.b.1")}PING\r\n`, "b"]);
+    },
+  );
+
+  it("lets a request overtake the heartbeat of a watch", async () => {
+    const { client, values } = await inUse();
+    await client.sends(`PUB quorate.c.watch.stream.1 _INBOX.a.2 0\r\n\r\n${put("a")}`);
+    expect(values()).toEqual(["a"]);
+  });
+
   it.each([
+    ["whose answer has a second subscription", `SUB _INBOX.a.1 8\r\n${put("v")}`],
+    ["whose whole inbox has a second subscription", `SUB _INBOX.a.> 8\r\n${put("v")}`],
     ["for another service", "PUB quorate.c.watch.create _INBOX.a.1 1\r\nv\r\n"],
     ["without a reply subject", "PUB quorate.c.kv.put 1\r\nv\r\n"],
     ["whose answer is for another connection", put("v", "_INBOX.b.1")],

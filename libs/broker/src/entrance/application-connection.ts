@@ -11,7 +11,7 @@ export interface ApplicationConnectionDependencies {
   /** The client's own connection to the broker, on which its login was sent. */
   readonly broker: Duplex;
   /** The gateway of this process. `undefined`: the broker must get all requests. */
-  readonly gateway: () => Pick<GatewayLink, "takes" | "call"> | undefined;
+  readonly gateway: () => Pick<GatewayLink, "takes" | "call" | "flush"> | undefined;
   readonly clock: Pick<Clock, "now">;
   readonly scheduler: Scheduler;
 }
@@ -38,6 +38,8 @@ const TURN_REQUESTS = 256;
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Less than the broker's `ping_interval`. */
 const SIGN_OF_LIFE_MS = 1000;
+/** NATS libraries have one subscription with a wildcard for all their answers. */
+const INBOX = /inbox\..*\.[*>]$/i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
 
@@ -48,12 +50,12 @@ const MESSAGE_END = utf8(LINE_END);
 export class ApplicationConnection {
   readonly #toBroker: NatsPipe;
   readonly #toClient: NatsPipe;
-  /** The subjects that end in `*`, by the ids of their subscriptions. NATS libraries receive answers there. */
+  /** The subjects on which the client receives answers, by the ids of their subscriptions. */
   readonly #inboxes = new Map<string, string>();
   #request: Request | undefined;
   #requests = 0;
   #unansweredPings = 0;
-  /** True if the broker may not have read the login or the last subscription yet. */
+  /** True if the broker may not have passed on the login, or the last subscription or request that it got. */
   #isBrokerBehind = true;
   #signOfLifeAt: number;
 
@@ -79,9 +81,8 @@ export class ApplicationConnection {
   #clientLine(text: string): number | undefined {
     const command = guardedCommand(text, this.options);
     if (command === undefined) return undefined;
-    this.#note(command);
     const sid = this.#sidForAnswer(command);
-    if (sid === undefined) this.#toBroker.pass(lineOf(command));
+    if (sid === undefined) this.#passToBroker(command);
     else {
       this.#request = { command, sid, parts: [] };
       if (this.#isBrokerBehind) this.#awaitBroker();
@@ -89,14 +90,25 @@ export class ApplicationConnection {
     return command.payloadBytes === undefined ? 0 : command.payloadBytes + LINE_END.length;
   }
 
-  #note({ verb, words }: Command): void {
+  #passToBroker({ verb, words, reply }: Command): void {
+    // The line is written anew, so the broker can't read it differently.
+    this.#toBroker.pass([verb, ...words].join(" ") + LINE_END);
+    const [first = ""] = words;
     if (verb === "PING") this.#unansweredPings += 1;
-    else if (verb === "UNSUB") this.#inboxes.delete(words[0]!);
-    else if (verb === "SUB") {
-      this.#isBrokerBehind = true;
-      const isInbox = words.length === 2 && words[0]!.endsWith(".*");
-      if (isInbox && this.#inboxes.size < INBOXES_MAX) this.#inboxes.set(words[1]!, words[0]!);
-    }
+    else if (verb === "UNSUB") this.#inboxes.delete(first);
+    else if (verb === "SUB") this.#subscribed(words);
+    // The heartbeats of watch streams are frequent, and have no order with other requests.
+    this.#isBrokerBehind ||= verb === "SUB" || (reply !== undefined && !first.includes(".watch.stream."));
+  }
+
+  /** Only the broker copies an answer to several subscriptions, or chooses one of a queue group. */
+  #subscribed([subject = "", ...rest]: readonly string[]): void {
+    const overlapping = [...this.#inboxes].filter(
+      ([, inbox]) => subjectMatches(inbox, subject) || subjectMatches(subject, inbox),
+    );
+    for (const [sid] of overlapping) this.#inboxes.delete(sid);
+    const isInbox = overlapping.length === 0 && rest.length === 1 && INBOX.test(subject);
+    if (isInbox && this.#inboxes.size < INBOXES_MAX) this.#inboxes.set(rest[0]!, subject);
   }
 
   /** @returns `undefined` unless this is a request for the gateway, whose answer is for this client. */
@@ -108,10 +120,12 @@ export class ApplicationConnection {
     return undefined;
   }
 
-  /** A request must not overtake a subscription, which may be the one for its event or its answer. */
+  /**
+   * A request must not overtake an earlier one, or a subscription for its event or its answer. So it waits until the broker has read
+   * those, and then until the gateway has read what the broker has for it.
+   */
   #awaitBroker(): void {
-    this.#unansweredPings += 1;
-    this.#toBroker.pass(`PING${LINE_END}`);
+    this.#passToBroker({ verb: "PING", words: [], headerBytes: 0 });
     this.#toBroker.hold();
   }
 
@@ -120,7 +134,8 @@ export class ApplicationConnection {
     // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
     if (this.#isBrokerBehind && this.#request !== undefined && this.#unansweredPings === 0) {
       this.#isBrokerBehind = false;
-      this.#toBroker.release();
+      const release = (): void => this.#toBroker.release();
+      Promise.resolve(this.dependencies.gateway()?.flush()).then(release, release);
       return 0;
     }
     this.#toClient.pass(text);
@@ -136,7 +151,7 @@ export class ApplicationConnection {
     this.#request = undefined;
     const whole = request.parts.length === 1 ? bytes : Buffer.concat(request.parts);
     if (this.#callGateway(request, whole)) return this.#handedOver();
-    this.#toBroker.pass(lineOf(request.command));
+    this.#passToBroker(request.command);
     this.#toBroker.pass(whole);
   }
 
@@ -183,9 +198,4 @@ export class ApplicationConnection {
     const head = Buffer.from(line + LINE_END, "latin1");
     return this.#toClient.insert([head, ...parts, MESSAGE_END], UNSENT_BYTES_MAX);
   }
-}
-
-/** Each line is written anew, so the broker can't read it differently. */
-function lineOf({ verb, words }: Command): string {
-  return [verb, ...words].join(" ") + LINE_END;
 }

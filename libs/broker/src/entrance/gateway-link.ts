@@ -52,10 +52,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     const { publish: open } = brokerPermissions(this.cluster, { roles: ["client"], user: undefined });
     for (const endpoint of definition.endpoints) {
       if (!open.includes(endpoint.subject)) continue;
-      const receive: LinkReceiver = (message) => {
-        handle.countRequest(endpoint.name);
-        endpoint.receive(message);
-      };
+      const receive: LinkReceiver = (message) =>
+        handle.countRequest(endpoint.name, () => endpoint.receive(message));
       this.#endpoints.set(endpoint.subject, { ...endpoint, receive });
     }
     this.serving(this);

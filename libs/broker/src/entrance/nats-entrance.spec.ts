@@ -76,6 +76,9 @@ describe("NatsEntrance", () => {
       brokerTrustedCaFile: testCertificate("authority"),
     });
     let own: ServiceHandle;
+    let other: ServiceHandle;
+    /** The first byte of each request that the own gateway got. */
+    const received: number[] = [];
     let needsHelp = false;
 
     async function open(given: BrokerSettings, shortWay?: ShortWay): Promise<Transport> {
@@ -97,7 +100,10 @@ describe("NatsEntrance", () => {
           name: service,
           subject: `quorate.c.${service}.*`,
           takesOwnClients: () => !needsHelp,
-          handler: ({ reply, payload }) => transport.publish(reply!, Buffer.concat([utf8(name), payload])),
+          handler: ({ reply, payload }) => {
+            if (name === "own") received.push(payload[0]!);
+            transport.publish(reply!, Buffer.concat([utf8(name), payload]));
+          },
         })),
       });
       await transport.flush();
@@ -111,7 +117,7 @@ describe("NatsEntrance", () => {
 
     beforeAll(async () => {
       own = await serve("own", entrance.gatewayWay(cluster));
-      await serve("other");
+      other = await serve("other");
     });
     afterAll(() => cleanUp.disposeAsync());
 
@@ -139,6 +145,31 @@ describe("NatsEntrance", () => {
       const payload = randomBytes(bytes);
       const answer = await answerTo(await open(settings()), "quorate.c.kv.put", payload, 10_000);
       expect(Buffer.concat([utf8("own"), payload]).equals(answer!)).toBe(true);
+    });
+
+    it("keeps the order of a client's requests, if some of them go through the broker", async () => {
+      const client = await open(settings());
+      received.length = 0;
+      for (let at = 0; at < 40; at += 2) {
+        client.publish("quorate.c.kv.put", Uint8Array.of(at), { reply: "_INBOX.nobody" });
+        await answerTo(client, "quorate.c.kv.put", Uint8Array.of(at + 1), 10_000);
+      }
+      expect(received.length).toBeGreaterThan(20);
+      expect(received).toEqual(received.toSorted((a, b) => a - b));
+    });
+
+    it("counts its requests for discovery", async () => {
+      const client = await open(settings());
+      const counted = async (): Promise<number> => {
+        const answer = await answerTo(client, "$SRV.STATS", EMPTY_BYTES, 10_000);
+        return (JSON.parse(textOf(answer!)) as { endpoints: { num_requests: number }[] }).endpoints[0]!
+          .num_requests;
+      };
+      await other.stop();
+      const before = await counted();
+      await answerers(client, "quorate.c.kv.put");
+      expect(await counted()).toBe(before + 50);
+      other = await serve("other");
     });
 
     it("lets the other gateway answer once its own has stopped", async () => {
