@@ -28,9 +28,9 @@ describe("BrokerPings", () => {
   it("pings over all connections at the same time, whenever they were opened", async () => {
     const time = new VirtualTime();
     const one = start(time);
-    time.advance(300);
+    time.advance(200);
     const other = start(time);
-    time.advance(700);
+    time.advance(800);
     await answersArrive();
     one.pings.stop();
     time.advance(500);

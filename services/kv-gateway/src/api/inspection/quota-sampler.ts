@@ -42,7 +42,8 @@ export class QuotaSampler {
   }
 
   #pause(pages: number): void {
-    this.#timer = onBeat(this.clock, pages * PAGE_PAUSE_MS, () => {
+    this.#timer = onBeat(this.clock, PAGE_PAUSE_MS, () => {
+      if (pages > 1) return this.#pause(pages - 1);
       this.#idlePauses -= 1;
       if (this.#idlePauses > 0 && this.#changes === this.guard.changes) return this.#pause(1);
       this.#changes = this.guard.changes;
