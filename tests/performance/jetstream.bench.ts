@@ -13,8 +13,9 @@ const usage = `Compares Quorate over NATS with JetStream's key-value store and e
 
 const KEYS = 1000;
 const MANY_CALLERS = 100;
-/** Times before the measuring begins, as multiples of one measurement: for a new cluster, and for a new connection. */
-const WARM_UP = { cluster: 4, connection: 0.2 };
+/** Before the measuring begins: the calls of each row for a new cluster, and the part of a measurement for a new connection. */
+const WARM_UP = { calls: 5000, connection: 0.2 };
+const OPERATIONS = ["put", "compare-and-set"] as const;
 
 const FAILOVER = "no write after the leader is killed, ms";
 
@@ -38,21 +39,28 @@ async function main(): Promise<void> {
 async function measureRunning(all: readonly Store[], rounds: number, seconds: number): Promise<void> {
   await using cleanUp = new AsyncDisposableStack();
   const running: [Store, Members][] = [];
-  for (const store of all) {
-    const members = await store.start(cleanUp);
-    await rate((await members())[0], "put", MANY_CALLERS, WARM_UP.cluster * seconds);
-    running.push([store, members]);
+  for (const store of all) running.push([store, await store.start(cleanUp)]);
+  // V8 compiles a function after some thousand calls, and a batch is one call. Quorate comes last, so it doesn't rest before the rounds.
+  for (const [, members] of running.toReversed()) {
+    const [leader] = await members();
+    for (const operation of OPERATIONS)
+      for (const callers of [MANY_CALLERS, 1]) await warmUp(leader, operation, callers);
   }
   for (let round = 0; round < rounds; round += 1) {
     // Every second round has the reverse order, so that no store always follows the same one.
-    for (const [store, members] of round % 2 === 0 ? running : running.toReversed()) {
-      const [leader] = await members();
-      for (const operation of ["put", "compare-and-set"] as const) {
-        for (const callers of [1, MANY_CALLERS]) {
-          const row = `${operation}s a second, ${callers} ${callers === 1 ? "caller" : "callers"}`;
+    const inOrder = round % 2 === 0 ? running : running.toReversed();
+    const leaders = await Promise.all(
+      inOrder.map(async ([store, members]) => [store, (await members())[0]] as const),
+    );
+    // The stores take turns for each row, so that its figures come from the same few seconds.
+    for (const operation of OPERATIONS) {
+      for (const callers of [1, MANY_CALLERS]) {
+        const row = `${operation}s a second, ${callers} ${callers === 1 ? "caller" : "callers"}`;
+        for (const [store, leader] of leaders)
           note(row, store, await rate(leader, operation, callers, seconds));
-        }
       }
+    }
+    for (const [store, leader] of leaders) {
       const delays = await watchDelays(leader, seconds);
       note("from a put to its event, median, ms", store, percentile(delays, 0.5));
       note("from a put to its event, p90, ms", store, percentile(delays, 0.9));
@@ -62,6 +70,10 @@ async function measureRunning(all: readonly Store[], rounds: number, seconds: nu
     const syncs = await syncsPerPut(await members());
     if (syncs !== undefined) note("syncs of a member for each put, 1 caller", store, syncs);
   }
+}
+
+async function warmUp(at: Member, operation: Operation, callers: number): Promise<void> {
+  for (let calls = 0; calls < WARM_UP.calls;) calls += await rate(at, operation, callers, 1);
 }
 
 /** A rare failure, as of a compare-and-set at JetStream, is printed and doesn't count towards the rate. More end the run. */
