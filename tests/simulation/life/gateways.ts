@@ -99,7 +99,7 @@ class GatewayApart {
     this.#next = undefined;
     this.#binding = new HistoryBinding(
       { history },
-      { clock: { setTimer } as Clock, logger: NO_LOG, replaced },
+      { clock: { setTimer, now: () => this.world.now } as Clock, logger: NO_LOG, replaced },
     );
     void this.#binding.watch(transport as unknown as Transport, SUBJECTS);
   }
