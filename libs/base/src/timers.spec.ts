@@ -17,6 +17,13 @@ describe("startTimer", () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
+  it("gives Node no negative delay, of which it would warn", () => {
+    const set = jest.spyOn(globalThis, "setTimeout");
+    startTimer(-0.001, jest.fn());
+    expect(set).toHaveBeenCalledWith(expect.anything(), 0);
+    set.mockRestore();
+  });
+
   it("never runs its task after an infinite delay", () => {
     const task = jest.fn();
     startTimer(Infinity, task);

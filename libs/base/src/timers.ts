@@ -6,7 +6,7 @@ const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 /** Runs `task` once, `delayMs` milliseconds from now, unless cancelled. Any delay works; `Infinity` means never. */
 export function startTimer(delayMs: number, task: () => void): Timer {
   if (delayMs > NODE_DELAY_MS_MAX) return startLongTimer(delayMs, task);
-  const handle = setTimeout(task, delayMs);
+  const handle = setTimeout(task, Math.max(delayMs, 0)); // Node warns of a negative delay
   return { cancel: () => clearTimeout(handle) };
 }
 
