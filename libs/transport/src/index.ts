@@ -1,5 +1,4 @@
 export * from "./broker-link";
-export * from "./core/deadline-wheel";
 export { DirectConnections } from "./direct/direct-connections";
 export type { DirectLinkOptions } from "./direct/direct-link";
 export { isProof, proofOf } from "./direct/greeting";

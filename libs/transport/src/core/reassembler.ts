@@ -1,5 +1,4 @@
-import { crc32, type Clock } from "@quorate/base";
-import { DeadlineWheel, WheelEntry } from "./deadline-wheel";
+import { crc32, type Clock, DeadlineTimer, type Instant } from "@quorate/base";
 import { FRAGMENT_HEADER, type Fragment } from "./fragment";
 import type { Headers, InboundMessage } from "../transport";
 
@@ -13,7 +12,8 @@ export interface ReassemblerOptions {
 }
 
 /** A message with missing parts. */
-class Incomplete extends WheelEntry {
+class Incomplete {
+  deadline: Instant = Infinity;
   /** From the first part; the other parts don't contain these fields. */
   subject = "";
   reply: string | undefined = undefined;
@@ -25,9 +25,7 @@ class Incomplete extends WheelEntry {
   constructor(
     readonly key: string,
     readonly first: Fragment,
-    private readonly giveUp: (incomplete: Incomplete) => void,
   ) {
-    super();
     this.whole = new Uint8Array(first.bytes);
     this.#seen = new Uint8Array(first.total);
     this.#missing = first.total;
@@ -54,10 +52,6 @@ class Incomplete extends WheelEntry {
     this.#seen[part] = 1;
     this.#missing -= 1;
   }
-
-  override expired(): void {
-    this.giveUp(this);
-  }
 }
 
 /**
@@ -67,16 +61,15 @@ class Incomplete extends WheelEntry {
 export class Reassembler {
   /** Ordered by the arrival of the first part. */
   readonly #incomplete = new Map<string, Incomplete>();
-  readonly #wheel: DeadlineWheel;
+  readonly #deadlines: DeadlineTimer;
   #bytes = 0;
   #dropped = 0;
 
   constructor(
     private readonly options: ReassemblerOptions,
-    dependencies: { readonly clock: Clock },
+    private readonly dependencies: { readonly clock: Clock },
   ) {
-    const tickMs = Math.max(1, options.timeoutMs / 32);
-    this.#wheel = new DeadlineWheel({ tickMs, slots: 64 }, dependencies);
+    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#dropExpired());
   }
 
   /** The memory used by incomplete messages. */
@@ -104,9 +97,10 @@ export class Reassembler {
       incomplete.headers = withoutFragment(message.headers);
     }
     incomplete.add(fragment, message.payload);
-    this.#wheel.remove(incomplete);
     if (!incomplete.complete) {
-      this.#wheel.add(incomplete, this.options.timeoutMs); // restarts the timeout, because a large message may take long on a slow connection
+      // Each part restarts the timeout, because a large message may take long on a slow connection.
+      incomplete.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
+      this.#deadlines.setBy(incomplete.deadline);
       return undefined;
     }
     this.#remove(incomplete);
@@ -121,7 +115,7 @@ export class Reassembler {
   close(): void {
     this.#incomplete.clear();
     this.#bytes = 0;
-    this.#wheel.close();
+    this.#deadlines.cancel();
   }
 
   #find(key: string, fragment: Fragment): Incomplete | undefined {
@@ -135,21 +129,31 @@ export class Reassembler {
       if (this.#bytes + fragment.bytes <= this.options.bytesMax) break;
       this.#giveUp(oldest);
     }
-    const incomplete = new Incomplete(key, fragment, this.#giveUp);
+    const incomplete = new Incomplete(key, fragment);
     this.#incomplete.set(key, incomplete);
     this.#bytes += fragment.bytes;
     return incomplete;
   }
 
-  readonly #giveUp = (incomplete: Incomplete): void => {
+  #dropExpired(): void {
+    const now = this.dependencies.clock.now();
+    let next = Infinity;
+    for (const incomplete of this.#incomplete.values()) {
+      if (incomplete.deadline <= now) this.#giveUp(incomplete);
+      else next = Math.min(next, incomplete.deadline);
+    }
+    // The spacing limits the searches during a flood of incomplete messages.
+    this.#deadlines.setBy(next, this.options.timeoutMs / 32);
+  }
+
+  #giveUp(incomplete: Incomplete): void {
     this.#remove(incomplete);
     this.#dropped += 1;
-  };
+  }
 
   #remove(incomplete: Incomplete): void {
     if (!this.#incomplete.delete(incomplete.key)) return;
     this.#bytes -= incomplete.first.bytes;
-    this.#wheel.remove(incomplete);
   }
 }
 

@@ -1,8 +1,7 @@
-import { copyOf, type Clock, type Scheduler } from "@quorate/base";
+import { copyOf, type Clock, type Scheduler, DeadlineTimer, type Instant } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { MessageTooLargeError } from "../errors";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
-import { DeadlineWheel, WheelEntry } from "./deadline-wheel";
 import {
   ACCEPT_HEADER,
   decodeFragment,
@@ -14,9 +13,8 @@ import {
 import { fetchHeld, heldBytesOf } from "./answer-part-server";
 import { withoutFragment, type Reassembler } from "./reassembler";
 
-/** The wheel turns once in 5 s. A timeout is reported at most one tick late. */
-const DEADLINE_TICK_MS = 10;
-const DEADLINE_SLOTS = 512;
+/** A timeout may be reported this much later, so that close deadlines share a timer. */
+const DEADLINE_SPACING_MS = 10;
 const NO_PARTS: readonly FragmentPart[] = [];
 
 export interface RequestMuxOptions {
@@ -35,21 +33,13 @@ export interface RequestMuxDependencies {
 
 type NoAnswer = Extract<RequestResult, { readonly kind: "no-answer" }>["why"];
 
-class PendingRequest extends WheelEntry {
-  constructor(
-    readonly token: string,
-    readonly subject: string,
-    readonly callback: (result: RequestResult) => void,
-    /** The other parts of a large request, for each receiver that accepts the first part. */
-    readonly rest: readonly FragmentPart[],
-    private readonly timedOut: (request: PendingRequest) => void,
-  ) {
-    super();
-  }
-
-  override expired(): void {
-    this.timedOut(this);
-  }
+interface PendingRequest {
+  readonly token: string;
+  readonly subject: string;
+  readonly callback: (result: RequestResult) => void;
+  /** The other parts of a large request, for each receiver that accepts the first part. */
+  readonly rest: readonly FragmentPart[];
+  deadline: Instant;
 }
 
 /**
@@ -58,14 +48,14 @@ class PendingRequest extends WheelEntry {
  */
 export class RequestMux {
   readonly #pending = new Map<string, PendingRequest>();
-  readonly #wheel: DeadlineWheel;
+  readonly #deadlines: DeadlineTimer;
   #sent = 0;
 
   constructor(
     private readonly options: RequestMuxOptions,
     private readonly dependencies: RequestMuxDependencies,
   ) {
-    this.#wheel = new DeadlineWheel({ tickMs: DEADLINE_TICK_MS, slots: DEADLINE_SLOTS }, dependencies);
+    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
   }
 
   /** `callback` never runs before this returns. @throws {MessageTooLargeError} */
@@ -75,7 +65,7 @@ export class RequestMux {
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    const { link, fragmenter, scheduler } = this.dependencies;
+    const { link, fragmenter, scheduler, clock } = this.dependencies;
     const { messageBytesMax } = this.options;
     const isWhole = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
@@ -87,15 +77,9 @@ export class RequestMux {
     const parts = isWhole ? NO_PARTS : fragmenter.split(copyOf(payload), true);
     const token = `r.${this.#sent.toString(36)}`;
     this.#sent += 1;
-    const request = new PendingRequest(
-      token,
-      subject,
-      callback,
-      isWhole ? parts : parts.slice(1),
-      this.#timedOut,
-    );
-    this.#pending.set(token, request);
-    this.#wheel.add(request, options.timeoutMs);
+    const deadline = clock.now() + options.timeoutMs;
+    this.#pending.set(token, { token, subject, callback, rest: isWhole ? parts : parts.slice(1), deadline });
+    this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
     const first = parts[0];
     const sent = link.send(
       subject,
@@ -106,7 +90,7 @@ export class RequestMux {
         : { ...options.headers, [FRAGMENT_HEADER]: encodeFragment(first.fragment) },
       options.lasting,
     );
-    if (!sent && this.#forget(request)) scheduler.post(() => callback({ kind: "not-sent" }));
+    if (!sent && this.#pending.delete(token)) scheduler.post(() => callback({ kind: "not-sent" }));
   }
 
   /** Handles a message to `<inbox>.<token>`. Ignores late, repeated and foreign ones. */
@@ -142,13 +126,13 @@ export class RequestMux {
 
   close(): void {
     this.failAll("closed");
-    this.#wheel.close();
+    this.#deadlines.cancel();
   }
 
   /** Drops all requests without callbacks. */
   abandon(): void {
     this.#pending.clear();
-    this.#wheel.close();
+    this.#deadlines.cancel();
   }
 
   #answer(
@@ -162,7 +146,7 @@ export class RequestMux {
   /** The timeout no longer applies to the answer as a whole, only to each of its parts. */
   #fetch(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
     if (reply === undefined) return;
-    this.#wheel.remove(request);
+    request.deadline = Infinity;
     const ask = this.request.bind(this);
     fetchHeld({ subject: reply, bytes }, ask, (whole) => {
       if (whole === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
@@ -179,16 +163,16 @@ export class RequestMux {
     }
   }
 
-  readonly #timedOut = (request: PendingRequest): void => {
-    this.#finish(request, { kind: "no-answer", why: "timeout" });
-  };
-
-  #finish(request: PendingRequest, result: RequestResult): void {
-    if (this.#forget(request)) request.callback(result);
+  #failExpired(): void {
+    const now = this.dependencies.clock.now();
+    for (const request of [...this.#pending.values()])
+      if (request.deadline <= now) this.#finish(request, { kind: "no-answer", why: "timeout" });
+    let next = Infinity;
+    for (const { deadline } of this.#pending.values()) next = Math.min(next, deadline);
+    this.#deadlines.setBy(next, DEADLINE_SPACING_MS);
   }
 
-  #forget(request: PendingRequest): boolean {
-    this.#wheel.remove(request);
-    return this.#pending.delete(request.token);
+  #finish(request: PendingRequest, result: RequestResult): void {
+    if (this.#pending.delete(request.token)) request.callback(result);
   }
 }
