@@ -6,6 +6,7 @@ import { contentsOf, isMilestone, KINDS, type Contents, type Kind } from "./kind
 import { rowsOf, type Rows } from "./member-rows";
 import { EVERY_KEY, type Server } from "./server";
 import { FLAGS, KEEP_ALARMS, serverOf, type Copy, type Stage } from "./stage";
+import { repeatable } from "../harness/membership-change";
 
 /** The source after one kind has changed. */
 export interface Step extends Pick<Copy, "after" | "source"> {
@@ -109,13 +110,17 @@ export class QuorateSource implements AsyncDisposable {
   async servedByLearner(): Promise<Contents> {
     const server = await serverOf(this.members, "m1");
     const [leader, learner] = [await idOf("m1", server), await idOf("m2", server)];
-    await eventually("the learner to be promoted", WITHIN, () =>
-      server.call("cluster/member/promote", { ID: `${learner}` }),
+    await eventually(
+      "the learner to be promoted",
+      WITHIN,
+      repeatable(() => server.call("cluster/member/promote", { ID: `${learner}` })),
     );
     await server.call("maintenance/transfer-leadership", { targetID: `${learner}` });
     const promoted = await serverOf(this.members, "m2");
-    await eventually("the former leader to be removed", WITHIN, () =>
-      promoted.call("cluster/member/remove", { ID: `${leader}` }),
+    await eventually(
+      "the former leader to be removed",
+      WITHIN,
+      repeatable(() => promoted.call("cluster/member/remove", { ID: `${leader}` })),
     );
     await this.members.kill("m1");
     return await contentsOf(await serverOf(this.members, "m2"));

@@ -4,6 +4,7 @@ import { leaderOf, settledMemberStates } from "../harness/member-states";
 import type { QuorateCluster } from "../harness/quorate-cluster";
 import { LoadedCluster } from "./loaded-cluster";
 import type { WriteLoad } from "./write-load";
+import { repeatable } from "../harness/membership-change";
 
 const WITHIN_MS = 30_000;
 
@@ -39,9 +40,8 @@ describe("a member that joins a cluster whose log is compacted", () => {
     const { members } = await client.memberList();
     const { ID } = members.find(({ name }) => name === joined)!;
     // Refused until the learner has caught up.
-    await eventually("the learner to be promoted", { withinMs: WITHIN_MS, everyMs: 200 }, async () =>
-      client.call(etcdMethods.memberPromote, { ID: ID! }).catch(() => undefined),
-    );
+    const promote = repeatable(() => client.call(etcdMethods.memberPromote, { ID: ID! }));
+    await eventually("the learner to be promoted", { withinMs: WITHIN_MS, everyMs: 200 }, promote);
     expect(await learners()).toEqual([]);
     await cluster.removeMember(await leaderOf(cluster, WITHIN_MS));
     await load.untilAcknowledged(50, WITHIN_MS);

@@ -15,6 +15,7 @@ import { freePorts } from "../harness/ports";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { WriteLoad } from "./write-load";
+import { repeatable } from "../harness/membership-change";
 
 const WITHIN_MS = 30_000;
 /** Exit codes of a raft-node. */
@@ -144,10 +145,10 @@ describe("members that are a process each, with a broker of their own", () => {
 
     via = () => "m1";
     const { id } = (await list("m1")).find(({ name }) => name === "m3")!;
-    await eventually("m3 to be removed", { withinMs: WITHIN_MS }, async () => {
-      await client("m1").call(etcdMethods.memberRemove, { ID: Long.fromString(id.toString(), true) });
-      return true;
-    });
+    const removal = repeatable(() =>
+      client("m1").call(etcdMethods.memberRemove, { ID: Long.fromString(id.toString(), true) }),
+    );
+    await eventually("m3 to be removed", { withinMs: WITHIN_MS }, removal);
     await members.wipe("m3");
     members.start("m3", "--initial-cluster-state", "existing");
     expect(await members.ended("m3")).toBe(DATA_DIRECTORY);
@@ -223,18 +224,18 @@ describe("members that are a process each, with a broker of their own", () => {
 
   async function add(name: string): Promise<void> {
     const { peerUrl } = members.planOf(name);
-    await eventually(`${name} to be added`, { withinMs: WITHIN_MS }, async () => {
-      await client("m1").call(etcdMethods.memberAdd, { peerURLs: [peerUrl], isLearner: true });
-      return true;
-    });
+    const addition = repeatable(() =>
+      client("m1").call(etcdMethods.memberAdd, { peerURLs: [peerUrl], isLearner: true }),
+    );
+    await eventually(`${name} to be added`, { withinMs: WITHIN_MS }, addition);
   }
 
   async function promoted(name: string): Promise<void> {
     const { id } = (await list("m1")).find(({ peerUrls }) => peerUrls[0] === members.planOf(name).peerUrl)!;
-    await eventually(`${name} to be promoted`, { withinMs: WITHIN_MS }, async () => {
-      await client("m1").call(etcdMethods.memberPromote, { ID: Long.fromString(id.toString(), true) });
-      return true;
-    });
+    const promotion = repeatable(() =>
+      client("m1").call(etcdMethods.memberPromote, { ID: Long.fromString(id.toString(), true) }),
+    );
+    await eventually(`${name} to be promoted`, { withinMs: WITHIN_MS }, promotion);
   }
 });
 

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { messageOf } from "@quorate/base";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { findProgram } from "../harness/etcd-server";
@@ -109,7 +110,7 @@ describe("the operator's manual", () => {
   it.each(possible.map((walk) => [`${walk.page}: ${walk.sections.join(", ")}`, walk] as const))(
     "%s works as it is written, and loses no acknowledged write",
     async (
-      title,
+      _title,
       { page, start = "Start three members", sections, given, betweenSections, losesWrites = false },
     ) => {
       await using folder = await temporaryFolder("operations");
@@ -157,7 +158,7 @@ describe("the operator's manual", () => {
         expect(await load.violations()).toEqual([]);
         await expectAllAlike(shell);
       } catch (error) {
-        throw new Error(`${title}: does not work as it is written\n${logsIn(practice)}`, { cause: error });
+        throw new Error(`${messageOf(error)}\n${logsIn(practice)}`, { cause: error });
       } finally {
         await load?.stop();
         client.close();

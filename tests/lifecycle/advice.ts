@@ -7,6 +7,7 @@ import { ROOT_LOGIN, WRITTEN, type Operator, type Write } from "../harness/opera
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
+import { repeatable } from "../harness/membership-change";
 
 /** Returns the commands that an advice quotes and that begin with these words. */
 export function commandsIn(advice: string, start: string): string[] {
@@ -16,13 +17,14 @@ export function commandsIn(advice: string, start: string): string[] {
 }
 
 /** Runs a quoted command with `quorate`, which has the commands of etcdctl, at a member until the cluster accepts it. @returns Its output. */
-export function follow(operator: Operator, name: string, command: string): Promise<string> {
-  const attempt = async (): Promise<string> => {
+export async function follow(operator: Operator, name: string, command: string): Promise<string> {
+  const attempt = repeatable(async () => {
     const { exitCode, stdout, stderr } = await operator.quorate(name, ...command.split(" ").slice(1));
     if (exitCode !== 0) throw new Error(stderr);
     return stdout;
-  };
-  return operator.until(`\`${command}\` to succeed`, attempt, 1000);
+  });
+  const output = await operator.until(`\`${command}\` to succeed`, attempt, 1000);
+  return output === true ? "" : output;
 }
 
 /**

@@ -46,6 +46,8 @@ describe("the examples for users", () => {
   let folder: TemporaryFolder;
   let cluster: QuorateCluster;
   let firstCommands: string[];
+  /** For a member that a page checks. Other tests may use the ports that the page names. */
+  let sparePorts: number[];
 
   beforeAll(async () => {
     folder = await temporaryFolder("using");
@@ -61,7 +63,8 @@ describe("the examples for users", () => {
     firstCommands = first.map(({ exitCode, stderr }) => `${exitCode} ${stderr}`).sort();
     for (const tool of TOOLS)
       symlinkSync(join(repositoryRoot, "node_modules", tool), join(folder.path, "node_modules", tool));
-    const [brokerPort] = await freePorts(1);
+    const [brokerPort, ...others] = await freePorts(4);
+    sparePorts = others;
     cluster = await QuorateCluster.start({
       members: 3,
       folder, // deleted with the cluster
@@ -126,7 +129,10 @@ describe("the examples for users", () => {
   function readPage(page: string): string {
     return readFileSync(join(repositoryRoot, page), "utf8")
       .replaceAll("127.0.0.1:2379", cluster.address())
-      .replaceAll("127.0.0.1:4222", new URL(cluster.brokerUrl).host);
+      .replaceAll("127.0.0.1:4222", new URL(cluster.brokerUrl).host)
+      .replaceAll(":7379", `:${sparePorts[0]}`)
+      .replaceAll(":7380", `:${sparePorts[1]}`)
+      .replaceAll(":7222", `:${sparePorts[2]}`);
   }
 
   /** Writes the files of a page: blocks that begin with a comment of nothing but a file's name. */
