@@ -398,7 +398,6 @@ export class RaftNode {
       leader: raft.leader,
       lastIndex: raft.last.index,
       lastTerm: raft.last.term,
-      ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       commitIndex: raft.commit,
       appliedIndex: position.index as LogIndex,
       revision: position.revision,
@@ -422,6 +421,8 @@ export class RaftNode {
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailures.heldIndex,
       voidedRequests: this.#applyFailures.voidedRequests,
+      // V8 adds each property after a spread by a slow call, and the simulation asks for this status at every step.
+      ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
     };
   }
