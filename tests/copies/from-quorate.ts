@@ -113,14 +113,14 @@ export class QuorateSource implements AsyncDisposable {
     await eventually(
       "the learner to be promoted",
       WITHIN,
-      repeatable(() => server.call("cluster/member/promote", { ID: `${learner}` })),
+      repeatable("promote", () => server.call("cluster/member/promote", { ID: `${learner}` })),
     );
     await server.call("maintenance/transfer-leadership", { targetID: `${learner}` });
     const promoted = await serverOf(this.members, "m2");
     await eventually(
       "the former leader to be removed",
       WITHIN,
-      repeatable(() => promoted.call("cluster/member/remove", { ID: `${leader}` })),
+      repeatable("remove", () => promoted.call("cluster/member/remove", { ID: `${leader}` })),
     );
     await this.members.kill("m1");
     return await contentsOf(await serverOf(this.members, "m2"));

@@ -8,6 +8,7 @@ import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { GuardedCluster } from "../harness/guarded-cluster";
 import { untilWritable } from "../harness/until-writable";
+import { repeatable } from "../harness/membership-change";
 
 const WITHIN_MS = 60_000;
 /** Exit code of a process that lacks a permission of the broker. */
@@ -96,10 +97,8 @@ describe("a cluster on a broker with permissions", () => {
     const memberId = id.toString(16);
     await cluster.allowNodes(`n1=a1,n2=a2,n3=a3,n4=${memberId}`);
     cluster.startNode("n4", memberId, ["--initial-cluster-state", "join"]);
-    await eventually("n4 to be promoted", { withinMs: WITHIN_MS }, async () => {
-      await ops.membership.promote(id);
-      return true;
-    });
+    const promotion = repeatable("promote", () => ops.membership.promote(id).then(() => true));
+    await eventually("n4 to be promoted", { withinMs: WITHIN_MS }, promotion);
     expect(cluster.logOf("n4")).toMatch(/snapshot/);
     const { revision } = await etcd.call(etcdMethods.hashKv, {}).then(({ header }) => header!);
     expect(Number(revision)).toBeGreaterThan(50);

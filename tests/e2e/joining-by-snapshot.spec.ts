@@ -40,7 +40,7 @@ describe("a member that joins a cluster whose log is compacted", () => {
     const { members } = await client.memberList();
     const { ID } = members.find(({ name }) => name === joined)!;
     // Refused until the learner has caught up.
-    const promote = repeatable(() => client.call(etcdMethods.memberPromote, { ID: ID! }));
+    const promote = repeatable("promote", () => client.call(etcdMethods.memberPromote, { ID: ID! }));
     await eventually("the learner to be promoted", { withinMs: WITHIN_MS, everyMs: 200 }, promote);
     expect(await learners()).toEqual([]);
     await cluster.removeMember(await leaderOf(cluster, WITHIN_MS));

@@ -145,7 +145,7 @@ describe("members that are a process each, with a broker of their own", () => {
 
     via = () => "m1";
     const { id } = (await list("m1")).find(({ name }) => name === "m3")!;
-    const removal = repeatable(() =>
+    const removal = repeatable("remove", () =>
       client("m1").call(etcdMethods.memberRemove, { ID: Long.fromString(id.toString(), true) }),
     );
     await eventually("m3 to be removed", { withinMs: WITHIN_MS }, removal);
@@ -224,7 +224,7 @@ describe("members that are a process each, with a broker of their own", () => {
 
   async function add(name: string): Promise<void> {
     const { peerUrl } = members.planOf(name);
-    const addition = repeatable(() =>
+    const addition = repeatable("add", () =>
       client("m1").call(etcdMethods.memberAdd, { peerURLs: [peerUrl], isLearner: true }),
     );
     await eventually(`${name} to be added`, { withinMs: WITHIN_MS }, addition);
@@ -232,7 +232,7 @@ describe("members that are a process each, with a broker of their own", () => {
 
   async function promoted(name: string): Promise<void> {
     const { id } = (await list("m1")).find(({ peerUrls }) => peerUrls[0] === members.planOf(name).peerUrl)!;
-    const promotion = repeatable(() =>
+    const promotion = repeatable("promote", () =>
       client("m1").call(etcdMethods.memberPromote, { ID: Long.fromString(id.toString(), true) }),
     );
     await eventually(`${name} to be promoted`, { withinMs: WITHIN_MS }, promotion);

@@ -1,18 +1,23 @@
-/** etcd's answers to a promotion, a removal and an addition that have been made before. */
-const MADE_BEFORE = /can only promote a learner member(?! which)|member not found|Peer URLs already exists/;
+/** etcd's answer to a change that has been made before, by the word of etcdctl for the change. */
+const MADE_BEFORE: Readonly<Record<string, RegExp>> = {
+  add: /Peer URLs already exists/,
+  promote: /can only promote a learner member(?! which)/,
+  remove: /member not found/,
+};
 
 /**
  * Prepares a change of the membership for `eventually`. An attempt may fail although it has taken effect, for example in an election.
- * All later attempts are then refused, and that refusal counts as success.
+ * All later attempts are then refused, and that refusal counts as success. It doesn't count if no attempt has failed otherwise.
  *
+ * @param kind "add", "promote" or "remove".
  * @returns One attempt. It resolves with `true` after such a refusal.
  */
-export function repeatable<T>(change: () => Promise<T>): () => Promise<T | true> {
-  let hasFailed = false;
+export function repeatable<T>(kind: string, change: () => Promise<T>): () => Promise<T | true> {
+  let mayBeMade = false;
   return () =>
     change().catch((error: unknown) => {
-      if (hasFailed && MADE_BEFORE.test(String(error))) return true;
-      hasFailed = true;
+      if (MADE_BEFORE[kind]?.test(String(error)) !== true) mayBeMade = true;
+      else if (mayBeMade) return true;
       throw error;
     });
 }

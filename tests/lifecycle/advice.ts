@@ -18,8 +18,9 @@ export function commandsIn(advice: string, start: string): string[] {
 
 /** Runs a quoted command with `quorate`, which has the commands of etcdctl, at a member until the cluster accepts it. @returns Its output. */
 export async function follow(operator: Operator, name: string, command: string): Promise<string> {
-  const attempt = repeatable(async () => {
-    const { exitCode, stdout, stderr } = await operator.quorate(name, ...command.split(" ").slice(1));
+  const [, ...words] = command.split(" ");
+  const attempt = repeatable(words[1]!, async () => {
+    const { exitCode, stdout, stderr } = await operator.quorate(name, ...words);
     if (exitCode !== 0) throw new Error(stderr);
     return stdout;
   });

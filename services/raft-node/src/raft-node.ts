@@ -421,7 +421,7 @@ export class RaftNode {
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailures.heldIndex,
       voidedRequests: this.#applyFailures.voidedRequests,
-      // V8 adds each property after a spread by a slow call, and the simulation asks for this status at every step.
+      // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
     };
