@@ -28,7 +28,7 @@ describe("the timeouts of requests", () => {
     expect(time.step()).toBe(false);
   });
 
-  it("spare a request that was answered, and include one that a timeout has started", () => {
+  it("skip an answered request, and include a request that a callback has sent", () => {
     const { time, client } = build();
     const results: string[] = [];
     const ask = (subject: string, timeoutMs: number, then = (): void => {}): void =>
@@ -48,7 +48,7 @@ describe("the timeouts of requests", () => {
     ]);
   });
 
-  it("leave no timer if a timeout is the end of its process", () => {
+  it("leave no timer if a callback ends the process", () => {
     const { time, network, client } = build();
     client.request("silent", EMPTY_BYTES, { timeoutMs: 5000 }, () => {});
     client.request("silent", EMPTY_BYTES, { timeoutMs: 50 }, () => network.crash("client"));
