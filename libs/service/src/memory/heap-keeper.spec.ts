@@ -59,7 +59,7 @@ describe("HeapKeeper", () => {
   it("collects every two minutes under a light load that never pauses, and has the memory returned then", () => {
     const { grow, collected, looks } = build(3000);
     for (let ms = 0; ms < 300_000; ms += 200) grow("old", 0.2);
-    expect(collected).toEqual(["all", "all"]);
+    expect(collected).toEqual(["background", "background"]);
     expect(looks.filter(Boolean)).toHaveLength(2);
   });
 

@@ -13,8 +13,13 @@ export interface HeapUse {
   readonly bufferBytes: number;
 }
 
-/** "young": the new objects. "all": every object. "shrink": the same, and the free pages go back to the system. */
-export type Collection = "young" | "all" | "shrink";
+/**
+ * - "young": the new objects.
+ * - "background": every object, step by step while the thread goes on.
+ * - "all": every object, at once. V8 then drops much of its optimized code, which costs about a second of processor time to make again.
+ * - "shrink": the same, and the free pages go back to the system.
+ */
+export type Collection = "young" | "background" | "all" | "shrink";
 
 export interface HeapKeeperDependencies {
   readonly clock: Clock;
@@ -85,7 +90,7 @@ export class HeapKeeper {
     const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
     const isRoutine = this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX;
     if (isDue) this.#collect("shrink");
-    else if (isRoutine) this.#collect("all");
+    else if (isRoutine) this.#collect("background");
     else this.#collectGarbage();
     this.dependencies.looked?.(isDue || isRoutine);
   }
