@@ -54,7 +54,7 @@ describe("a full collection of garbage", () => {
     [AMPLE_BYTES, "optimized"],
     [AMPLE_BYTES / 2, "dropped"],
   ])("that V8 starts in a quiet process with a limit of %d bytes leaves the code %s", (limit, code) => {
-    // V8 plans such a collection when its old objects have grown, and symbols are old from the start. The flags spare the wait.
+    // V8 plans such a collection when its old objects have grown, and symbols are old from the start. With these flags, V8 starts it at once.
     const start = `${built("tune-v8")}.tuneV8(${limit}); globalThis.old = Array.from({ length: 100_000 }, () => Symbol())`;
     const flags = ["--optimize-for-size", "--gc-memory-reducer-start-delay-ms=10"];
     expect(afterFullCollection(start, flags)).toEqual({ code, stderr: "" });
