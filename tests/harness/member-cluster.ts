@@ -167,7 +167,11 @@ export class MemberCluster implements AsyncDisposable {
     const { flags, environment } = this.planOf(name);
     const args = [this.#programOf(name), "member", ...SMALL_BALLAST, ...flags, ...more];
     const env = { ...process.env, ...this.options.environment, ...environment };
-    const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"], env });
+    // The script `bin/quorate` gives Node this flag too. Without it, a member starts twice.
+    const child = spawn(nodeExecutable, ["--max-semi-space-size=8", ...args], {
+      stdio: ["ignore", "pipe", "pipe"],
+      env,
+    });
     this.#children.push(child);
     this.#earlierLogs.set(name, `${this.earlierLogOf(name)}${this.logOf(name)}`);
     this.#running.set(name, { child, output: new CapturedOutput(child) });
