@@ -29,7 +29,6 @@ export function collectGarbage(collection: Collection): void {
 /** A measurement of memory is Node's only call that starts one of V8's usual collections, which keep the optimized code. */
 function startBackgroundCollection(): void {
   // Node would print a warning that the call is experimental, in the middle of a log of JSON lines.
-  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is only put back
   const { emitWarning } = process;
   process.emitWarning = () => undefined;
   void measureMemory({ execution: "eager" });
