@@ -5,22 +5,18 @@ const MIB = 1024 * 1024;
 
 function build(roomMib: number, shrinkAfterMs?: number) {
   const time = new VirtualTime();
-  const heap = { live: 20, young: 0, old: 0 };
+  const heap = { young: 0, old: 0 };
   const collected: Collection[] = [];
   const looks: boolean[] = [];
   new HeapKeeper(
     { garbageBytes: 10 * MIB, shrinkAfterMs },
     {
       clock: time,
-      measure: () => ({ objectBytes: heap.live * MIB, bufferBytes: (heap.young + heap.old) * MIB }),
+      measure: () => ({ objectBytes: 20 * MIB, bufferBytes: (heap.young + heap.old) * MIB }),
       collect: (collection) => {
         collected.push(collection);
-        const free = (): void => {
-          heap.young = 0;
-          if (collection !== "young") heap.old = 0;
-        };
-        if (collection === "background") time.setTimer(50, free);
-        else free();
+        heap.young = 0;
+        if (collection !== "young") heap.old = 0;
       },
       roomBytes: () => roomMib * MIB,
       looked: (hasCleanedUp) => looks.push(hasCleanedUp),
@@ -63,31 +59,8 @@ describe("HeapKeeper", () => {
   it("collects every two minutes under a light load that never pauses, and has the memory returned then", () => {
     const { grow, collected, looks } = build(3000);
     for (let ms = 0; ms < 300_000; ms += 200) grow("old", 0.2);
-    expect(collected).toEqual(["background", "background"]);
+    expect(collected).toEqual(["all", "all"]);
     expect(looks.filter(Boolean)).toHaveLength(2);
-  });
-
-  it("doesn't take a collection of garbage for work, so a light load keeps its compiled code", () => {
-    const { grow, collected } = build(3000);
-    for (let ms = 0; ms < 3_600_000; ms += 200) grow("old", 0.02);
-    expect(new Set(collected)).toEqual(new Set(["background"]));
-  });
-
-  it("collects at once when memory is short, also if the routine collection is due", () => {
-    const { time, grow, collected } = build(0);
-    time.advance(120_000);
-    grow("old", 11);
-    expect(collected).toEqual(["young", "all"]);
-  });
-
-  it("shrinks a heap that was too large for it, once V8 has made it small", () => {
-    const { time, grow, collected } = build(3000);
-    grow("live", 100);
-    time.advance(60_000);
-    expect(collected).toEqual([]);
-    grow("live", -100);
-    time.advance(5000);
-    expect(collected).toEqual(["shrink"]);
   });
 
   it("shrinks the heap once after each time of work", () => {

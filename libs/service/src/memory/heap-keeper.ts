@@ -13,13 +13,8 @@ export interface HeapUse {
   readonly bufferBytes: number;
 }
 
-/**
- * - "young": the new objects.
- * - "background": every object, step by step while the thread goes on.
- * - "all": every object, at once. V8 then drops much of its optimized code, which costs about a second of processor time to make again.
- * - "shrink": like "all", and the free pages go back to the system.
- */
-export type Collection = "young" | "background" | "all" | "shrink";
+/** "young": the new objects. "all": every object. "shrink": the same, and the free pages go back to the system. */
+export type Collection = "young" | "all" | "shrink";
 
 export interface HeapKeeperDependencies {
   readonly clock: Clock;
@@ -27,7 +22,7 @@ export interface HeapKeeperDependencies {
   readonly collect: (collection: Collection) => void;
   /** What the process may still take before it is short of memory. */
   readonly roomBytes: () => number;
-  /** Called after each look at the heap. @param hasCleanedUp It has shrunk the heap or started a routine collection, so memory is worth returning. */
+  /** Called after each look at the heap. @param hasCleanedUp It has collected all garbage at a quiet time, so memory is worth returning. */
   readonly looked?: (hasCleanedUp: boolean) => void;
 }
 
@@ -42,7 +37,7 @@ const IDLE_MS = 2000;
 const IDLE_BYTES = 1024 * 1024;
 /** Shrinking stops the thread, so it must have worked since the last time. */
 const WORK_BYTES = 8 * 1024 * 1024;
-/** A larger heap would stop the thread for too long. V8 collects its garbage later, step by step. */
+/** A larger heap would stop the thread for too long. V8 shrinks it later, step by step. */
 const SHRUNK_BYTES_MAX = 64 * 1024 * 1024;
 /** Under a light load, V8 lets garbage pile up for half an hour. So a small heap is also collected this often, as Go does it. */
 const ROUTINE_MS = 120_000;
@@ -84,15 +79,14 @@ export class HeapKeeper {
   /** Work that gives timers no turn calls this itself. */
   look(): void {
     const use = this.dependencies.measure();
-    const change = sum(use) - this.#bytes;
+    const change = Math.abs(sum(use) - this.#bytes);
     this.#bytes = sum(use);
-    this.#planNextLook(Math.abs(change));
-    const isSmall = use.objectBytes <= SHRUNK_BYTES_MAX;
-    const isDue = this.#isIdleAfterWork(Math.max(0, change)) && isSmall;
+    this.#planNextLook(change);
+    const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
+    const isRoutine = this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX;
     if (isDue) this.#collect("shrink");
+    else if (isRoutine) this.#collect("all");
     else this.#collectGarbage();
-    const isRoutine = this.#hasOldGarbage() && isSmall;
-    if (isRoutine) this.#collect("background");
     this.dependencies.looked?.(isDue || isRoutine);
   }
 
@@ -130,18 +124,16 @@ export class HeapKeeper {
     const { clock, collect, measure } = this.dependencies;
     const startedAt = clock.now();
     collect(collection);
-    if (collection !== "young") this.#collectedAt = startedAt;
-    if (collection === "shrink") this.#workBytes = 0;
-    if (collection === "background") return; // it has freed nothing yet
     this.#bytes = this.#youngFloor = sum(measure());
     if (collection === "young") return;
     this.#floor = this.#bytes;
+    this.#collectedAt = startedAt;
     this.#nextFullAt = startedAt + (clock.now() - startedAt) / FULL_SHARE_MAX;
   }
 
-  #isIdleAfterWork(grownBytes: number): boolean {
+  #isIdleAfterWork(change: number): boolean {
     const now = this.dependencies.clock.now();
-    this.#recentBytes += grownBytes;
+    this.#recentBytes += change;
     if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;
     const isIdle = this.#recentBytes <= IDLE_BYTES;
     if (!isIdle) {
@@ -152,7 +144,9 @@ export class HeapKeeper {
     this.#idleSince = now;
     if (!isIdle || this.#workBytes < WORK_BYTES) return false;
     // Shrinking also drops compiled code, which the next load would have to make again.
-    return now - this.#workedAt >= (this.options.shrinkAfterMs ?? IDLE_MS);
+    if (now - this.#workedAt < (this.options.shrinkAfterMs ?? IDLE_MS)) return false;
+    this.#workBytes = 0;
+    return true;
   }
 }
 

@@ -1,8 +1,8 @@
-import { getHeapStatistics } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { systemClock, type Clock } from "@quorate/base";
-import { collectGarbage } from "./collect-garbage";
-import { HeapKeeper, type HeapKeeperOptions } from "./heap-keeper";
+import { HeapKeeper, type Collection, type HeapKeeperOptions } from "./heap-keeper";
 import { MemoryCells, type ThreadName } from "./memory-cells";
 
 /** Node hands this to every thread that starts later. */
@@ -11,6 +11,12 @@ interface SharedBudget extends HeapKeeperOptions {
 }
 
 const SHARED_BUDGET = "quorate memory budget";
+
+const COLLECTIONS = {
+  young: { type: "minor" },
+  all: undefined,
+  shrink: { type: "major", flavor: "last-resort" },
+} as const;
 
 /** Its timers let a thread end. */
 export const BACKGROUND_CLOCK: Clock = {
@@ -45,10 +51,26 @@ export function keepHeap(
       cells.measured(thread, heap.total_physical_size, heap.external_memory);
       return { objectBytes: heap.used_heap_size, bufferBytes: heap.external_memory };
     },
-    collect: collectGarbage,
+    collect,
     roomBytes: () => cells.roomBytes,
     ...(looked !== undefined && { looked }),
   });
   keeper.start();
   return keeper;
+}
+
+type Collector = (options?: (typeof COLLECTIONS)[Collection]) => void;
+
+let collector = (globalThis as { gc?: Collector }).gc;
+
+function collect(collection: Collection): void {
+  if (collector === undefined) {
+    // While a flag is changed, V8 refuses precompiled modules. If another thread resets it first, the next call gets the function.
+    setFlagsFromString("--expose-gc");
+    collector = runInNewContext("globalThis.gc") as Collector | undefined;
+    setFlagsFromString("--no-expose-gc");
+  }
+  const options = COLLECTIONS[collection];
+  if (options === undefined) collector?.();
+  else collector?.(options);
 }
