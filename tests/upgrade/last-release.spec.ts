@@ -54,6 +54,17 @@ function planRelease(members: number, ...flags: readonly string[]): Promise<Secu
   return SecuredMembers.plan({ members, flags, program: released });
 }
 
+/**
+ * Healing in the last release can wait for ever: two of its members lose each other's answers if they happen to have two direct connections.
+ * So m2, which is one of each such pair here, has none.
+ */
+async function planHealingRelease(): Promise<SecuredMembers> {
+  const cluster = await planRelease(3, "--auto-heal");
+  const flags = [...cluster.members.planOf("m2").flags, "--direct-connections", "off"];
+  cluster.members.replan("m2", { flags, environment: undefined });
+  return cluster;
+}
+
 function start(
   { members }: SecuredMembers,
   name: string,
@@ -68,7 +79,7 @@ describe("a cluster of the last release", () => {
   scenario(
     "is upgraded one member at a time, goes back, and heals a wiped member of either build",
     async () => {
-      await using cluster = await planRelease(3, "--auto-heal");
+      await using cluster = await planHealingRelease();
       const { members, operator } = cluster;
       await cluster.found();
       const ids = (): Promise<string[]> => Promise.all(ALL.map((name) => operator.idOf(name)));
@@ -175,6 +186,7 @@ describe("a cluster of the last release", () => {
         start(cluster, "m1", former);
         start(cluster, "m2", survivor);
         await operator.write("m2");
+        await operator.lead("m2"); // the other two have the same build: see `planHealingRelease`
         members.start("m3");
         await operator.untilHealthy(ALL);
       },
@@ -236,7 +248,7 @@ describe("this build opens folders of the last release", () => {
   scenario(
     "during a healing: admission asked, data set aside, also half-way, and admission granted",
     async () => {
-      await using cluster = await planRelease(3, "--auto-heal");
+      await using cluster = await planHealingRelease();
       const { members, operator } = cluster;
       const path = (name: string, ...parts: readonly string[]): string =>
         cluster.pathOf(name, "member", ...parts);

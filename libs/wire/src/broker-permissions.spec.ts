@@ -3,6 +3,7 @@ import {
   BROKER_ROLES,
   brokerUserOptions,
   brokerPermissions,
+  mayAnswerNode,
   type BrokerPermissions,
   type BrokerRole,
   type BrokerUser,
@@ -50,6 +51,19 @@ describe("brokerPermissions", () => {
       }
     },
   );
+
+  it.each(BROKER_ROLES)("lets the role %s answer a node directly only if the broker lets it", (role) => {
+    const inboxOf = (user: BrokerUser): string => `${brokerUserOptions(CLUSTER, user).inboxPrefix}.id`;
+    const [from, to] = [inboxOf(userOf(role)), inboxOf(userOf("node"))];
+    expect(mayAnswerNode(from, to)).toBe(mayPublish(brokerPermissions(CLUSTER, userOf(role)), `${to}.r.1`));
+    expect(mayAnswerNode(inboxOf({ roles: [role], user: undefined }), to)).toBe(false);
+    expect(
+      mayAnswerNode(
+        inboxOf({ roles: [role], user: undefined }),
+        inboxOf({ roles: ["node"], user: undefined }),
+      ),
+    ).toBe(true);
+  });
 
   it("needs every pattern: each one covers a subject that somebody uses", () => {
     const covered = (patterns: readonly string[]): string[] =>

@@ -271,6 +271,11 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
   };
 }
 
+/** True if the owner of the inbox `from` may answer any request of the raft-node with the inbox `to`: it is a node, or no login is needed. */
+export function mayAnswerNode(from: string, to: string): boolean {
+  return /^q\.[^.]+\.inbox\./.test(from) || to.startsWith(`${ANONYMOUS_INBOX}.`);
+}
+
 /**
  * Returns a subject for each pattern that matches it but has no subscribers: no member has id 0. Patterns without
  * wildcards are left out, because they name subjects in use. So are events, because their subscribers use wildcards.

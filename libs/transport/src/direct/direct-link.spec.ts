@@ -6,6 +6,7 @@ import { FaultPlan } from "../../testing/network-faults";
 import type { RequestResult, Transport } from "../transport";
 import { MemoryChannels } from "../../testing/memory-channels";
 import { DirectConnections } from "./direct-connections";
+import { DirectSession } from "./direct-session";
 import { GREETING_HEADER } from "./greeting";
 
 /** A node that answers on `own.*`, and a gateway that asks it. */
@@ -17,13 +18,14 @@ class Place {
   /** What the node heard on its own subject. */
   readonly heard: string[] = [];
 
-  constructor(addressed = true) {
+  constructor(addressed = true, mayAnswer = false) {
     this.network = new MemoryNetwork(
       {
         fragmentBytes: 1000,
         direct: {
           hasOneReceiver: (subject) => addressed && subject.startsWith("own."),
           acceptsReply: (reply) => reply.startsWith("_INBOX."),
+          mayAnswer: () => mayAnswer,
         },
       },
       { clock: this.time, scheduler: this.time, prng: seededPrng(1) },
@@ -51,6 +53,16 @@ class Place {
     return [...new Set(Array.from({ length: ms / 200 }, () => this.ask("asked")))];
   }
 
+  /** Lets the node ask the gateway, while their direct connection only carries requests in the other direction. */
+  askBack(): RequestResult["kind"][] {
+    this.gateway.subscribe("shared", ({ payload, reply }) => void this.gateway.publish(reply!, payload));
+    this.ask("opens the connection");
+    const results: RequestResult["kind"][] = [];
+    this.node.request("shared", utf8("1"), { timeoutMs: 50 }, ({ kind }) => results.push(kind));
+    this.time.advance(200);
+    return results;
+  }
+
   /** Only messages that don't go through the broker arrive. */
   loseBrokerMessages(): void {
     this.network.faults.setEverywhere({ lossChance: 1 });
@@ -58,6 +70,8 @@ class Place {
 }
 
 describe("DirectLink", () => {
+  afterEach(() => jest.restoreAllMocks());
+
   it("finds the receiver through the broker, and needs the broker no more", () => {
     const place = new Place();
     expect(place.gateway.isDirect("own.x")).toBe(false);
@@ -70,13 +84,16 @@ describe("DirectLink", () => {
   });
 
   it("answers through the broker if the direct connection only carries requests in the other direction", () => {
-    const place = new Place();
-    place.gateway.subscribe("shared", ({ payload, reply }) => void place.gateway.publish(reply!, payload));
-    place.ask("opens the connection");
-    const results: RequestResult["kind"][] = [];
-    place.node.request("shared", utf8("1"), { timeoutMs: 50 }, ({ kind }) => results.push(kind));
-    place.time.advance(200);
-    expect(results).toEqual(["answer"]);
+    expect(new Place().askBack()).toEqual(["answer"]);
+  });
+
+  it.each([
+    ["takes", "may answer any request", true, "answer"],
+    ["drops", "only sends requests", false, "no-answer"],
+  ])("%s an answer on such a connection from a client that %s", (_, __, mayAnswer, result) => {
+    // Commit 10c51d1d answers on any connection.
+    jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
+    expect(new Place(true, mayAnswer).askBack()).toEqual([result]);
   });
 
   it.each(["at the same time", "one after the other"])(

@@ -24,6 +24,11 @@ export interface DirectLinkOptions {
   readonly hasOneReceiver: (subject: string) => boolean;
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string) => boolean;
+  /**
+   * True if the broker lets the owner of the inbox `from` answer any request of the inbox `to`. Two raft-nodes may have two connections,
+   * and a node of commit 10c51d1d then answers on its newest, also if that carries no requests to it.
+   */
+  readonly mayAnswer?: (from: string, to: string) => boolean;
 }
 
 export interface DirectLinkDependencies {
@@ -78,6 +83,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       (inbox, channel) => {
         const session = this.#open(inbox, channel);
         session.ownsInbox = true; // it got the offer there
+        session.mayAnswer = options.mayAnswer?.(inbox, this.inbox) === true;
         const way = this.#takeAwaited(inbox);
         if (way !== undefined) take(session, way);
         return session;
