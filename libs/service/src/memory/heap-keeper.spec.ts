@@ -5,18 +5,28 @@ const MIB = 1024 * 1024;
 
 function build(roomMib: number, shrinkAfterMs?: number) {
   const time = new VirtualTime();
-  const heap = { young: 0, old: 0 };
+  const heap = { live: 20, young: 0, old: 0 };
+  let hasCollectedAll = false;
+  const collectAll = (): void => {
+    heap.young = heap.old = 0;
+    hasCollectedAll = true;
+  };
   const collected: Collection[] = [];
   const looks: boolean[] = [];
   new HeapKeeper(
     { garbageBytes: 10 * MIB, shrinkAfterMs },
     {
       clock: time,
-      measure: () => ({ objectBytes: 20 * MIB, bufferBytes: (heap.young + heap.old) * MIB }),
+      measure: () => ({ objectBytes: heap.live * MIB, bufferBytes: (heap.young + heap.old) * MIB }),
       collect: (collection) => {
         collected.push(collection);
         heap.young = 0;
-        if (collection !== "young") heap.old = 0;
+        if (collection !== "young") collectAll();
+      },
+      hasCollectedAll: () => {
+        const has = hasCollectedAll;
+        hasCollectedAll = false;
+        return has;
       },
       roomBytes: () => roomMib * MIB,
       looked: (hasCleanedUp) => looks.push(hasCleanedUp),
@@ -26,7 +36,7 @@ function build(roomMib: number, shrinkAfterMs?: number) {
     heap[part] += mib;
     time.advance(200);
   };
-  return { time, grow, collected, looks };
+  return { time, grow, collected, looks, collectAll };
 }
 
 describe("HeapKeeper", () => {
@@ -56,11 +66,40 @@ describe("HeapKeeper", () => {
     expect(collected).toEqual([]);
   });
 
-  it("collects every two minutes under a light load that never pauses, and has the memory returned then", () => {
+  it("collects every five minutes under a light load that never pauses, and has the memory returned then", () => {
     const { grow, collected, looks } = build(3000);
-    for (let ms = 0; ms < 300_000; ms += 200) grow("old", 0.2);
-    expect(collected).toEqual(["all", "all"]);
-    expect(looks.filter(Boolean)).toHaveLength(2);
+    for (let ms = 0; ms < 16 * 60_000; ms += 200) grow("old", 0.2);
+    expect(collected).toEqual(["all", "all", "all"]);
+    expect(looks.filter(Boolean)).toHaveLength(3);
+  });
+
+  it("forces no collection while V8 collects often enough, and still has the memory returned", () => {
+    const { grow, collected, looks, collectAll } = build(3000);
+    for (let ms = 200; ms < 16 * 60_000; ms += 200) {
+      grow("old", 0.2);
+      if (ms % 200_000 === 0) collectAll();
+    }
+    expect(collected).toEqual([]);
+    expect(looks.filter(Boolean)).toHaveLength(3);
+  });
+
+  it("doesn't take V8's collections for work, so it doesn't shrink the heap under a light load", () => {
+    const { grow, collected, collectAll } = build(3000);
+    for (let ms = 200; ms < 3_600_000; ms += 200) {
+      grow("old", 0.02);
+      if (ms % 200_000 === 0) collectAll();
+    }
+    expect(collected).toEqual([]);
+  });
+
+  it("shrinks a heap that was too large for it, once V8 has made it small", () => {
+    const { time, grow, collected } = build(3000);
+    grow("live", 100);
+    time.advance(60_000);
+    expect(collected).toEqual([]);
+    grow("live", -100);
+    time.advance(5000);
+    expect(collected).toEqual(["shrink"]);
   });
 
   it("shrinks the heap once after each time of work", () => {

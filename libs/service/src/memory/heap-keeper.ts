@@ -13,16 +13,22 @@ export interface HeapUse {
   readonly bufferBytes: number;
 }
 
-/** "young": the new objects. "all": every object. "shrink": the same, and the free pages go back to the system. */
+/**
+ * - "young": the new objects.
+ * - "all": every object. V8 then drops much of its optimized code, which takes about a second of processor time to make again.
+ * - "shrink": like "all", and the free pages go back to the system.
+ */
 export type Collection = "young" | "all" | "shrink";
 
 export interface HeapKeeperDependencies {
   readonly clock: Clock;
   readonly measure: () => HeapUse;
   readonly collect: (collection: Collection) => void;
+  /** Whether there was a full collection since the last call, be it one of V8's own. */
+  readonly hasCollectedAll: () => boolean;
   /** What the process may still take before it is short of memory. */
   readonly roomBytes: () => number;
-  /** Called after each look at the heap. @param hasCleanedUp It has collected all garbage at a quiet time, so memory is worth returning. */
+  /** Called after each look at the heap. @param hasCleanedUp All garbage was collected lately, so memory is worth returning. */
   readonly looked?: (hasCleanedUp: boolean) => void;
 }
 
@@ -37,10 +43,13 @@ const IDLE_MS = 2000;
 const IDLE_BYTES = 1024 * 1024;
 /** Shrinking stops the thread, so it must have worked since the last time. */
 const WORK_BYTES = 8 * 1024 * 1024;
-/** A larger heap would stop the thread for too long. V8 shrinks it later, step by step. */
+/** A larger heap would stop the thread for too long. V8 collects its garbage later, step by step. */
 const SHRUNK_BYTES_MAX = 64 * 1024 * 1024;
-/** Under a light load, V8 lets garbage pile up for half an hour. So a small heap is also collected this often, as Go does it. */
-const ROUTINE_MS = 120_000;
+/**
+ * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is collected if V8 has not done so in this time. At the
+ * usual load of a cluster, V8 does it about every three minutes, and keeps the optimized code.
+ */
+const ROUTINE_MS = 300_000;
 
 /**
  * Collects the garbage of one thread before it exceeds its share, and shrinks the heap once the thread is idle. V8 alone lets each thread
@@ -53,7 +62,7 @@ export class HeapKeeper {
   #youngFloor: number;
   #floor: number;
   #nextFullAt = -Infinity;
-  #collectedAt: number;
+  #routineAt: number;
   #idleSince: number;
   #workedAt: number;
   #recentBytes = 0;
@@ -65,7 +74,7 @@ export class HeapKeeper {
     private readonly dependencies: HeapKeeperDependencies,
   ) {
     this.#bytes = this.#youngFloor = this.#floor = sum(dependencies.measure());
-    this.#collectedAt = this.#idleSince = this.#workedAt = dependencies.clock.now();
+    this.#routineAt = this.#idleSince = this.#workedAt = dependencies.clock.now();
   }
 
   /** Runs until the thread ends. */
@@ -79,13 +88,15 @@ export class HeapKeeper {
   /** Work that gives timers no turn calls this itself. */
   look(): void {
     const use = this.dependencies.measure();
-    const change = Math.abs(sum(use) - this.#bytes);
+    const change = sum(use) - this.#bytes;
     this.#bytes = sum(use);
-    this.#planNextLook(change);
-    const isDue = this.#isIdleAfterWork(change) && use.objectBytes <= SHRUNK_BYTES_MAX;
-    const isRoutine = this.#hasOldGarbage() && use.objectBytes <= SHRUNK_BYTES_MAX;
+    this.#planNextLook(Math.abs(change));
+    const isSmall = use.objectBytes <= SHRUNK_BYTES_MAX;
+    const isDue = this.#isIdleAfterWork(Math.max(0, change)) && isSmall;
+    const isRoutine = this.#hasOldGarbage() && isSmall;
+    if (isRoutine) this.#routineAt = this.dependencies.clock.now();
     if (isDue) this.#collect("shrink");
-    else if (isRoutine) this.#collect("all");
+    else if (isRoutine && !this.dependencies.hasCollectedAll()) this.#collect("all");
     else this.#collectGarbage();
     this.dependencies.looked?.(isDue || isRoutine);
   }
@@ -105,8 +116,7 @@ export class HeapKeeper {
 
   #hasOldGarbage(): boolean {
     return (
-      this.#bytes - this.#floor > IDLE_BYTES &&
-      this.dependencies.clock.now() - this.#collectedAt >= ROUTINE_MS
+      this.#bytes - this.#floor > IDLE_BYTES && this.dependencies.clock.now() - this.#routineAt >= ROUTINE_MS
     );
   }
 
@@ -127,13 +137,15 @@ export class HeapKeeper {
     this.#bytes = this.#youngFloor = sum(measure());
     if (collection === "young") return;
     this.#floor = this.#bytes;
-    this.#collectedAt = startedAt;
+    this.#routineAt = startedAt;
+    this.dependencies.hasCollectedAll(); // the next call must not report this collection
+    if (collection === "shrink") this.#workBytes = 0;
     this.#nextFullAt = startedAt + (clock.now() - startedAt) / FULL_SHARE_MAX;
   }
 
-  #isIdleAfterWork(change: number): boolean {
+  #isIdleAfterWork(grownBytes: number): boolean {
     const now = this.dependencies.clock.now();
-    this.#recentBytes += change;
+    this.#recentBytes += grownBytes;
     if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;
     const isIdle = this.#recentBytes <= IDLE_BYTES;
     if (!isIdle) {
@@ -144,9 +156,7 @@ export class HeapKeeper {
     this.#idleSince = now;
     if (!isIdle || this.#workBytes < WORK_BYTES) return false;
     // Shrinking also drops compiled code, which the next load would have to make again.
-    if (now - this.#workedAt < (this.options.shrinkAfterMs ?? IDLE_MS)) return false;
-    this.#workBytes = 0;
-    return true;
+    return now - this.#workedAt >= (this.options.shrinkAfterMs ?? IDLE_MS);
   }
 }
 

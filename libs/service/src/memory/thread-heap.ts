@@ -52,11 +52,22 @@ export function keepHeap(
       return { objectBytes: heap.used_heap_size, bufferBytes: heap.external_memory };
     },
     collect,
+    hasCollectedAll: fullCollectionProbe(),
     roomBytes: () => cells.roomBytes,
     ...(looked !== undefined && { looked }),
   });
   keeper.start();
   return keeper;
+}
+
+/** Returns a function that says whether there was a full collection since its last call. Only such a one clears a weak reference. */
+export function fullCollectionProbe(): () => boolean {
+  let reference = new WeakRef({});
+  return () => {
+    const isCleared = reference.deref() === undefined;
+    reference = new WeakRef({});
+    return isCleared;
+  };
 }
 
 type Collector = (options?: (typeof COLLECTIONS)[Collection]) => void;
