@@ -56,7 +56,7 @@ function planRelease(members: number, ...flags: readonly string[]): Promise<Secu
 
 /**
  * Healing in the last release can wait for ever: two of its members lose each other's answers if they happen to have two direct connections.
- * So m2, which is one of each such pair here, has none.
+ * Every such pair here includes m2, so it gets no direct connections.
  */
 async function planHealingRelease(): Promise<SecuredMembers> {
   const cluster = await planRelease(3, "--auto-heal");
@@ -90,7 +90,7 @@ describe("a cluster of the last release", () => {
         const load = new WriteLoad({ prefix, writers: 2, pace: "calm" }, client);
         try {
           await members.stop(name);
-          start(cluster, name, program);
+          start(cluster, name, program, "--direct-connections", "auto");
           await operator.untilWhole(ALL);
           await operator.lead(name);
           await operator.write(name);

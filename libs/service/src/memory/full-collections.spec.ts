@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { AMPLE_BYTES } from "./memory-budget";
+import { memoryLimitOf } from "./memory-limit";
 
 const built = (name: string) => `require(${JSON.stringify(join(__dirname, "../../dist/memory", name))})`;
 
@@ -25,13 +26,14 @@ describe("a full collection of garbage", () => {
     expect(run(program, "--expose-gc")).toBe("false true false");
   });
 
-  it.each([
-    [AMPLE_BYTES, "optimized"],
-    [AMPLE_BYTES / 2, "dropped"],
-  ])("that V8 starts in a quiet process with a limit of %d bytes leaves the code %s", (limit, code) => {
-    // The function uses a class without a living object, like the code that decodes a message.
-    // V8 plans such a collection when its old objects have grown, and symbols are old from the start.
-    const program = `
+  it.each([AMPLE_BYTES, AMPLE_BYTES / 2])(
+    "of a quiet process keeps optimized code only with ample memory: %d bytes",
+    (limit) => {
+      // A container may have less than the limit.
+      const code = memoryLimitOf(limit).bytes >= AMPLE_BYTES ? "optimized" : "dropped";
+      // The function uses a class without a living object, like the code that decodes a message.
+      // V8 plans such a collection when its old objects have grown, and symbols are old from the start.
+      const program = `
       class Message { constructor(id) { this.id = id; } }
       const last = {};
       function decode(id) { last.message = new Message(id); const read = last.message.id; last.message = null; return read; }
@@ -50,7 +52,8 @@ describe("a full collection of garbage", () => {
         ${built("tune-v8")}.tuneV8(${limit});
         globalThis.old = Array.from({ length: 100_000 }, () => Symbol());
       });`;
-    const startsAtOnce = ["--optimize-for-size", "--gc-memory-reducer-start-delay-ms=10"];
-    expect(run(program, "--allow-natives-syntax", ...startsAtOnce)).toBe(code);
-  });
+      const startsAtOnce = ["--optimize-for-size", "--gc-memory-reducer-start-delay-ms=10"];
+      expect(run(program, "--allow-natives-syntax", ...startsAtOnce)).toBe(code);
+    },
+  );
 });

@@ -92,6 +92,15 @@ describe("HeapKeeper", () => {
     expect(collected).toEqual([]);
   });
 
+  it("doesn't take a busy thread for idle when each look finds less young garbage than the one before", () => {
+    const { grow, collected } = build(0);
+    for (let round = 0; round < 5; round += 1) {
+      grow("young", 8);
+      for (let step = 0; step < 32; step += 1) grow("young", -0.25);
+    }
+    expect(collected).toEqual([]);
+  });
+
   it("shrinks a heap that was too large for it, once V8 has made it small", () => {
     const { time, grow, collected } = build(3000);
     grow("live", 100);

@@ -24,7 +24,7 @@ export interface HeapKeeperDependencies {
   readonly clock: Clock;
   readonly measure: () => HeapUse;
   readonly collect: (collection: Collection) => void;
-  /** Whether there was a full collection since the last call, be it one of V8's own. */
+  /** Whether there was a full collection since the last call, including V8's own. */
   readonly hasCollectedAll: () => boolean;
   /** What the process may still take before it is short of memory. */
   readonly roomBytes: () => number;
@@ -46,8 +46,8 @@ const WORK_BYTES = 8 * 1024 * 1024;
 /** A larger heap would stop the thread for too long. V8 collects its garbage later, step by step. */
 const SHRUNK_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is collected if V8 has not done so in this time. At the
- * usual load of a cluster, V8 does it about every three minutes, and keeps the optimized code.
+ * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is checked this often, and collected if V8 has not done so
+ * since the last check. At the usual load of a cluster, V8 does it about every three minutes, and keeps the optimized code.
  */
 const ROUTINE_MS = 300_000;
 
@@ -92,7 +92,7 @@ export class HeapKeeper {
     this.#bytes = sum(use);
     this.#planNextLook(Math.abs(change));
     const isSmall = use.objectBytes <= SHRUNK_BYTES_MAX;
-    const isDue = this.#isIdleAfterWork(Math.max(0, change)) && isSmall;
+    const isDue = this.#isIdleAfterWork(change) && isSmall;
     const isRoutine = this.#hasOldGarbage() && isSmall;
     if (isRoutine) this.#routineAt = this.dependencies.clock.now();
     if (isDue) this.#collect("shrink");
@@ -143,9 +143,11 @@ export class HeapKeeper {
     this.#nextFullAt = startedAt + (clock.now() - startedAt) / FULL_SHARE_MAX;
   }
 
-  #isIdleAfterWork(grownBytes: number): boolean {
+  #isIdleAfterWork(change: number): boolean {
     const now = this.dependencies.clock.now();
-    this.#recentBytes += grownBytes;
+    // A collection is no work. But it hides what was allocated before it, so the wait for idleness begins again.
+    if (change < 0) this.#idleSince = now;
+    else this.#recentBytes += change;
     if (this.#recentBytes <= IDLE_BYTES && now - this.#idleSince < IDLE_MS) return false;
     const isIdle = this.#recentBytes <= IDLE_BYTES;
     if (!isIdle) {

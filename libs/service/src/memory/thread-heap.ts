@@ -60,7 +60,7 @@ export function keepHeap(
   return keeper;
 }
 
-/** Returns a function that says whether there was a full collection since its last call. Only such a one clears a weak reference. */
+/** Returns a function that says whether there was a full collection since its last call. Only a full collection clears a weak reference. */
 export function fullCollectionProbe(): () => boolean {
   let reference = new WeakRef({});
   return () => {

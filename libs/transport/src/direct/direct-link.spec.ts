@@ -90,11 +90,14 @@ describe("DirectLink", () => {
   it.each([
     ["takes", "may answer any request", true, "answer"],
     ["drops", "only sends requests", false, "no-answer"],
-  ])("%s an answer on such a connection from a client that %s", (_, __, mayAnswer, result) => {
-    // Commit 10c51d1d answers on any connection.
-    jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
-    expect(new Place(true, mayAnswer).askBack()).toEqual([result]);
-  });
+  ])(
+    "%s an answer on a connection that carries no requests to the answerer, if that %s",
+    (_, __, mayAnswer, result) => {
+      // Commit 10c51d1d answers on any connection.
+      jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
+      expect(new Place(true, mayAnswer).askBack()).toEqual([result]);
+    },
+  );
 
   it.each(["at the same time", "one after the other"])(
     "opens one connection for both directions if two clients greet each other %s",

@@ -88,7 +88,7 @@ export class DirectSession {
     this.#granted.set(subject, receive);
   }
 
-  /** The other side drops answers on a connection over which it sends no requests. */
+  /** The other side may drop answers on a connection over which it sends no requests. */
   isHeardOn(privateSubject: string): boolean {
     return this.#granted.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
