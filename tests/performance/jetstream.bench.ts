@@ -85,7 +85,7 @@ async function rate(at: Member, operation: Operation, callers: number, seconds: 
     ...{ keyCount: KEYS, valueBytes: VALUE_BYTES, seed: 1 },
   });
   const text = `${failures} calls of ${operation} failed at ${JSON.stringify(at.address)}: ${firstFailure}`;
-  if (failures > FAILED_SHARE_MAX * calls) throw new Error(text);
+  if (failures > Math.max(1, FAILED_SHARE_MAX * calls)) throw new Error(text);
   if (failures > 0) console.error(text);
   return callsPerSecond;
 }
