@@ -271,7 +271,10 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
   };
 }
 
-/** True if the owner of the inbox `from` may answer any request of the raft-node with the inbox `to`: it is a node, or no login is needed. */
+/**
+ * True if the owner of the inbox `from` may answer any request of the raft-node with the inbox `to`. Another raft-node may do that.
+ * On a broker without logins, every client may.
+ */
 export function mayAnswerNode(from: string, to: string): boolean {
   return /^q\.[^.]+\.inbox\./.test(from) || to.startsWith(`${ANONYMOUS_INBOX}.`);
 }

@@ -28,7 +28,7 @@ export interface MemoryUses {
 /** A measurement follows after so many bytes of requests and answers. */
 const TAKEN_BYTES_MAX = 1024 * 1024;
 const BROKER_MS = 100;
-/** Free memory is returned when this thread has cleaned up, and again when the other threads and the merges of RocksDB may have. */
+/** Free memory is returned when this thread has cleaned up. It is returned again later, because other threads and RocksDB's merges finish later. */
 const TRIM_DELAYS_MS = [0, 2500, 10_000, 60_000];
 
 /** Keeps a process and its broker within their budget. */

@@ -25,8 +25,8 @@ export interface DirectLinkOptions {
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string) => boolean;
   /**
-   * True if the broker lets the owner of the inbox `from` answer any request of the inbox `to`. Two raft-nodes may have two connections,
-   * and a node of commit 10c51d1d then answers on its newest, also if that carries no requests to it.
+   * True if the broker lets the owner of the inbox `from` answer any request of the inbox `to`. Two raft-nodes may have two connections.
+   * A node of commit 10c51d1d then answers on the newest connection, even if it gets no requests there.
    */
   readonly mayAnswer?: (from: string, to: string) => boolean;
 }

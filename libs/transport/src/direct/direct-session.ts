@@ -52,7 +52,7 @@ export class DirectSession {
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
-  /** True if the other side may send answers, also while it receives on no subject here. */
+  /** True if the other side may send answers on this connection, even if it gets no requests there. */
   mayAnswer = false;
   /** Goes to that inbox through the broker. The other side sends it back here, to prove that it receives there. */
   ownerSecret: string | undefined;
