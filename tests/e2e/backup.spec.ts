@@ -70,7 +70,7 @@ describe("backups of a cluster under load", () => {
     const agent = new KeptProcess({
       command: [
         ...[nodeExecutable, serviceMain("backup-agent"), "--name", name, "--cluster", FORMER],
-        ...["--nats-url", scene.cluster.brokerUrl, "--target", target, "--encryption-key-file", keyFile],
+        ...[...scene.cluster.serviceFlags, "--target", target, "--encryption-key-file", keyFile],
         ...["--incremental-schedule", schedule, "--verify-schedule", "*/5 * * * * *"],
         ...flags,
       ],

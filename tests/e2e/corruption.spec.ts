@@ -118,7 +118,8 @@ class DamageBench implements AsyncDisposable {
   ) {}
 
   static async start(...flags: readonly string[]): Promise<DamageBench> {
-    const cluster = await QuorateCluster.start({ members: 3, flags });
+    // With healing, a member would repair itself and never wait for the operator's command.
+    const cluster = await QuorateCluster.start({ members: 3, flags: [...flags, "--auto-heal", "off"] });
     return new DamageBench(cluster, new EtcdClient({ address: cluster.address() }));
   }
 

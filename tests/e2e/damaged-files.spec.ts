@@ -56,7 +56,9 @@ describe("a cluster of three with damaged disks", () => {
 
   beforeAll(async () => {
     folder = await temporaryFolder("corruption");
-    cluster = await QuorateCluster.start({ members: 3, flags: ["--log-keep-entries", "200"] });
+    // With healing, a member would set its data aside in place of refusing to start.
+    const flags = ["--log-keep-entries", "200", "--auto-heal", "off"];
+    cluster = await QuorateCluster.start({ members: 3, flags });
     client = new EtcdClient({ address: cluster.address() });
     // The second start moves data from write-ahead logs to tables, so that both exist.
     for (const name of cluster.members) await restart(name);

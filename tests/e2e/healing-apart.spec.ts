@@ -10,7 +10,7 @@ const key = Buffer.from("kept");
 
 // Goal: with services apart, all that knew a healed raft-node by its id find it again. Method: `quorate dev` with two gateways.
 it("a member of `quorate dev` whose folder is deleted comes back, and its gateway follows it", async () => {
-  await using cluster = await QuorateCluster.start({ members: 3, gateways: 2, flags: ["--auto-heal"] });
+  await using cluster = await QuorateCluster.start({ members: 3, gateways: 2 });
   const client = new EtcdClient({ address: cluster.address("gateway1") });
   try {
     await client.put({ key, value: Buffer.from("yes") });

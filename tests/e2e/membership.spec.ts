@@ -17,7 +17,7 @@ import {
 import { CapturedOutput, killAndWait } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { leaderOf } from "../harness/member-states";
-import { NatsCaller } from "../harness/nats-caller";
+import type { NatsCaller } from "../harness/nats-caller";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 
@@ -37,7 +37,7 @@ describe("the membership of a running cluster", () => {
   beforeAll(async () => {
     folder = await temporaryFolder("membership");
     cluster = await QuorateCluster.start({ members: 3 });
-    caller = await NatsCaller.connect(cluster.brokerUrl);
+    caller = await cluster.askAt();
   }, 60_000);
 
   afterAll(async () => {

@@ -6,7 +6,6 @@ import { etcdserverpb, messageFromJson, messageToJson, rpcSchemaOf, type JsonVal
 import * as fc from "fast-check";
 import { connect, headers, type Msg, type NatsConnection } from "nats";
 import { QuorateCluster } from "../harness/quorate-cluster";
-import { repositoryRoot } from "../harness/repository";
 
 /*
  * A plain NATS client knows nothing of messages in parts. Whatever it asks, it must get the whole answer in one message, or an
@@ -90,7 +89,6 @@ describe("a plain NATS client", () => {
     broker = await startNatsServer({ maxPayload: MAX_PAYLOAD });
     cluster = await QuorateCluster.start({
       members: 1,
-      build: repositoryRoot,
       flags: ["--nats-url", broker.url],
     });
     nats = await connect({ servers: broker.url, inboxPrefix: "_INBOX.plain" });

@@ -38,7 +38,7 @@ async function backUp(
   const { memberId = "" } = cluster.process("n2");
   const member = BigInt(`0x${memberId}`) as MemberId;
   await using transport = await NatsTransport.connect(
-    { servers: [cluster.brokerUrl], name: "restore spec" },
+    { ...cluster.serviceAccess, name: "restore spec" },
     { clock: systemClock },
   );
   using source = new StateChunks(

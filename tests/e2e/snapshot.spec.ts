@@ -18,7 +18,8 @@ describe("a cluster that keeps little of its log", () => {
   let cluster: QuorateCluster;
 
   beforeAll(async () => {
-    const flags = ["--log-keep-entries", `${keptEntries}`];
+    // With healing, a member without its log would come back under a new id.
+    const flags = ["--log-keep-entries", `${keptEntries}`, "--auto-heal", "off"];
     scene = await LoadedCluster.start({ members: 3, flags }, recoveryMaxMs);
     cluster = scene.cluster;
   }, 60_000);

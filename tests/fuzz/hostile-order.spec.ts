@@ -24,7 +24,8 @@ describe(`a cluster whose clients are out of their minds (FUZZ_SEED=${seed})`, (
   let client: EtcdClient;
 
   beforeAll(async () => {
-    cluster = await QuorateCluster.start({ members: 1 });
+    // The usual broker would deny the internal subjects, so that no service would see those messages.
+    cluster = await QuorateCluster.start({ members: 1, flags: ["--open-broker"] });
     client = new EtcdClient({ address: cluster.address() });
   }, 60_000);
 

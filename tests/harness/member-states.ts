@@ -26,13 +26,6 @@ export interface MemberState extends OwnState {
   readonly leader: string | undefined;
 }
 
-/** The broker and name of a cluster. */
-export interface ClusterPlace {
-  readonly brokerUrl: string;
-  /** Its name. */
-  readonly cluster: string;
-}
-
 /**
  * Asks all members until they have applied the same index, and returns their states.
  *
@@ -44,30 +37,9 @@ export async function settledMemberStates(
 ): Promise<readonly MemberState[]> {
   const { members } = cluster;
   await using callers = new Callers(cluster);
-  return await settled(withinMs, () =>
-    Promise.all(members.map((name) => memberState(cluster, callers, name))),
-  );
-}
-
-/**
- * Like {@link settledMemberStates}, for members with only their ids known. Returns them in the order of `ids`. @throws
- * {NotInTimeError}
- */
-export async function settledStates(
-  place: ClusterPlace,
-  ids: readonly bigint[],
-  withinMs: number,
-): Promise<readonly OwnState[]> {
-  await using caller = await NatsCaller.connect(place.brokerUrl);
-  return await settled(withinMs, () => Promise.all(ids.map((id) => ownState(place.cluster, caller, id))));
-}
-
-function settled<State extends OwnState>(
-  withinMs: number,
-  ask: () => Promise<readonly State[]>,
-): Promise<readonly State[]> {
-  return eventually("all members to have applied the same entries", { withinMs, everyMs: 100 }, async () => {
-    const states = await ask();
+  const wait = { withinMs, everyMs: 100 };
+  return await eventually("all members to have applied the same entries", wait, async () => {
+    const states = await Promise.all(members.map((name) => memberState(cluster, callers, name)));
     const indexes = new Set(states.map(({ appliedIndex }) => appliedIndex));
     return indexes.size === 1 && states;
   });

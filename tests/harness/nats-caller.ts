@@ -29,10 +29,10 @@ export class NatsCaller implements AsyncDisposable {
   }
 
   /** @param url The URL of the broker. Several URLs are separated by commas. */
-  static async connect(url: string): Promise<NatsCaller> {
+  static async connect(url: string, user: BrokerLogin = {}): Promise<NatsCaller> {
     // Reconnects without end, because tests stop and restart the brokers.
     const forever = { maxReconnectAttempts: -1, reconnectTimeWait: 200 };
-    return new NatsCaller(await connect({ servers: url.split(","), name: "tests", ...forever }));
+    return new NatsCaller(await connect({ servers: url.split(","), name: "tests", ...forever, ...user }));
   }
 
   /** Never reconnects, because a restarted broker knows its users by other credentials. */

@@ -2,6 +2,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
+import { brokerAccess } from "@quorate/transport-nats";
+
+import { serviceCredentialsPath } from "../../services/quorate/src/connection/cluster-file";
 import {
   requestSupervisor,
   type ControlRequest,
@@ -9,7 +12,7 @@ import {
 } from "../../services/quorate/src/dev/control";
 import { isRunning, run, type Finished } from "./child-process";
 import { eventually } from "./eventually";
-import type { NatsCaller } from "./nats-caller";
+import { NatsCaller } from "./nats-caller";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
@@ -53,7 +56,7 @@ export interface QuorateOptions {
   readonly build?: string;
   /** True: start with the data that an earlier cluster has left in `folder`. */
   readonly keepData?: boolean;
-  /** More flags for `quorate dev`. */
+  /** More flags for `quorate dev`. Without them, the cluster has the defaults that users get. */
   readonly flags?: readonly string[];
   /** Additional environment variables for all processes. */
   readonly environment?: Readonly<Record<string, string>>;
@@ -140,11 +143,8 @@ export class QuorateCluster implements AsyncDisposable {
       ...["--data-dir", this.dataDir],
       ...["--client-urls", ports.map((port) => `http://127.0.0.1:${port}`).join(",")],
       ...["--detach", ...(keepData ? [] : ["--fresh"])],
-      // Two clusters that start at the same time would both see port 4222 as free. An earlier version may not support
-      // the option. Tests ask members and start services on the broker, without a secret.
-      ...(options.build === undefined ? ["--broker-port", `${brokerPort}`, "--open-broker"] : []),
-      // Most tests of damage are about what a member does without healing.
-      ...(options.build === undefined ? ["--auto-heal", "off"] : []),
+      // Two clusters that start at the same time would both see port 4222 as free.
+      ...(flags.includes("--nats-url") ? [] : ["--broker-port", `${brokerPort}`]),
       ...flags,
     ]);
     await this.untilWritable(20_000);
@@ -179,6 +179,23 @@ export class QuorateCluster implements AsyncDisposable {
 
   get brokerUrl(): string {
     return this.process("broker1").url ?? "";
+  }
+
+  /** How a further service gets to the broker, with the secret that opens the internal subjects. */
+  get serviceAccess(): ReturnType<typeof brokerAccess> {
+    return brokerAccess({ natsUrl: [this.brokerUrl], brokerCredentials: this.#serviceCredentials });
+  }
+
+  /** The same as flags of a service. */
+  get serviceFlags(): readonly string[] {
+    const path = this.#serviceCredentials;
+    return ["--nats-url", this.brokerUrl, ...(path === undefined ? [] : ["--broker-credentials", path])];
+  }
+
+  /** Connects like a service, which may ask every member. */
+  askAt(): Promise<NatsCaller> {
+    const { authenticator } = this.serviceAccess;
+    return NatsCaller.connect(this.brokerUrl, authenticator && { authenticator });
   }
 
   /** The complete log of a process, including all restarts. */
@@ -245,6 +262,12 @@ export class QuorateCluster implements AsyncDisposable {
         () => false,
       );
     return await Promise.race([stopped, pause(STOP_MS, false, { ref: false })]);
+  }
+
+  /** `undefined` if the broker asks for no secret. */
+  get #serviceCredentials(): string | undefined {
+    const path = serviceCredentialsPath(this.dataDir);
+    return existsSync(path) ? path : undefined;
   }
 
   get #descriptionPath(): string {

@@ -173,7 +173,7 @@ class Agent implements AsyncDisposable {
       nodeExecutable,
       [
         ...[serviceMain("backup-agent"), "--name", "bench", "--cluster", cluster.name],
-        ...["--nats-url", cluster.brokerUrl, "--target", store, "--verify-schedule", "off"],
+        ...[...cluster.serviceFlags, "--target", store, "--verify-schedule", "off"],
         ...["--full-schedule", "off", "--incremental-schedule", "off"],
         ...(limit === undefined ? [] : ["--bytes-per-second", `${limit}`]),
       ],

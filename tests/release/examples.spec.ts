@@ -63,13 +63,11 @@ describe("the examples for users", () => {
     firstCommands = first.map(({ exitCode, stderr }) => `${exitCode} ${stderr}`).sort();
     for (const tool of TOOLS)
       symlinkSync(join(repositoryRoot, "node_modules", tool), join(folder.path, "node_modules", tool));
-    const [brokerPort, ...others] = await freePorts(4);
-    sparePorts = others;
+    sparePorts = await freePorts(3);
     cluster = await QuorateCluster.start({
       members: 3,
       folder, // deleted with the cluster
       build: join(folder.path, "node_modules/quorate"),
-      flags: ["--broker-port", `${brokerPort}`],
     });
     // Where commands look for a development cluster.
     mkdirSync(join(folder.path, ".quorate"));

@@ -4,12 +4,11 @@ import { join } from "node:path";
 import { buildEarlier } from "../harness/earlier-build";
 import { EtcdClient } from "../harness/etcd-client";
 import { settledMemberStates } from "../harness/member-states";
-import type { QuorateCluster } from "../harness/quorate-cluster";
+import { QuorateCluster } from "../harness/quorate-cluster";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { pack } from "./archives";
 import { addUsers, observe, playScene } from "./data-scene";
 import { writeRecords } from "./records-scene";
-import { startRelease } from "./start-release";
 
 /**
  * Makes the archives in `data/`: builds a commit, writes data with it, and packs the data directories with the expected
@@ -23,7 +22,7 @@ async function makeData(commit: string, built: string | undefined): Promise<void
   const archive = async (name: string, members: number, scene: Scene): Promise<void> => {
     const kept = join(folder.path, name);
     mkdirSync(join(kept, "data"), { recursive: true });
-    await using cluster = await startRelease(build, members);
+    await using cluster = await QuorateCluster.start({ members, build });
     writeFileSync(join(kept, "expected.json"), JSON.stringify(await scene(cluster, kept), null, 1));
     await settledMemberStates(cluster, 20_000);
     // Some data is only in the write-ahead log then, as after a crash.

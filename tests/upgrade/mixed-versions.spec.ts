@@ -10,7 +10,6 @@ import { eventually } from "../harness/eventually";
 import { leaderOf, settledMemberStates } from "../harness/member-states";
 import { NatsCaller } from "../harness/nats-caller";
 import { OtherBuild } from "../harness/other-build";
-import { freePorts } from "../harness/ports";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
@@ -34,12 +33,6 @@ beforeAll(async () => {
 
 afterAll(() => folder?.[Symbol.asyncDispose](), 60_000);
 
-/** Without a port of its own the broker takes 4222, which another test may use. */
-async function startEarlier(): Promise<QuorateCluster> {
-  const [brokerPort] = await freePorts(1);
-  return QuorateCluster.start({ members: 3, build, flags: ["--broker-port", `${brokerPort}`] });
-}
-
 const leaseId = 4711;
 
 // Members of an earlier release and of this build must work as one cluster with any leader, and each member must be able to go back
@@ -58,7 +51,7 @@ describe.each(DIRECT_MODES)(
 
     beforeAll(async () => {
       if (!isPossible) return;
-      cluster = await startEarlier();
+      cluster = await QuorateCluster.start({ members: 3, build });
       direct = await DirectConnections.open(mode, cluster.members);
       present = new OtherBuild(repositoryRoot, cluster, (name) => direct.flagsOf(name));
       client = new EtcdClient({ address: cluster.address() });
