@@ -9,13 +9,19 @@ import { read, type Release } from "./releases";
 
 const covered = new Set<string>();
 
-/** Writes the programs of a release's manual to files, unless another release has the same. A program begins with an import. */
-export function examplesOf({ name, root }: Release): string[] {
+/**
+ * Writes the programs of a release's manual to files, unless another release has the same. A program begins with an import.
+ *
+ * @returns The paths of the files, and the number of all programs in the manual.
+ */
+export function examplesOf({ name, root }: Release): { readonly examples: string[]; readonly found: number } {
   const pages = globSync(["README.md", "libs/client/README.md", "docs/using/*.md"], { cwd: root }).sort();
   const texts = pages.map((page) => [page, read(root, page)] as const);
   if (name === "4edbb2b1") texts.push(["programs.md", read(__dirname, "programs.md")]);
-  return texts.flatMap(([page, text]) =>
+  let found = 0;
+  const examples = texts.flatMap(([page, text]) =>
     [...text.matchAll(/^```ts\n(import .*?)^```$/gms)].flatMap(({ index, 1: program }) => {
+      found += 1;
       if (covered.has(program!)) return [];
       covered.add(program!);
       const file = join(
@@ -26,10 +32,12 @@ export function examplesOf({ name, root }: Release): string[] {
       return [file];
     }),
   );
+  return { examples, found };
 }
 
 /** Runs programs in their order against a new cluster of this build. @returns A line for each that fails. */
 export async function failuresOf(examples: readonly string[]): Promise<string[]> {
+  if (examples.length === 0) return [];
   await using cluster = await QuorateCluster.start({ members: 1 });
   const failures: string[] = [];
   // The page about production needs brokers of its own, so its program is only compiled.

@@ -15,7 +15,7 @@ describeReleases((release) => {
   const { name, root } = release;
   const specs = publicSpecs(release);
   const newSpecs = specs.filter(isNew);
-  const examples = examplesOf(release);
+  const { examples, found } = examplesOf(release);
 
   function expectAllKept(old: readonly string[], today: readonly string[]): void {
     expect(old.length).toBeGreaterThan(50);
@@ -62,7 +62,7 @@ describeReleases((release) => {
   });
 
   it("has examples that run", async () => {
-    expect(examples).not.toEqual([]);
+    expect(found).toBeGreaterThan(0);
     expect(breaks(release, await failuresOf(examples))).toEqual([]);
   }, 180_000);
 

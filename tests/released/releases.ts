@@ -4,41 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { repositoryRoot } from "../harness/repository";
+import { EXCUSES } from "./excuses";
 
 /** The released commits. Add a row for each release. */
-const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d"];
-
-/** The differences that are intended. A pattern matches `COMMIT FINDING`, or `COMMIT TITLE` of a test or a group. */
-const INTENDED: readonly { readonly pattern: RegExp; readonly reason: string }[] = [
-  { pattern: /^\w+ InformerEntry\.toJSON is now required$/, reason: "10c51d1d stays: results have `toJSON`" },
-  {
-    pattern: /^\w+ ConnectOptions\.cluster is now optional$/,
-    reason: "10c51d1d stays: it finds the only cluster",
-  },
-  {
-    pattern: /^c5cd3175 ends with its loop, its informer and its client$/,
-    reason: "Since 4edbb2b1, `informer` of a closed client rejects `synced` and no longer throws",
-  },
-  {
-    pattern:
-      /^\w+ ((Informer|Watch|Session|Queue)Dependencies|QueueContext|ClusterAuth\(dependencies\))\.\w+ is now required$/,
-    reason: "The client makes these objects. No manual shows their constructors",
-  },
-  {
-    pattern:
-      /^c5cd3175 (Transport\.(isDirect|openInbox) is now|ServiceEndpoint\.handler\(failed\) is now|KeyRange\.\w+ is gone, at Pick\.watch)/,
-    reason: "Only a program with its own transport, or its own stand-in for the client, sees this",
-  },
-  {
-    pattern:
-      /^\w+ (refuses options that don't exist, |the options of a call$|is refused by list if it finds nothing)/,
-    reason: "These refusals are now warnings",
-  },
-  {
-    pattern: /^10c51d1d doesn't finish a job without its result if the handler hides/,
-    reason: "It takes a failed job again at once, but retries now back off",
-  },
-];
+const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d", "71829f28"];
 
 export interface Release {
   readonly name: string;
@@ -59,7 +28,7 @@ export function describeReleases(declare: (release: Release) => void): void {
 }
 
 export function isIntended({ name }: Release, finding: string): boolean {
-  return INTENDED.some(({ pattern }) => pattern.test(`${name} ${finding}`));
+  return EXCUSES.some(({ items }) => items[name]?.includes(finding));
 }
 
 /** The findings that break the promise. */

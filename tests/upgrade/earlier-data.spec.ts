@@ -11,7 +11,6 @@ import { run, type Finished } from "../harness/child-process";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { settledMemberStates } from "../harness/member-states";
-import { NatsCaller } from "../harness/nats-caller";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import type { TemporaryFolder } from "../harness/temporary-folder";
 import { packed, unpacked } from "./archives";
@@ -82,7 +81,7 @@ describe.each(scenes)("data of an earlier build: %s", (name) => {
   }, 60_000);
 
   // Of the builds that were never released, one member is enough here.
-  if (members > 1 && !/^(?:c5cd317|4edbb2b|10c51d1)/.test(name)) return;
+  if (members > 1 && !/^(?:c5cd317|4edbb2b|10c51d1|71829f2)/.test(name)) return;
 
   it("survives a kill and restart of all members", async () => {
     for (const member of cluster.members) await cluster.tell("kill", member);
@@ -202,7 +201,7 @@ describe("a member with data of a newer build", () => {
       clusterVersion: NEWER_VERSION,
     });
     const subject = new Subjects(parseClusterName(cluster.name)).raft(other, self);
-    await using caller = await NatsCaller.connect(cluster.brokerUrl);
+    await using caller = await cluster.askAt();
     const [program = "", ...args] = command;
     let ended: Finished | undefined;
     void run(program, args, { timeoutMs: 20_000 }).then((finished) => (ended = finished));

@@ -1,0 +1,82 @@
+/** Differences from a release that are intended. */
+interface Excuse {
+  readonly reason: string;
+  /** For each release, the whole text of each finding, or the whole title of each test or group. So no excuse covers a later break. */
+  readonly items: Readonly<Record<string, readonly string[]>>;
+}
+
+export const EXCUSES: readonly Excuse[] = [
+  {
+    reason: "Since 10c51d1d, results have `toJSON`",
+    items: {
+      c5cd3175: ["InformerEntry.toJSON is now required"],
+      "4edbb2b1": ["InformerEntry.toJSON is now required"],
+    },
+  },
+  {
+    reason: "Since 10c51d1d, the client finds the only cluster",
+    items: {
+      c5cd3175: ["ConnectOptions.cluster is now optional"],
+      "4edbb2b1": ["ConnectOptions.cluster is now optional"],
+    },
+  },
+  {
+    reason: "Since 4edbb2b1, `informer` of a closed client rejects `synced` and no longer throws",
+    items: { c5cd3175: ["ends with its loop, its informer and its client"] },
+  },
+  {
+    reason: "The client makes these objects. No manual shows their constructors",
+    items: {
+      c5cd3175: [
+        "InformerDependencies.keys is now required",
+        "InformerDependencies.mustBeOpen is now required",
+        "WatchDependencies.keys is now required",
+        "WatchDependencies.mustBeOpen is now required",
+      ],
+      "4edbb2b1": [
+        "ClusterAuth(dependencies).secrecy is now required",
+        "SessionDependencies.watchKey is now required",
+      ],
+      "10c51d1d": [
+        "QueueContext.expiring is now required",
+        "QueueContext.wallClock is now required",
+        "QueueContext.watchKey is now required",
+        "QueueContext.workerClient is now required",
+        "QueueDependencies.expiring is now required",
+        "QueueDependencies.wallClock is now required",
+        "QueueDependencies.watchKey is now required",
+        "QueueDependencies.workerClient is now required",
+        "SessionDependencies.watchKey is now required",
+      ],
+    },
+  },
+  {
+    reason: "Only a program with its own transport, or its own stand-in for the client, sees this",
+    items: {
+      c5cd3175: [
+        "KeyRange.end is gone, at Pick.watch(range)",
+        "KeyRange.start is gone, at Pick.watch(range)",
+        "ServiceEndpoint.handler(failed) is now required",
+        "Transport.isDirect is now required",
+        "Transport.openInbox is now required",
+      ],
+    },
+  },
+  {
+    reason: "These refusals are now warnings",
+    items: {
+      "4edbb2b1": ["refuses options that don't exist, and values that they can't have"],
+      "10c51d1d": [
+        "is refused by list if it finds nothing, but its prefix would",
+        "refuses options that don't exist, and values that they can't have",
+        "the options of a call",
+      ],
+    },
+  },
+  {
+    reason: "The test takes a failed job again at once, but retries now back off",
+    items: {
+      "10c51d1d": ["doesn't finish a job without its result if the handler hides that finish has failed"],
+    },
+  },
+];
