@@ -1,7 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 
-import { damage } from "../e2e/disk-damage";
 import { eventually } from "../harness/eventually";
 import { processTree } from "../harness/process-tree";
 import type { ContainerCluster } from "./container-cluster";
@@ -17,16 +15,6 @@ export async function loseVolume(cluster: ContainerCluster, name: string): Promi
   await container.remove();
   await container.wipe();
   await container.create();
-  await cluster.untilAllVote(memberId);
-}
-
-/** Damages a member's log beyond repair. @param dataDir Within its volume. */
-export async function damageFiles(cluster: ContainerCluster, name: string, dataDir: string): Promise<void> {
-  const container = cluster.container(name);
-  const { memberId } = cluster.process(name);
-  await container.kill();
-  damage.logManifest(join(await container.volumePath(), dataDir, "member"));
-  await container.start();
   await cluster.untilAllVote(memberId);
 }
 

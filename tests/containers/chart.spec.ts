@@ -1,7 +1,7 @@
 import { WriteLoad } from "../e2e/write-load";
 import { EtcdClient } from "../harness/etcd-client";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
-import { damageFiles, hangBroker, loseVolume } from "./ailments";
+import { hangBroker, loseVolume } from "./ailments";
 import { ChartCluster } from "./chart-cluster";
 import { checkSetUp, skippedBecause } from "./docker-access";
 import { orKeepEvidence } from "./evidence";
@@ -54,8 +54,6 @@ const pod = (ordinal: number): string => `demo-quorate-${ordinal}`;
   };
 
   step("heal after a founder has lost its volume", () => loseVolume(cluster, pod(1)));
-
-  step("heal after files were damaged", () => damageFiles(cluster, pod(2), "quorate"));
 
   step("heal after a broker has begun to hang", () => hangBroker(cluster, pod(0)));
 

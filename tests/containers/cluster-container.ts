@@ -163,11 +163,6 @@ export class ClusterContainer {
     await (await docker()).getVolume(this.networks.nameOf(this.name)).remove({});
   }
 
-  /** The path of its volume on this machine. */
-  async volumePath(): Promise<string> {
-    return (await (await docker()).getVolume(this.networks.nameOf(this.name)).inspect()).Mountpoint;
-  }
-
   async remove(): Promise<void> {
     if (this.#started === undefined) return;
     this.#earlierLogs = await this.logs();

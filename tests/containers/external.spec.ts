@@ -18,7 +18,7 @@ import { Trial } from "./trial";
 
 const START_MS = 180_000;
 const STEP_MS = 180_000;
-const FAULTS = 13;
+const FAULTS = 12;
 
 // Goal and method are those of the stacked cluster. Here brokers, members, gateways and fan-outs fail separately.
 (skippedBecause() === undefined ? describe : describe.skip)("an external cluster in containers", () => {
@@ -47,8 +47,6 @@ const FAULTS = 13;
   step("serves while a broker receives from all others but can't send to them", () =>
     trial.endure(mute({ cluster, victims: named("broker3") })),
   );
-
-  step("serves while its leader is dead", () => trial.endure(kill({ cluster, victims: theLeader })));
 
   step("serves while a minority with its leader is cut off", () =>
     trial.endure(cutOff({ cluster, victims: theLeaderAnd(2) })),

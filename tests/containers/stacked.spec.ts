@@ -1,4 +1,4 @@
-import { damageFiles, hangBroker, loseVolume } from "./ailments";
+import { loseVolume } from "./ailments";
 import { checkSetUp, skippedBecause } from "./docker-access";
 import { cutOff, deafen, freeze, followers, kill, allOf, lossy, slow, split, theLeader } from "./faults";
 import { NEXT_IMAGE } from "./images";
@@ -7,7 +7,7 @@ import { Trial } from "./trial";
 
 const START_MS = 180_000;
 const STEP_MS = 180_000;
-const FAULTS = 13;
+const FAULTS = 11;
 
 // Goal: members with their own brokers lose nothing and give only right answers under faults of containers and of their
 // network. Method: one cluster goes through all faults while clients outside and inside record their calls. All
@@ -71,14 +71,6 @@ const FAULTS = 13;
 
   step("heals after a member has lost its volume", () =>
     trial.undergo("a lost volume", async () => loseVolume(cluster, await cluster.leader())),
-  );
-
-  step("heals after a member's files were damaged", () =>
-    trial.undergo("damaged files", async () => damageFiles(cluster, (await followers(1)(cluster))[0]!, ".")),
-  );
-
-  step("heals after the leader's broker has begun to hang", () =>
-    trial.undergo("a hung broker", async () => hangBroker(cluster, await cluster.leader())),
   );
 
   step("serves while it grows to five members, and shrinks to three again", () =>

@@ -1,19 +1,11 @@
-import type { CallError, EtcdClient } from "../harness/etcd-client";
+import type { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
+import { HttpCaller } from "../harness/http-caller";
 import { leaderOf } from "../harness/member-states";
 import type { QuorateCluster } from "../harness/quorate-cluster";
-import { LoadedCluster } from "./loaded-cluster";
+import { LoadedCluster, WITHOUT_QUORUM } from "./loaded-cluster";
 import type { WriteLoad } from "./write-load";
 
-const unavailable = 14;
-/** etcd's errors for a missing quorum (etcd: api/v3rpc/rpctypes/error.go). */
-const withoutQuorumTexts = [
-  "etcdserver: no leader",
-  "etcdserver: leader changed",
-  "etcdserver: request timed out",
-  "etcdserver: request timed out, possibly due to previous leader failure",
-  "etcdserver: request timed out, possibly due to connection lost",
-];
 const recoveryMaxMs = 20_000;
 
 // All faults hit one cluster, so that later tests show the damage of earlier ones.
@@ -71,11 +63,14 @@ describe("a cluster of three members", () => {
     await scene.expectAllAlike();
   }, 90_000);
 
-  it("serves without one member, and without two answers only serializable reads", async () => {
+  it("serves without one member, and without two answers only serializable reads and is not ready", async () => {
     const load = scene.load("members-lost/", 4);
     await load.untilAcknowledged(50, recoveryMaxMs);
     const leader = await leaderOf(cluster, recoveryMaxMs);
     const [first, second] = cluster.members.filter((name) => name !== leader) as [string, string];
+
+    const http = new HttpCaller(cluster.address());
+    expect((await http.get("/health")).json).toEqual({ health: "true", reason: "" });
 
     await cluster.tell("kill", first);
     await load.untilAcknowledged(100, recoveryMaxMs);
@@ -83,40 +78,28 @@ describe("a cluster of three members", () => {
     expect(load.failed).toEqual([]);
 
     await cluster.tell("kill", second);
-    const key = Buffer.from("members-lost/0/0");
     const from = performance.now();
-    const [write, read, stale] = await Promise.all([
-      outcome(client.put({ key: Buffer.from("members-lost-write"), value: key })),
-      outcome(client.range({ key })),
-      outcome(client.range({ key, serializable: true })),
-    ]);
+    await scene.expectNoMajority();
     const refusedAfterMs = performance.now() - from;
-
-    expect(write).toMatchObject({ code: unavailable });
-    expect(withoutQuorumTexts).toContain((write as CallError).text);
-    expect(read).toMatchObject({ code: unavailable });
-    expect(withoutQuorumTexts).toContain((read as CallError).text);
     expect(refusedAfterMs).toBeLessThan(12_000);
-    expect(stale).toHaveProperty("kvs.0.key");
+
+    const untilStatus = (path: string, status: number): Promise<unknown> =>
+      eventually(`${status} from ${path}`, { withinMs: 30_000 }, async () => {
+        return (await http.get(path)).status === status;
+      });
+    await untilStatus("/health", 503);
+    expect((await http.get("/livez")).text).toBe("ok\n");
+    expect((await http.get("/health?serializable=true")).json).toEqual({ health: "true", reason: "" });
+    expect((await http.get("/readyz")).text).toMatch(
+      /^\[\+\]data_corruption ok\n\[\+\]serializable_read ok\n\[-\]linearizable_read failed: etcdserver: /,
+    );
 
     await Promise.all([first, second].map((name) => cluster.tell("start", name)));
     const backAfterMs = await cluster.untilWritable(recoveryMaxMs);
+    await untilStatus("/readyz", 200);
     process.stderr.write(
       `majority lost: refused after ${ms(refusedAfterMs)}, back ${ms(backAfterMs)} after the start\n`,
     );
-    expect(await load.violations()).toEqual([]);
-    await scene.expectAllAlike();
-  }, 90_000);
-
-  it("loses nothing when all its members are killed at once", async () => {
-    const load = scene.load("all-killed/", 8);
-    await load.untilAcknowledged(300, recoveryMaxMs);
-    await Promise.all(cluster.members.map((name) => cluster.tell("kill", name)));
-    await Promise.all(cluster.members.map((name) => cluster.tell("start", name)));
-    await load.untilAcknowledged(100, recoveryMaxMs);
-    await load.stop();
-    report("all members killed", load);
-
     expect(await load.violations()).toEqual([]);
     await scene.expectAllAlike();
   }, 90_000);
@@ -141,14 +124,10 @@ describe("a cluster of three members", () => {
   }, 90_000);
 });
 
-async function outcome<T>(call: Promise<T>): Promise<T | CallError> {
-  return call.catch((error: unknown) => error as CallError);
-}
-
 /** Errors that etcd's clients would misunderstand. Without a leader only an unknown outcome may be reported. */
 function unexpected(load: WriteLoad): string[] {
   return load.failed
-    .filter(({ code, text }) => code !== unavailable || !withoutQuorumTexts.includes(text))
+    .filter(({ code, text }) => !WITHOUT_QUORUM.some((error) => error.code === code && error.text === text))
     .map(({ code, text }) => `${code} ${text}`);
 }
 

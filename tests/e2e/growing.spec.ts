@@ -8,8 +8,6 @@ import type { QuorateCluster } from "../harness/quorate-cluster";
 import { LoadedCluster } from "./loaded-cluster";
 import type { WriteLoad } from "./write-load";
 
-/** Longer than any election here. */
-const STALL_MS = 3000;
 const WITHIN_MS = 20_000;
 
 // Goal: members come and go during writes without the loss of an acknowledged write, and the cluster takes writes
@@ -43,17 +41,6 @@ describe("a cluster that grows and shrinks under load", () => {
     }));
   }
 
-  /** Whether a write is acknowledged soon. */
-  async function takesWrites(withinMs: number): Promise<boolean> {
-    try {
-      await client.put({ key: Buffer.from("quorum/probe") }, withinMs);
-      return true;
-    } catch (error) {
-      if (error instanceof CallError) return false;
-      throw error;
-    }
-  }
-
   it("grows from one member to five", async () => {
     for (const expected of ["n2", "n3", "n4", "n5"]) {
       expect(await cluster.addMember()).toBe(expected);
@@ -79,7 +66,7 @@ describe("a cluster that grows and shrinks under load", () => {
       await cluster.untilWritable(15_000);
     }
     await cluster.tell("kill", "n3");
-    expect(await takesWrites(STALL_MS)).toBe(false);
+    await scene.expectNoMajority();
     await cluster.tell("start", "n3");
     await cluster.untilWritable(15_000);
     for (const name of ["n1", "n2"]) await cluster.tell("start", name);
@@ -117,15 +104,15 @@ describe("a cluster that grows and shrinks under load", () => {
     const leader = await leaderOf(cluster, 15_000);
     const [one, other] = cluster.members.filter((name) => name !== leader);
     await cluster.tell("kill", one!);
-    expect(await takesWrites(5000)).toBe(true);
+    await client.put({ key: Buffer.from("two of three") }, 5000);
     await cluster.tell("kill", other!);
-    expect(await takesWrites(STALL_MS)).toBe(false);
+    await scene.expectNoMajority();
     for (const name of [one!, other!]) await cluster.tell("start", name);
     await cluster.untilWritable(15_000);
 
     await cluster.removeMember(one!);
     await cluster.tell("kill", other!);
-    expect(await takesWrites(STALL_MS)).toBe(false);
+    await scene.expectNoMajority();
     await cluster.tell("start", other!);
     await cluster.untilWritable(15_000);
   }, 120_000);

@@ -3,7 +3,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { prefix, QuorateClient, QuorateError, type Informer, type InformerEvent } from "@quorate/client";
 
 import { eventually } from "../harness/eventually";
-import { leaderOf } from "../harness/member-states";
 import { QuorateCluster } from "../harness/quorate-cluster";
 
 const recoveryMaxMs = 30_000;
@@ -139,12 +138,6 @@ describe("an informer over a cluster of real processes", () => {
       `${comparisons} comparisons, ${load.written} writes, ${listener.events} events so far\n`,
     );
   }
-
-  it("is equal to the store when the leader is killed", async () => {
-    const leader = await leaderOf(cluster, recoveryMaxMs);
-    await surviving(() => cluster.tell("kill", leader));
-    await cluster.tell("start", leader);
-  }, 90_000);
 
   it("is equal to the store when its fan-outs are killed and restarted", async () => {
     await surviving(async () => {

@@ -1,12 +1,21 @@
 import { randomBytes } from "node:crypto";
 
-import { EtcdClient } from "../harness/etcd-client";
+import { EtcdClient, type CallError } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { leaderOf, settledMemberStates } from "../harness/member-states";
 import { QuorateCluster, type QuorateOptions } from "../harness/quorate-cluster";
 import { WriteLoad, type WriteLoadOptions } from "./write-load";
 
 const WRITERS_OF_LARGE_VALUES = 8;
+
+/** etcd's errors for a missing leader or majority (etcd: api/v3rpc/rpctypes/error.go). Their code is UNAVAILABLE. */
+export const WITHOUT_QUORUM = [
+  "etcdserver: no leader",
+  "etcdserver: leader changed",
+  "etcdserver: request timed out",
+  "etcdserver: request timed out, possibly due to previous leader failure",
+  "etcdserver: request timed out, possibly due to connection lost",
+].map((text) => ({ code: 14, text }));
 
 /** A cluster with a client and writers, for specs that test faults under load. */
 export class LoadedCluster implements AsyncDisposable {
@@ -52,6 +61,19 @@ export class LoadedCluster implements AsyncDisposable {
     const states = await settledMemberStates(this.cluster, this.withinMs);
     const become = states.map(({ effectHash, revision }) => ({ effectHash, revision }));
     expect(become).toEqual(become.map(() => become[0]));
+  }
+
+  /** Expects that writes and linearizable reads fail for want of a majority. A dead gateway or broker doesn't pass for that. */
+  async expectNoMajority(): Promise<void> {
+    const key = Buffer.from("harness/probe");
+    const refusalOf = (call: Promise<unknown>): Promise<unknown> =>
+      call.then(
+        () => "an answer",
+        ({ code, text }: CallError) => ({ code, text }),
+      );
+    const refusals = await Promise.all([this.client.put({ key }), this.client.range({ key })].map(refusalOf));
+    for (const refusal of refusals) expect(WITHOUT_QUORUM).toContainEqual(refusal);
+    expect((await this.client.range({ key, serializable: true })).kvs).toHaveLength(1);
   }
 
   /** The number of snapshots that a process has logged. */

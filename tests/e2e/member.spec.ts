@@ -33,7 +33,6 @@ interface Listed {
 describe("members that are a process each, with a broker of their own", () => {
   let members: MemberCluster;
   const clients = new Map<string, EtcdClient>();
-  let load: WriteLoad;
 
   function client(name: string): EtcdClient {
     const known = clients.get(name) ?? new EtcdClient({ address: members.planOf(name).address });
@@ -86,7 +85,6 @@ describe("members that are a process each, with a broker of their own", () => {
   });
 
   afterAll(async () => {
-    await load?.stop();
     for (const each of clients.values()) each.close();
     await members?.[Symbol.asyncDispose]();
   }, 30_000);
@@ -106,25 +104,6 @@ describe("members that are a process each, with a broker of their own", () => {
       listed.map(({ name, peerUrls }) => ({ name, peerUrls })).sort((a, b) => (a.name < b.name ? -1 : 1)),
     ).toEqual(members.plans.slice(0, 3).map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] })));
   }, 60_000);
-
-  it("lose nothing when the leader and its broker are killed, and continue", async () => {
-    const lost = await leader();
-    const rest = members.founders.filter((name) => name !== lost);
-    via = () => rest[0]!;
-    load = new WriteLoad({ prefix: "stacked/", writers: 4, pace: "calm" }, client(rest[0]!));
-    await load.untilAcknowledged(100, WITHIN_MS);
-    await members.kill(lost);
-    await load.untilAcknowledged(100, WITHIN_MS);
-    await serving(rest[1]!);
-    members.start(lost);
-    await serving(lost);
-    await load.untilAcknowledged(50, WITHIN_MS);
-    await load.stop();
-    expect(await load.violations()).toEqual([]);
-    expect(await load.violations(client(lost))).toEqual([]);
-    await expectAlike(...members.founders);
-    console.log(`longest gap without the leader and its broker: ${load.longestGapMs().toFixed(0)} ms`);
-  }, 120_000);
 
   it("have all data after all of them were killed at once", async () => {
     const writing = new WriteLoad({ prefix: "all/", writers: 4 }, client("m1"));

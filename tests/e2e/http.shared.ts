@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 
 import { EtcdClient } from "../harness/etcd-client";
-import { eventually } from "../harness/eventually";
 import { findProgram } from "../harness/etcd-server";
 import { HttpCaller } from "../harness/http-caller";
-import { QuorateCluster } from "../harness/quorate-cluster";
+import type { QuorateCluster } from "../harness/quorate-cluster";
+import { sharedCluster } from "../harness/shared-cluster";
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
@@ -17,13 +17,9 @@ describe("the HTTP API of a cluster", () => {
   let http: HttpCaller;
 
   beforeAll(async () => {
-    cluster = await QuorateCluster.start({ members: 3 });
+    cluster = await sharedCluster();
     http = new HttpCaller(cluster.address());
   }, 60_000);
-
-  afterAll(async () => {
-    await cluster?.[Symbol.asyncDispose]();
-  }, 30_000);
 
   // The requests that Patroni (patroni/dcs/etcd3.py) sends to take and keep its leader key, without leases and watches.
   describe("with the requests of Patroni", () => {
@@ -174,23 +170,4 @@ describe("the HTTP API of a cluster", () => {
     expect(valueOf("process_resident_memory_bytes")).toBeGreaterThan(1e6);
     expect(valueOf("etcd_server_has_leader")).toBe(1);
   });
-
-  // This test comes last, because it damages the cluster.
-  it("is alive without a majority, but neither healthy nor ready, and recovers", async () => {
-    expect((await http.get("/health")).json).toEqual({ health: "true", reason: "" });
-    await Promise.all(["n2", "n3"].map((name) => cluster.tell("kill", name)));
-    await eventually("the gateway to be unhealthy", { withinMs: 30_000 }, async () => {
-      return (await http.get("/health")).status === 503;
-    });
-
-    expect((await http.get("/livez")).text).toBe("ok\n");
-    expect((await http.get("/health?serializable=true")).json).toEqual({ health: "true", reason: "" });
-    expect((await http.get("/readyz")).text).toMatch(
-      /^\[\+\]data_corruption ok\n\[\+\]serializable_read ok\n\[-\]linearizable_read failed: etcdserver: /,
-    );
-    await Promise.all(["n2", "n3"].map((name) => cluster.tell("start", name)));
-    await eventually("the gateway to be ready", { withinMs: 30_000 }, async () => {
-      return (await http.get("/readyz")).status === 200;
-    });
-  }, 120_000);
 });

@@ -2,7 +2,8 @@ import { EtcdClient } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { HttpCaller, type HttpAnswer } from "../harness/http-caller";
-import { QuorateCluster } from "../harness/quorate-cluster";
+import type { QuorateCluster } from "../harness/quorate-cluster";
+import { sharedCluster } from "../harness/shared-cluster";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 import { command, etcdctl } from "./etcdctl-script";
 import { bytes, RecipeScene, withoutDrawnLease } from "./recipe-scene";
@@ -167,9 +168,9 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
   let addresses: readonly [string, string];
 
   beforeAll(async () => {
-    [etcd, quorate] = await Promise.all([EtcdServer.start(1), QuorateCluster.start({ members: 3 })]);
+    [etcd, quorate] = await Promise.all([EtcdServer.start(1), sharedCluster()]);
     addresses = [etcd.address, quorate.address()];
-    // Quorate writes a probe key when it starts, and both servers must be at the same revision.
+    // Quorate has had writes already, and both servers must be at the same revision.
     const [there, here] = addresses.map((address) => new EtcdClient({ address })) as [EtcdClient, EtcdClient];
     const { header } = await here.range({ key: bytes("harness/probe") });
     for (let revision = 2; revision <= Number(header?.revision); revision += 1)
@@ -178,7 +179,7 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
     here.close();
   }, 60_000);
 
-  afterAll(() => Promise.all([etcd?.[Symbol.asyncDispose](), quorate?.[Symbol.asyncDispose]()]), 30_000);
+  afterAll(() => etcd?.[Symbol.asyncDispose](), 30_000);
 
   async function both<T>(play: (address: string) => Promise<T>): Promise<readonly [T, T]> {
     const [theirs, ours] = addresses;

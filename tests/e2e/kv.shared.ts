@@ -4,7 +4,8 @@ import { etcdserverpb, grpc } from "@quorate/wire";
 import { EtcdClient, type UnaryMethod } from "../harness/etcd-client";
 import { settledMemberStates } from "../harness/member-states";
 import { NatsCaller } from "../harness/nats-caller";
-import { QuorateCluster } from "../harness/quorate-cluster";
+import type { QuorateCluster } from "../harness/quorate-cluster";
+import { sharedCluster } from "../harness/shared-cluster";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 const text = (value: Uint8Array | null | undefined): string => Buffer.from(value ?? []).toString("latin1");
@@ -20,7 +21,7 @@ describe("the key-value service of a cluster", () => {
   let subject: (method: string) => string;
 
   beforeAll(async () => {
-    cluster = await QuorateCluster.start({ members: 3 });
+    cluster = await sharedCluster();
     subject = (method) => `quorate.${cluster.name}.kv.${method}`;
     etcdClient = new EtcdClient({ address: cluster.address() });
     caller = await NatsCaller.connect(cluster.brokerUrl);
@@ -31,7 +32,6 @@ describe("the key-value service of a cluster", () => {
     etcdClient?.close();
     await client?.close();
     await caller?.[Symbol.asyncDispose]();
-    await cluster?.[Symbol.asyncDispose]();
   }, 30_000);
 
   describe("over gRPC", () => {

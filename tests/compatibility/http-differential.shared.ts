@@ -1,6 +1,7 @@
 import { EtcdServer } from "../harness/etcd-server";
 import { HttpCaller, type HttpAnswer } from "../harness/http-caller";
-import { QuorateCluster } from "../harness/quorate-cluster";
+import type { QuorateCluster } from "../harness/quorate-cluster";
+import { sharedCluster } from "../harness/shared-cluster";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 
 type Request = readonly [method: string, path: string, body?: unknown];
@@ -95,7 +96,7 @@ whereEtcdIsInstalled("HTTP/JSON compared with etcd", () => {
   let callers: readonly [HttpCaller, HttpCaller];
 
   beforeAll(async () => {
-    [etcd, quorate] = await Promise.all([EtcdServer.start(1), QuorateCluster.start({ members: 3 })]);
+    [etcd, quorate] = await Promise.all([EtcdServer.start(1), sharedCluster()]);
     callers = [new HttpCaller(etcd.address), new HttpCaller(quorate.address())];
     // Quorate writes a probe key when it starts.
     const { json } = await callers[1].post("/v3/kv/range", { key: "eA==" });
@@ -105,7 +106,7 @@ whereEtcdIsInstalled("HTTP/JSON compared with etcd", () => {
   }, 60_000);
 
   afterAll(async () => {
-    await Promise.all([etcd?.[Symbol.asyncDispose](), quorate?.[Symbol.asyncDispose]()]);
+    await etcd?.[Symbol.asyncDispose]();
   }, 30_000);
 
   function send(caller: HttpCaller, [method, path, body]: Request): Promise<HttpAnswer> {

@@ -3,7 +3,8 @@ import { CapturedOutput, killAndWait } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
-import { QuorateCluster } from "../harness/quorate-cluster";
+import type { QuorateCluster } from "../harness/quorate-cluster";
+import { sharedCluster } from "../harness/shared-cluster";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 
 const EVERYTHING = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
@@ -69,10 +70,10 @@ whereEtcdIsInstalled("etcdctl make-mirror", () => {
   let quorate: QuorateCluster;
 
   beforeAll(async () => {
-    [etcd, quorate] = await Promise.all([EtcdServer.start(1), QuorateCluster.start({ members: 1 })]);
+    [etcd, quorate] = await Promise.all([EtcdServer.start(1), sharedCluster()]);
   }, 60_000);
 
-  afterAll(() => Promise.all([etcd[Symbol.asyncDispose](), quorate[Symbol.asyncDispose]()]), 30_000);
+  afterAll(() => etcd?.[Symbol.asyncDispose](), 30_000);
 
   it(
     "copies the keys of etcd to Quorate, with writes made meanwhile",

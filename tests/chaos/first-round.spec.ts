@@ -1,0 +1,3 @@
+import { declareRounds, GATE_ROUND } from "./rounds";
+
+declareRounds([GATE_ROUND]);
