@@ -109,6 +109,23 @@ describe("a simulated cluster that heals", () => {
     await cluster.expectNothingLost();
   });
 
+  // A voter would learn of its removal when it asks for votes. A spare never asks.
+  it("admits a spare again that comes back with the volume of a replaced id", async () => {
+    const cluster = await started({ seed: 2, voters: 3 });
+    const spare = cluster.addHost("spare", "spare");
+    await cluster.healed();
+    const replacedId = spare.member!.id;
+    const former = mount(spare);
+    await cluster.healed();
+    mount(spare, former);
+    await cluster.healed();
+
+    expect(spare.member!.id).not.toBe(replacedId);
+    expect(cluster.membership!.members.filter(({ standing }) => standing === "spare")).toMatchObject([
+      { id: spare.member!.id },
+    ]);
+  });
+
   it("lets a spare take the place of a voter whose disk hangs", async () => {
     const cluster = await started({ seed: 2, voters: 3 });
     const spare = cluster.addHost("spare", "spare");
