@@ -4,7 +4,7 @@ const { join } = require("node:path");
 
 // A test of one tier may hunt a mutant with the specs of another.
 delete process.env.QUORATE_TIER;
-const { projects } = require("../jest.config.cjs");
+const { projects, testTimeout } = require("../jest.config.cjs");
 
 const withMutation = (transform) =>
   Object.fromEntries(
@@ -12,5 +12,13 @@ const withMutation = (transform) =>
   );
 
 module.exports = {
-  projects: projects.map((project) => ({ ...project, transform: withMutation(project.transform) })),
+  // With the short default, a slow machine would seem to catch a mutant.
+  testTimeout,
+  testSequencer: join(__dirname, "nearest-first.cjs"),
+  projects: projects.map((project) => ({
+    ...project,
+    transform: withMutation(project.transform),
+    testEnvironment: join(__dirname, "until-failure.cjs"),
+    setupFiles: [join(__dirname, "no-shrinking.cjs")],
+  })),
 };

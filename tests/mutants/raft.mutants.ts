@@ -256,6 +256,23 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     suites: CORE,
   },
   {
+    name: "half-commits",
+    breaks: "an entry on half of the voters is not committed",
+    file: "libs/raft/src/quorum/quorum.ts",
+    find: "if (reached >= majority) best = value;",
+    replace: "if (reached * 2 >= half.length) best = value;",
+    suites: CORE,
+  },
+  {
+    name: "large-cluster-needs-one-more",
+    breaks: "a majority is enough to commit, also of eight or nine voters",
+    file: "libs/raft/src/quorum/quorum.ts",
+    find: "if (reached >= majority) best = value;",
+    replace: "if (reached >= majority + (half.length > 7 ? 1 : 0)) best = value;",
+    suites: ["paper"],
+    unsimulated: "its clusters have at most five founders",
+  },
+  {
     name: "votes-ignore-repair",
     breaks: "a member that lost entries votes only for members that have them",
     file: "libs/raft/src/member/member.ts",

@@ -1,3 +1,4 @@
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
@@ -13,6 +14,7 @@ const usage = `Plants bugs, one after another, and shows which check catches eac
   --specs           leave the simulation out, where a mutant has other suites: quicker
   --jobs N          mutants under way at once (the number of processors)
   --markdown FILE   write the table as Markdown too
+  --caught FILE     leave out the mutants that this file names, and add each one that is caught
   --list            show what there is, and end
 
 Ends with 1 if a mutant survives, if the simulation does not catch one that it must, or if one does not fit the source any more.`;
@@ -31,6 +33,7 @@ interface Options {
   readonly jobs: number;
   readonly specsOnly: boolean;
   readonly markdown: string | undefined;
+  readonly caughtFile: string | undefined;
 }
 
 async function main(): Promise<void> {
@@ -41,6 +44,7 @@ async function main(): Promise<void> {
       jobs: { type: "string", default: String(availableParallelism()) },
       specs: { type: "boolean", default: false },
       markdown: { type: "string" },
+      caught: { type: "string" },
       list: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
@@ -49,7 +53,10 @@ async function main(): Promise<void> {
   if (values.list) return MUTANTS.forEach(({ name, breaks }) => console.log(`${name}: ${breaks}`));
   const [seeds, jobs] = [Number(values.seeds), Number(values.jobs)];
   if (!(seeds >= 1) || !(jobs >= 1)) throw new TypeError("--seeds and --jobs are numbers from 1 on");
-  await runAll(mutantsOf(names), { seeds, jobs, specsOnly: values.specs, markdown: values.markdown });
+  const { specs: specsOnly, markdown, caught: caughtFile } = values;
+  const earlier = caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];
+  const left = mutantsOf(names).filter(({ name }) => !earlier.includes(name));
+  await runAll(left, { seeds, jobs, specsOnly, markdown, caughtFile });
 }
 
 function mutantsOf(names: readonly string[]): readonly Mutant[] {
@@ -62,7 +69,7 @@ function mutantsOf(names: readonly string[]): readonly Mutant[] {
 }
 
 async function runAll(mutants: readonly Mutant[], options: Options): Promise<void> {
-  const { jobs, markdown } = options;
+  const { jobs, markdown, caughtFile } = options;
   const results: Result[] = [];
   const waiting = [...mutants];
   const work = async (): Promise<void> => {
@@ -70,13 +77,14 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
       const result = await run(mutant, options);
       results.push(result);
       console.log(lineOf(result));
+      if (caughtFile && isCaught(result) && !result.escaped) appendFileSync(caughtFile, `${mutant.name}\n`);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
   const table = tableOf(mutants.map((mutant) => results.find((result) => result.mutant === mutant)!));
   console.log(`\n${table}`);
   if (markdown !== undefined) await writeFile(markdown, `${table}\n`);
-  const caught = results.filter(({ outcome }) => outcome !== "survived" && !(outcome instanceof MutantError));
+  const caught = results.filter(isCaught);
   const bySeeds = caught.filter(({ outcome }) => (outcome as Catch).suite === "simulation");
   const escaped = results.filter((result) => result.escaped);
   console.log(
@@ -85,6 +93,10 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
   if (escaped.length > 0)
     console.log(`The simulation should have caught ${escaped.map(({ mutant }) => mutant.name).join(", ")}.`);
   if (caught.length < results.length || escaped.length > 0) process.exitCode = 1;
+}
+
+function isCaught({ outcome }: Result): boolean {
+  return outcome !== "survived" && !(outcome instanceof MutantError);
 }
 
 async function run(mutant: Mutant, { seeds, specsOnly }: Options): Promise<Result> {

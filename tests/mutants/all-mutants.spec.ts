@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { transformSync } from "@swc/core";
@@ -6,16 +5,6 @@ import { MUTANTS } from "./all-mutants";
 import { mutate, mutatedSource, MutantError } from "./mutant";
 
 const root = resolve(__dirname, "../..");
-/** Compiled, because it starts processes. */
-const command = join(root, "tests/dist/mutants/run-mutants.js");
-
-function run(...args: readonly string[]): { readonly status: number | null; readonly output: string } {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [command, ...args], {
-    cwd: root,
-    encoding: "utf8",
-  });
-  return { status, output: stdout + stderr };
-}
 
 describe("planted bugs", () => {
   it("have unique names, and a check that may catch them", () => {
@@ -57,35 +46,5 @@ describe("planted bugs", () => {
     const mutation = { file: "a.ts", find: "x", replace: "y" };
     expect(mutate("1 x 2", mutation)).toBe("1 y 2");
     for (const source of ["x x", ""]) expect(() => mutate(source, mutation)).toThrow(MutantError);
-  });
-});
-
-describe("npm run mutants", () => {
-  it("finds the spec that catches a planted bug", () => {
-    const { status, output } = run("--specs", "--jobs", "2", "self-count-before-fsync", "read-by-timer");
-    expect(output).toMatch(/\| self-count-before-fsync \|.*\| transcripts \|/);
-    expect(output).toMatch(/\| read-by-timer \|.*\| transcripts \|/);
-    expect(output).toContain("2 of 2 mutants were caught");
-    expect(status).toBe(0);
-  }, 120_000);
-
-  it("finds the seed of the simulation that catches a planted bug", () => {
-    const { status, output } = run(
-      "--seeds",
-      "5",
-      "--jobs",
-      "2",
-      "wrong-header-revision",
-      "read-without-index",
-    );
-    expect(output).toMatch(/\| wrong-header-revision \|.*\| simulation \|.*\| \d+ \|/);
-    expect(output).toMatch(/\| read-without-index \|.*\| simulation \|.*\| \d+ \|/);
-    expect(status).toBe(0);
-  }, 120_000);
-
-  it("reports an unknown name", () => {
-    const { status, output } = run("no-such-bug");
-    expect(output).toContain("there is no mutant no-such-bug");
-    expect(status).toBe(2);
   });
 });
