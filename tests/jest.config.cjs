@@ -4,6 +4,7 @@
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
 const { join, resolve } = require("node:path");
+const { passedSpecs, stepFolder } = require("./step-record.cjs");
 const { runs } = require("./tiers.cjs");
 
 const root = resolve(__dirname, "..");
@@ -59,9 +60,10 @@ function wholeRunHooks(folder) {
   return existsSync(setup) ? { globalSetup: setup, globalTeardown: teardown } : {};
 }
 
-const reporters = [
-  ...(process.env.QUORATE_SKIPS === "fail" ? [join(__dirname, "skips-reporter.cjs")] : []),
-  ...(process.env.QUORATE_FAILURES ? [join(__dirname, "failures-reporter.cjs")] : []),
+// In a step of `.ci/run`, a skipped test is a failure, and each spec's result is recorded.
+const reporters = stepFolder && [
+  "default",
+  ...["skips", "record"].map((name) => join(__dirname, `${name}-reporter.cjs`)),
 ];
 
 module.exports = {
@@ -71,7 +73,9 @@ module.exports = {
   maxConcurrency: 2,
   // A machine may be slow or busy; what hangs is still told. Tests that take longer by nature say so themselves.
   testTimeout: 60_000,
-  ...(reporters.length > 0 && { reporters: ["default", ...reporters] }),
+  ...(reporters && { reporters }),
+  // A step may have been interrupted right after its last spec.
+  passWithNoTests: passedSpecs().size > 0,
   projects: [
     ...["libs", "services"].flatMap(foldersIn).flatMap((folder) => projectOf(folder.split("/")[1], folder)),
     ...foldersIn("tests").flatMap((folder) => projectOf(folder, folder)),

@@ -1,5 +1,6 @@
 "use strict";
 const { default: Sequencer } = require("@jest/test-sequencer");
+const { nameOf, passedSpecs } = require("./step-record.cjs");
 
 /**
  * What takes minutes, longest first. A fresh machine has no record of how long a spec took, and would begin with the largest
@@ -7,10 +8,9 @@ const { default: Sequencer } = require("@jest/test-sequencer");
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
-  "tests/e2e/quorum.spec.ts",
   "tests/copies/",
   "tests/e2e/walk-throughs.spec.ts",
-  "tests/chaos/chaos.spec.ts",
+  "tests/chaos/other-rounds.spec.ts",
   "tests/chaos/healing/",
   "tests/containers/",
   "tests/e2e/command-line.spec.ts",
@@ -35,18 +35,25 @@ const LONGEST = [
   "libs/state-machine/",
 ];
 
+/** This spec tells within seconds that a change has left a planted bug without its place. */
+const FIRST = "tests/mutants/all-mutants.spec.ts";
+
 /** This spec fails if a large request costs the leader its term. So it comes last, when other clusters no longer take its processors. */
 const LAST = "tests/limits/limits.spec.ts";
 
 /** How early `path` comes: lower is earlier. */
 function place(path) {
+  if (path.endsWith(FIRST)) return -1;
   if (path.endsWith(LAST)) return LONGEST.length + 1;
   const at = LONGEST.findIndex((part) => path.includes(`/${part}`));
   return at === -1 ? LONGEST.length : at;
 }
 
+/** Orders the specs, and leaves out those that have passed in an earlier call of `.ci/run --all`. */
 module.exports = class LongestFirst extends Sequencer {
   sort(tests) {
-    return [...super.sort(tests)].sort((one, other) => place(one.path) - place(other.path));
+    const passed = passedSpecs();
+    const left = tests.filter(({ path }) => !passed.has(nameOf(path)));
+    return [...super.sort(left)].sort((one, other) => place(one.path) - place(other.path));
   }
 };

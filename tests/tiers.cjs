@@ -1,5 +1,18 @@
 "use strict";
 // Which specs each command runs. A spec belongs to the first tier that names the start of its path, and else to `system`.
+const CORE_END_TO_END = [
+  "shared-cluster",
+  "watch",
+  "leases",
+  "locks",
+  "users",
+  "member",
+  "membership",
+  "faults",
+  "backup",
+  "restore",
+].map((name) => `tests/e2e/${name}.spec.ts`);
+
 const TIERS = {
   /** `npm test`. These need no program but Node and nats-server. */
   quick: [
@@ -9,6 +22,7 @@ const TIERS = {
     "tests/past-bugs/",
     "tests/structure/",
     "tests/docs/links.spec.ts",
+    "tests/mutants/all-mutants.spec.ts",
     "tests/simulation/cluster.spec.ts",
     "tests/e2e/essentials.spec.ts",
   ],
@@ -18,9 +32,7 @@ const TIERS = {
     "tests/compatibility/",
     "tests/containers/",
     "tests/performance/steps.spec.ts",
-    ...["kv", "watch", "leases", "locks", "http", "users", "member", "membership", "backup", "restore"].map(
-      (name) => `tests/e2e/${name}.spec.ts`,
-    ),
+    ...CORE_END_TO_END,
   ],
   /** `npm run test:kubernetes`, which gives these specs a network of their own. No other command runs them. */
   kubernetes: ["tests/kubernetes/"],
@@ -28,16 +40,33 @@ const TIERS = {
   memory: ["tests/memory/"],
 };
 
-const tierOf = (path) =>
-  Object.keys(TIERS).find((tier) => TIERS[tier].some((start) => path.startsWith(start))) ?? "system";
+/** The specs of the tiers `integration` and `system` that `.ci/run` runs. Only `.ci/run --all` runs the others. */
+const GATE = [
+  "tests/integration/",
+  "tests/compatibility/",
+  "tests/performance/steps.spec.ts",
+  ...CORE_END_TO_END,
+  "tests/chaos/first-round.spec.ts",
+  "tests/faults-shim/power-loss.spec.ts",
+  "tests/released/",
+  "tests/upgrade/earlier-",
+  "tests/upgrade/last-release.spec.ts",
+];
+
+const isIn = (starts, path) => starts.some((start) => path.startsWith(start));
+const tierOf = (path) => Object.keys(TIERS).find((tier) => isIn(TIERS[tier], path)) ?? "system";
 
 /**
  * Whether a run includes a spec.
  *
- * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs can be selected.
+ * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs can be selected. "gate" and
+ *   "after-gate" divide integration and system between the stages of CI.
  * @param path Relative to the workspace.
  */
 exports.runs = (tier, path) => {
-  if (["kubernetes", "memory"].includes(tierOf(path))) return tier === tierOf(path);
-  return tier === undefined || tier === "all" || tier.split(",").includes(tierOf(path));
+  const own = tierOf(path);
+  if (tier === own) return true;
+  if (own === "kubernetes" || own === "memory") return false;
+  if (tier === undefined || tier === "all") return true;
+  return own !== "quick" && tier === (isIn(GATE, path) ? "gate" : "after-gate");
 };

@@ -10,7 +10,7 @@ const SEEDS = 20;
 const SEEDS_MS_MAX = 15 * 60_000;
 
 // Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks, see
-// simulation.ts. `npm run simulate` plays any seeds, and CI plays 400.
+// simulation.ts. `npm run simulate` plays any seeds, the gate plays 100, and `.ci/run --all` 400.
 describe("a simulated cluster", () => {
   it(
     `keeps all guarantees with the first ${SEEDS} seeds`,

@@ -1,19 +1,26 @@
 "use strict";
-const { appendFileSync } = require("node:fs");
-const { relative } = require("node:path");
 const { stripVTControlCharacters } = require("node:util");
+const { nameOf, recordFailure, recordSpec } = require("./step-record.cjs");
 
 const LINES_MAX = 3;
 const COLUMNS_MAX = 200;
 
-/** Adds each failure in a few lines to the file that QUORATE_FAILURES names. CI prints it last, because a long log is often cut. */
-module.exports = class FailuresReporter {
+/** Records the outcome and the time of each spec, and each failure in a few lines. `.ci/run` prints those last, because a long log is often cut. */
+module.exports = class RecordReporter {
+  #beganAt = new Map();
+
+  onTestFileStart({ path }) {
+    this.#beganAt.set(path, performance.now());
+  }
+
   onTestFileResult({ path }, { testResults, testExecError }) {
-    const note = (name, message) =>
-      appendFileSync(process.env.QUORATE_FAILURES, `${relative("", path)}: ${name}\n${shortened(message)}\n`);
+    const note = (name, message) => recordFailure(`${nameOf(path)}: ${name}\n${shortened(message)}`);
     if (testExecError) note("the file", testExecError.stack ?? testExecError.message);
     for (const { status, fullName, failureMessages } of testResults)
       if (status === "failed") note(fullName, failureMessages[0] ?? "");
+      else if (status !== "passed") note(fullName, "It was skipped.");
+    const hasPassed = !testExecError && testResults.every(({ status }) => status === "passed");
+    recordSpec(path, hasPassed, (performance.now() - this.#beganAt.get(path)) / 1000);
   }
 };
 

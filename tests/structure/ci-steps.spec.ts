@@ -1,0 +1,140 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { run, succeed } from "../harness/child-process";
+import { eventually } from "../harness/eventually";
+import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+
+const WAIT = { withinMs: 30_000 };
+
+// Goal: the steps of `.ci/run` never leave out a check that has not passed on these files. Method: a small repository with its own steps.
+(process.platform === "linux" ? describe : describe.skip)("the steps of CI", () => {
+  let folder: TemporaryFolder;
+  const path = (name: string) => join(folder.path, name);
+
+  beforeEach(async () => {
+    folder = await temporaryFolder("ci");
+    mkdirSync(path(".ci"));
+    writeFileSync(path(".gitignore"), "*.log\n");
+    const git = ["-C", folder.path, "-c", "user.name=test", "-c", "user.email=test@example.com"];
+    await succeed("git", [...git, "init", "--quiet"]);
+    await succeed("git", [...git, "commit", "--quiet", "--allow-empty", "--no-gpg-sign", "-m", "first"]);
+  });
+
+  afterEach(() => folder[Symbol.asyncDispose]());
+
+  /** The command `work NAME` notes that it ran, and fails if the file `NAME.log` exists. `hang` leaves a detached process. */
+  function declareSteps(...steps: string[]) {
+    const lines = [
+      `set -euo pipefail; cd '${folder.path}'; source '${repositoryRoot}/.ci/steps.sh'; begin_run "$@"`,
+      'work() { echo "$1" >>ran.log; [[ ! -e $1.log ]]; }',
+      "hang() { setsid -f bash -c 'echo $$ >pid.log; exec sleep 600' &>/dev/null; sleep 600; }",
+    ];
+    writeFileSync(path(".ci/run"), [...lines, ...steps, "end_run"].join("\n"));
+  }
+
+  async function call(...flags: string[]) {
+    writeFileSync(path("ran.log"), "");
+    const { exitCode, stdout } = await run("bash", [path(".ci/run"), ...flags], { timeoutMs: 50_000 });
+    return { exitCode, stdout, ran: readFileSync(path("ran.log"), "utf8").split("\n").slice(0, -1) };
+  }
+
+  function hasEnded(pid: string) {
+    return !existsSync(`/proc/${pid}`) || readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");
+  }
+
+  it("go on after a failed check, and --all then runs only the rest and names the earlier failure", async () => {
+    declareSteps(
+      "prepare a work a",
+      "check b work b",
+      "beside check c work c",
+      "join_steps",
+      "check d work d",
+    );
+    writeFileSync(path("c.log"), "");
+    expect(await call("--all")).toMatchObject({ exitCode: 1, ran: ["a", "b", "c", "d"] });
+    expect(await call("--all")).toMatchObject({ exitCode: 1, ran: ["a", "c"] });
+    rmSync(path("c.log"));
+    const { stdout, ...last } = await call("--all");
+    expect(last).toEqual({ exitCode: 0, ran: ["a", "c"] });
+    expect(stdout).toMatch(/Failed in an earlier call.*\nThe step "c" failed with exit code 1/);
+  });
+
+  it("all run in each gate, whose failure takes an earlier success back", async () => {
+    declareSteps("check a work a", "check b work b");
+    expect(await call()).toMatchObject({ exitCode: 0, ran: ["a", "b"] });
+    writeFileSync(path("b.log"), "");
+    expect(await call()).toMatchObject({ exitCode: 1, ran: ["a", "b"] });
+    expect(await call("--all")).toMatchObject({ exitCode: 1, ran: ["b"] });
+  });
+
+  it("all run again after a change that is not committed", async () => {
+    declareSteps("check a work a");
+    await call("--all");
+    writeFileSync(path("new.ts"), "");
+    expect(await call("--all")).toMatchObject({ exitCode: 0, ran: ["a"] });
+  });
+
+  it("count for nothing if a file changes meanwhile", async () => {
+    declareSteps("check a work a", "check b touch new.ts");
+    expect(await call("--all")).toMatchObject({ exitCode: 1 });
+    rmSync(path("new.ts"));
+    expect(await call("--all")).toMatchObject({ ran: ["a"] });
+  });
+
+  it.each([
+    ["require a work a", "check b work b"],
+    ["beside require a work a", "check long sleep 600"],
+  ])("end at once if a cheap one fails: %s", async (...steps) => {
+    declareSteps(...steps, "check c work c");
+    writeFileSync(path("a.log"), "");
+    const { stdout, exitCode, ran } = await call();
+    expect(exitCode).not.toBe(0);
+    expect(ran).toEqual(["a"]);
+    expect(stdout).toMatch(/FAILED\nThe step "a" failed with exit code 1.\n$/);
+  });
+
+  it.each(["SIGTERM", "SIGKILL"] as const)("go on after %s, and leave no process", async (signal) => {
+    declareSteps("check a work a", "[[ -e pid.log ]] || check b hang", "check c work c");
+    const first = spawn("bash", [path(".ci/run"), "--all"], { stdio: "ignore" });
+    const pid = await eventually("the detached process", WAIT, () => {
+      return /^(\d+)\n/.exec(readFileSync(path("pid.log"), "utf8"))?.[1];
+    });
+    expect(await call("--all")).toMatchObject({ exitCode: 2, ran: [] });
+    expect(hasEnded(pid)).toBe(false);
+    first.kill(signal);
+    await once(first, "exit");
+    expect(hasEnded(pid)).toBe(signal === "SIGTERM");
+
+    expect(await call("--all")).toMatchObject({ exitCode: 0, ran: ["c"] });
+    expect(hasEnded(pid)).toBe(true);
+  });
+
+  it("run only the specs that have not passed, and print their times", async () => {
+    const [first, second] = ["tests/checkers/effort.spec.ts", "tests/checkers/leases.spec.ts"];
+    const jest = `'${nodeExecutable}' node_modules/jest/bin/jest.js --config tests/jest.config.cjs --runInBand`;
+    declareSteps(
+      `specs() { (cd '${repositoryRoot}' && ${jest} $(<"$OLDPWD/specs.log") 2>&1) && work end; }`,
+      "check specs specs",
+    );
+    writeFileSync(path("end.log"), "");
+    const passedWith = async (specs: string) => {
+      writeFileSync(path("specs.log"), specs);
+      const { stdout, ran } = await call("--all");
+      expect(ran).toEqual(["end"]);
+      expect(stdout.split("twenty slowest specs")[1]).toMatch(new RegExp(`\\d+  ${first}`));
+      return Array.from(stdout.matchAll(/PASS.* (\S+\.spec\.ts)/g), ([, spec]) => spec);
+    };
+    expect(await passedWith(first)).toEqual([first]);
+    expect(await passedWith(`${first} ${second}`)).toEqual([second]);
+    expect(await passedWith(`${first} ${second}`)).toEqual([]);
+  });
+
+  it("refuse an unknown flag", async () => {
+    declareSteps("check a work a");
+    expect(await call("--al")).toMatchObject({ exitCode: 2, ran: [] });
+  });
+});
