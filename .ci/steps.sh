@@ -15,25 +15,37 @@ begin_run() {
   esac
   records="$(git rev-parse --absolute-git-dir)/ci"
   mkdir -p "$records"
-  if [[ -f $records/pid ]] && grep -qsF .ci/run "/proc/$(<"$records/pid")/cmdline"; then
-    echo "Process $(<"$records/pid") runs the checks of this checkout already." >&2
+  local other=""
+  [[ ! -f $records/process ]] || other="$(<"$records/process")"
+  if [[ -n $other && $other == "$(identity_of "${other%% *}")" ]]; then
+    echo "Process ${other%% *} runs the checks of this checkout already." >&2
     exit 2
   fi
-  echo $$ >"$records/pid"
+  identity_of $$ >"$records/process"
   # A call that was killed could not clean up.
   end_processes
   scratch="$(mktemp -d)"
   tree="$(tree_of_files)"
   record="$records/$tree"
+  # Nor could it drop its results if files changed while it ran.
+  [[ ! -f $record/began || -z $(changed_files) ]] || rm -rf "$record"
+  mkdir -p "$record"
+  touch "$record/began"
+  steps=()
   is_complete=no
   trap finish EXIT
+  # Without this, the run would go on if the running step handles Ctrl-C itself.
+  trap 'exit 130' INT
   # All processes of the steps inherit this mark, also clusters that detach themselves.
   export QUORATE_RUN="$records"
 }
 
-end_run() { is_complete=yes; }
+end_run() {
+  join_steps
+  is_complete=yes
+}
 
-# Each of these three takes the name of a step and its command.
+# `check`, `require` and `prepare` take the name of a step and its command.
 
 # Runs a step. The next ones run also if it fails, so that one run shows all failures.
 check() { run_step "$@" || true; }
@@ -41,11 +53,12 @@ check() { run_step "$@" || true; }
 # Runs a step whose failure ends the run at once.
 require() { run_step "$@"; }
 
-# Like `require`, for a step that every call needs, since the record can't tell what is still installed.
-prepare() { stage=gate run_step "$@"; }
+# Like `check`, for a step that every call needs, since the record can't tell what is still installed.
+prepare() { stage=gate check "$@"; }
 
-# Runs one of the three in the background, and shows its output when it has ended.
+# Runs `check`, `require` or `prepare` in the background, and shows its output when it has ended.
 beside() {
+  steps+=("$2")
   {
     local output="$scratch/output-$BASHPID" status=0
     "$@" >"$output" 2>&1 </dev/null || status=$?
@@ -57,9 +70,17 @@ beside() {
 # Waits for the steps in the background.
 join_steps() { wait; }
 
+end_after_failure() { [[ -z $(steps_not_passed) ]]; }
+
+# Only the file `passed` proves a success. A step may be killed, or find the disk too full to note its failure.
+steps_not_passed() {
+  for step in "${steps[@]}"; do [[ -f $record/$step/passed ]] || echo "$step"; done
+}
+
 run_step() {
   local folder="$record/$1" began=$SECONDS status=0
-  [[ $stage == all ]] || rm -rf "$folder"
+  steps+=("$1")
+  [[ $stage == all ]] || rm -f "$folder/passed" "$folder/specs"
   if [[ -f $folder/passed ]]; then
     printf '\n== %s: has passed on these files\n' "$1"
     return
@@ -72,8 +93,8 @@ run_step() {
   fi
   printf '\n== %s (after %d s)\n' "$1" "$began"
   QUORATE_STEP="$folder" "${@:2}" || status=$?
-  # A step in the background may outlive a run that was killed. Its end then tells nothing.
-  [[ -d /proc/$$ ]] || exit 1
+  # The step has not failed if the run was killed, or if Ctrl-C or a closed pipe has ended the step.
+  if [[ ! -d /proc/$$ ]] || ((status == 130 || status == 141)); then exit 1; fi
   if ((status == 0)); then
     echo $((SECONDS - began)) >"$folder/passed"
     printf '%6d  %s\n' "$(<"$folder/passed")" "$1" >>"$scratch/times"
@@ -86,7 +107,7 @@ run_step() {
 
 finish() {
   set +e
-  trap '' INT TERM
+  trap '' INT TERM HUP PIPE
   # A step that is ended here has not failed.
   local failures
   failures="$(cat "$scratch/failures" 2>/dev/null)"
@@ -95,18 +116,22 @@ finish() {
   show "Seconds of the steps that passed in this call" "$(cat "$scratch/times" 2>/dev/null)"
   show "Seconds of the twenty slowest specs" "$(slowest_specs)"
   show "Failed in an earlier call on these files" "$(cat "$record"/*/earlier-failures 2>/dev/null)"
+  local status=0 not_passed
+  not_passed="$(steps_not_passed)"
+  show "Steps that have not passed" "$not_passed"
   show "FAILED" "$failures"
-  local status=0
-  if [[ -n $failures || $is_complete == no ]]; then status=1; fi
-  if [[ $(tree_of_files) != "$tree" ]]; then
+  if [[ -n $not_passed || $is_complete == no ]]; then status=1; fi
+  local changed
+  changed="$(changed_files)"
+  if [[ -n $changed ]]; then
     rm -rf "$record"
-    printf '\nFiles have changed during the run, so its results are not recorded.\n'
-    [[ $stage == gate ]] || status=1
+    show "The run counts for nothing, because these files have changed meanwhile" "$changed"
+    status=1
   elif [[ -z $failures && $is_complete == no ]]; then
     printf '\nThe run was interrupted. `.ci/run --all` leaves out what has passed.\n'
   fi
   ((status != 0)) || printf '\nAll is well, after %d s.\n' "$SECONDS"
-  rm -rf "$scratch" "$records/pid"
+  rm -rf "$scratch" "$records/process" "$record/began"
   exit "$status"
 }
 
@@ -122,6 +147,19 @@ tree_of_files() {
   local -x GIT_INDEX_FILE="$scratch/index"
   git read-tree HEAD && git add --all && git write-tree
 }
+
+# The files that have changed since the run began. Their times also show a change that was undone.
+changed_files() {
+  {
+    git diff --name-only "$tree" "$(tree_of_files)"
+    git ls-tree -rz --name-only "$tree" | while IFS= read -rd '' file; do
+      [[ ! -f $record/began || ! $file -nt $record/began ]] || echo "$file"
+    done
+  } | sort -u
+}
+
+# The id of a process and the time of its start, since another process may get the same id later.
+identity_of() { awk '{ print $1, $22 }' "/proc/$1/stat" 2>/dev/null || true; }
 
 # Ends the processes that have the mark of this checkout. They get five seconds to clean up.
 end_processes() {

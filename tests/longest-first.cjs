@@ -35,7 +35,7 @@ const LONGEST = [
   "libs/state-machine/",
 ];
 
-/** This spec tells within seconds that a change has left a planted bug without its place. */
+/** This spec tells within seconds if a planted bug no longer fits its source. */
 const FIRST = "tests/mutants/all-mutants.spec.ts";
 
 /** This spec fails if a large request costs the leader its term. So it comes last, when other clusters no longer take its processors. */

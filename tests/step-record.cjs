@@ -1,5 +1,5 @@
 "use strict";
-// What jest knows of the running step of `.ci/run`. `.ci/steps.sh` gives the step a folder, and reads the files in it.
+// Jest records its results in the folder that `.ci/steps.sh` gives to the running step of `.ci/run`.
 const { appendFileSync, existsSync, readFileSync } = require("node:fs");
 const { join, relative } = require("node:path");
 

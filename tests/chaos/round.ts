@@ -61,6 +61,8 @@ export interface RoundReport {
   readonly faults: number;
 }
 
+/** `checkRun` leaves out a checker for which the records have no data. These have data in every round. */
+const CHECKERS = ["revisions", "linearizability", "watches", "durability"];
 const GATEWAYS = 3;
 const FANOUTS = 2;
 /** Calls of each load before the first fault. A count, because a busy machine needs longer. */
@@ -134,6 +136,13 @@ export async function judgeRound<Name>(
     const verdicts = checkRun(run);
     for (const { checker, kind, text } of verdicts)
       if (kind === "broken") problems.push(`${checker}: ${text}`);
+    const needed = [
+      ...CHECKERS,
+      ...(cluster.members.length > 1 ? ["logs agree", "hashes"] : []),
+      ...options.workloads.filter((name) => name === "list-append"),
+    ];
+    const idle = needed.filter((name) => !verdicts.some(({ checker }) => checker === name));
+    if (idle.length > 0) throw new NotCheckedError(`the records had nothing for ${idle.join(", ")}`);
     const unchecked = verdicts.find(({ kind }) => kind === "not checked");
     if (unchecked !== undefined) throw new NotCheckedError(`${unchecked.checker}: ${unchecked.text}`);
     const effort = effortOf(options, run, {

@@ -5,7 +5,7 @@ import { NatsCaller } from "./nats-caller";
 import type { ClusterProcess, AddressedCluster } from "./quorate-cluster";
 
 /** The state of a member, as it reports it. */
-export interface OwnState {
+interface OwnState {
   readonly term: number;
   /** 0: it knows no leader. */
   readonly leaderId: bigint;

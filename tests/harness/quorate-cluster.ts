@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
@@ -96,18 +96,23 @@ export interface AddressedCluster extends Pick<
  * A cluster of real processes under `quorate dev`, with its own ports and data.
  *
  * Disposing of it ends all processes, even if the supervisor doesn't answer any more.
+ *
+ * Healing would hide damage that a test is looking for. So disposing fails if a member has set data aside, unless the test has given
+ * `--auto-heal` itself, on or off.
  */
 export class QuorateCluster implements AsyncDisposable {
   readonly #folder: TemporaryFolder;
   readonly #seenPids = new Set<number>();
   readonly #environment: Readonly<Record<string, string>>;
   readonly #program: string;
+  readonly #maySetAside: boolean;
   readonly dataDir: string;
 
   private constructor(folder: TemporaryFolder, options: Partial<QuorateOptions>) {
     this.#folder = folder;
     this.#environment = options.environment ?? {};
     this.#program = serviceMain("quorate", options.build);
+    this.#maySetAside = options.flags?.includes("--auto-heal") ?? false;
     this.dataDir = join(folder.path, "data");
   }
 
@@ -186,7 +191,7 @@ export class QuorateCluster implements AsyncDisposable {
     return brokerAccess({ natsUrl: [this.brokerUrl], brokerCredentials: this.#serviceCredentials });
   }
 
-  /** The same as flags of a service. */
+  /** The flags that give a further service this access. */
   get serviceFlags(): readonly string[] {
     const path = this.#serviceCredentials;
     return ["--nats-url", this.brokerUrl, ...(path === undefined ? [] : ["--broker-credentials", path])];
@@ -244,7 +249,10 @@ export class QuorateCluster implements AsyncDisposable {
       // Only if the supervisor is gone or hangs. Otherwise other processes may already have these ids.
       if (!(await this.#killAll())) for (const pid of pids) if (isRunning(pid)) process.kill(pid, "SIGKILL");
     }
+    const setAside = globSync("*/{set-aside,state.damaged}-*", { cwd: this.dataDir });
     await this.#folder[Symbol.asyncDispose]();
+    if (setAside.length > 0 && !this.#maySetAside)
+      throw new Error(`Members have found damage that the test didn't expect: ${setAside.join(", ")}`);
   }
 
   /**

@@ -51,16 +51,13 @@ export function publicSpecs({ root }: Release): string[] {
 
 /** Declares the tests of a spec as tests of the running file, which saves a second jest. Leaves out the intended differences. */
 export function declareTests(release: Release, spec: string): void {
-  const { describe, it } = globalThis;
+  const { it } = globalThis;
   const unlessIntended =
     (declare: (title: string, ...rest: never[]) => void) =>
     (title: string, ...rest: never[]) =>
       isIntended(release, title) || declare(title, ...rest);
   const each = (table: unknown[]) => unlessIntended(it.each(table));
-  Object.assign(globalThis, {
-    it: Object.assign(unlessIntended(it), { each }),
-    describe: Object.assign(unlessIntended(describe), { each: describe.each }),
-  });
+  Object.assign(globalThis, { it: Object.assign(unlessIntended(it), { each }) });
   jest.requireActual(spec);
-  Object.assign(globalThis, { describe, it });
+  Object.assign(globalThis, { it });
 }

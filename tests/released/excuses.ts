@@ -1,7 +1,7 @@
 /** Differences from a release that are intended. */
 interface Excuse {
   readonly reason: string;
-  /** For each release, the whole text of each finding, or the whole title of each test or group. So no excuse covers a later break. */
+  /** For each release, the whole text of each finding, or the whole title of each test. So no excuse covers a later break. */
   readonly items: Readonly<Record<string, readonly string[]>>;
 }
 
@@ -69,7 +69,9 @@ export const EXCUSES: readonly Excuse[] = [
       "10c51d1d": [
         "is refused by list if it finds nothing, but its prefix would",
         "refuses options that don't exist, and values that they can't have",
-        "the options of a call",
+        "are checked by %s",
+        "name what a wrong one probably means",
+        "are refused by calls that have none",
       ],
     },
   },

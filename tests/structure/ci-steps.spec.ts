@@ -69,6 +69,27 @@ const WAIT = { withinMs: 30_000 };
     writeFileSync(path("b.log"), "");
     expect(await call()).toMatchObject({ exitCode: 1, ran: ["a", "b"] });
     expect(await call("--all")).toMatchObject({ exitCode: 1, ran: ["b"] });
+    rmSync(path("b.log"));
+    expect((await call()).stdout).toContain("Failed in an earlier call");
+  });
+
+  it("fail if a step in the background is killed before it can note anything", async () => {
+    declareSteps("die() { kill -KILL $BASHPID; }", "beside check a die", "check b work b");
+    const { stdout, ...result } = await call();
+    expect(result).toEqual({ exitCode: 1, ran: ["b"] });
+    expect(stdout).toContain("Steps that have not passed\na\n");
+  });
+
+  it("let an installation end before a failed build ends the run", async () => {
+    declareSteps(
+      "beside prepare a work a",
+      "wait",
+      "prepare b work b",
+      "end_after_failure",
+      "check c work c",
+    );
+    writeFileSync(path("a.log"), "");
+    expect(await call()).toMatchObject({ exitCode: 1, ran: ["a", "b"] });
   });
 
   it("all run again after a change that is not committed", async () => {
@@ -78,11 +99,29 @@ const WAIT = { withinMs: 30_000 };
     expect(await call("--all")).toMatchObject({ exitCode: 0, ran: ["a"] });
   });
 
-  it("count for nothing if a file changes meanwhile", async () => {
-    declareSteps("check a work a", "check b touch new.ts");
-    expect(await call("--all")).toMatchObject({ exitCode: 1 });
-    rmSync(path("new.ts"));
+  it.each([
+    ["is added", "touch new.ts", "new.ts"],
+    ["is changed and changed back", "touch -d tomorrow .gitignore", ".gitignore"],
+  ])("count for nothing if a file %s meanwhile", async (_, change, file) => {
+    declareSteps("check a work a", `check b ${change}`);
+    const { exitCode, stdout } = await call("--all");
+    expect(stdout).toContain(`changed meanwhile\n${file}\n`);
+    expect(exitCode).toBe(1);
+    rmSync(path("new.ts"), { force: true });
     expect(await call("--all")).toMatchObject({ ran: ["a"] });
+  });
+
+  it("count for nothing if a file has changed since a killed run began", async () => {
+    declareSteps("check a work a", "touch -d tomorrow .gitignore", "kill -KILL $$");
+    await call("--all");
+    expect(await call("--all")).toMatchObject({ ran: ["a"] });
+  });
+
+  it("end at Ctrl-C, also if the running step goes on", async () => {
+    declareSteps(`check a bash -c 'kill -INT $PPID'`, "check b work b");
+    const { stdout, ...result } = await call();
+    expect(result).toEqual({ exitCode: 1, ran: [] });
+    expect(stdout).toContain("The run was interrupted");
   });
 
   it.each([
