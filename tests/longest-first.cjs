@@ -8,6 +8,7 @@ const { nameOf, passedSpecs } = require("./step-record.cjs");
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
+  "tests/upgrade/commit-10c51d1d.spec.ts",
   "tests/copies/",
   "tests/e2e/walk-throughs.spec.ts",
   "tests/chaos/other-rounds.spec.ts",
@@ -17,6 +18,8 @@ const LONGEST = [
   "tests/release/",
   "tests/lifecycle/",
   "tests/upgrade/",
+  "tests/released/",
+  "tests/compatibility/membership/",
   "tests/recipes/",
   "tests/inspection/",
   "tests/e2e/broker-permissions.spec.ts",

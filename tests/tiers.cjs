@@ -8,7 +8,6 @@ const CORE_END_TO_END = [
   "users",
   "member",
   "membership",
-  "faults",
   "backup",
   "restore",
 ].map((name) => `tests/e2e/${name}.spec.ts`);
@@ -42,15 +41,14 @@ const TIERS = {
 
 /** The specs of the tiers `integration` and `system` that `.ci/run` runs. Only `.ci/run --all` runs the others. */
 const GATE = [
-  "tests/integration/",
   "tests/compatibility/",
-  "tests/performance/steps.spec.ts",
   ...CORE_END_TO_END,
   "tests/chaos/first-round.spec.ts",
   "tests/faults-shim/power-loss.spec.ts",
   "tests/released/",
-  "tests/upgrade/earlier-",
-  "tests/upgrade/last-release.spec.ts",
+  ...["released-data", "earlier-records", "earlier-client", "last-release"].map(
+    (name) => `tests/upgrade/${name}.spec.ts`,
+  ),
 ];
 
 const isIn = (starts, path) => starts.some((start) => path.startsWith(start));

@@ -133,7 +133,7 @@ describe("backups of a cluster under load", () => {
   const logOf = (name: string): string => readFileSync(join(folder.path, `${name}.log`), "utf8");
 
   it("are made on request, with and without an agent", async () => {
-    const cluster = ["--cluster", FORMER, "--nats-url", scene.cluster.brokerUrl];
+    const cluster = ["--cluster", FORMER, ...scene.cluster.serviceFlags];
     const nobody = await quorate("backup", "status", ...cluster);
     expect([nobody.exitCode, nobody.stderr]).toEqual([1, expect.stringMatching(/no backup agent is active/)]);
     await scene.client.put({ key: Buffer.from("asked"), value: Buffer.from("for") });
@@ -178,7 +178,7 @@ describe("backups of a cluster under load", () => {
       logOf("s3rver").includes("listening"),
     );
     const place = `s3://backups/here?endpoint=${encodeURIComponent(`http://127.0.0.1:${port}`)}`;
-    const cluster = ["--cluster", FORMER, "--nats-url", scene.cluster.brokerUrl];
+    const cluster = ["--cluster", FORMER, ...scene.cluster.serviceFlags];
     const made = await quorate(
       "backup",
       "now",

@@ -226,7 +226,8 @@ describe("a member that is alone, with a damaged disk", () => {
   beforeAll(async () => {
     folder = await temporaryFolder("corruption-alone");
     copy = join(folder.path, "copy");
-    cluster = await QuorateCluster.start({ members: 1 });
+    // With healing, it would wait for other members in place of ending.
+    cluster = await QuorateCluster.start({ members: 1, flags: ["--auto-heal", "off"] });
     client = new EtcdClient({ address: cluster.address() });
     memberDir = join(cluster.dataDir, "n1");
     await cluster.tell("kill", "n1");

@@ -42,7 +42,8 @@ describe("a process that cannot start", () => {
   beforeAll(async () => {
     folder = await temporaryFolder("start-up");
     [cluster, other] = await Promise.all([
-      QuorateCluster.start({ members: 1 }),
+      // With healing, a raft-node without sound data would wait for other members in place of ending.
+      QuorateCluster.start({ members: 1, flags: ["--auto-heal", "off"] }),
       QuorateCluster.start({ members: 1 }),
     ]);
     leftByKilled = join(folder.path, "left-by-killed");

@@ -166,7 +166,9 @@ describe("the recipes", () => {
   it(
     "go on if the lease of a lock is already gone when they revoke it",
     async () => {
-      const broker = await connect({ servers: cluster.brokerUrl });
+      // Only a service may hear the requests of applications.
+      const { authenticator } = cluster.serviceAccess;
+      const broker = await connect({ servers: cluster.brokerUrl, authenticator: authenticator! });
       try {
         const refusal = headers();
         refusal.set("Nats-Service-Error", "etcdserver: requested lease not found");
