@@ -108,8 +108,10 @@ describe("a JSON Web Token", () => {
     const tokens = new JwtTokens(jwtSettingsOf(`jwt,sign-method=${method},${given},ttl=1m`));
     const { token } = tokens.issue(state, ann) as { readonly token: string };
     expect(tokens.callerOf(state, token)).toEqual({ user: "ann ♥", revision: 7, since: undefined });
-    expect(tokens.callerOf(state, `${token.slice(0, -2)}xx`)).toBeUndefined();
-    const claims = JSON.parse(Buffer.from(token.split(".")[1]!, "base64url").toString()) as object;
+    const [header, payload, signature] = token.split(".") as [string, string, string];
+    const forged = `${header}.${payload}.${signature.startsWith("A") ? "B" : "A"}${signature.slice(1)}`;
+    expect(tokens.callerOf(state, forged)).toBeUndefined();
+    const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as object;
     expect(claims).toMatchObject({ username: "ann ♥", revision: 7, exp: expect.any(Number) as number });
   });
 
