@@ -1,5 +1,6 @@
 "use strict";
 // Which specs each command runs. A spec belongs to the first tier that names the start of its path, and else to `system`.
+
 const CORE_END_TO_END = [
   "shared-cluster",
   "watch",
@@ -51,6 +52,9 @@ const GATE = [
   ),
 ];
 
+/** This comparison with etcd takes minutes. The gate has a shorter one. */
+const NOT_IN_GATE = ["tests/compatibility/membership/long-walk.spec.ts"];
+
 const isIn = (starts, path) => starts.some((start) => path.startsWith(start));
 const tierOf = (path) => Object.keys(TIERS).find((tier) => isIn(TIERS[tier], path)) ?? "system";
 
@@ -66,5 +70,5 @@ exports.runs = (tier, path) => {
   if (tier === own) return true;
   if (own === "kubernetes" || own === "memory") return false;
   if (tier === undefined || tier === "all") return true;
-  return own !== "quick" && tier === (isIn(GATE, path) ? "gate" : "after-gate");
+  return own !== "quick" && tier === (isIn(GATE, path) && !isIn(NOT_IN_GATE, path) ? "gate" : "after-gate");
 };

@@ -1,0 +1,3 @@
+import { compareWalks, USUAL } from "./compare-walks";
+
+compareWalks([{ ...USUAL, hasTls: false, hasUsers: false, sizes: [1, 2] }]);
