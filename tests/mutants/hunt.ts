@@ -19,6 +19,8 @@ export const ROOT = resolve(__dirname, "../../..");
 
 /** A mutant may cause an endless loop. A simulation without output for this time is ended. */
 const SEED_MS_MAX = 180_000;
+/** The same for the specs of a suite. Jest's own deadline can't end a loop that never waits. */
+const SPECS_MS_MAX = 600_000;
 
 /** Runs `mutant` in one suite. @returns `undefined`: it survived. */
 export async function hunt(mutant: Mutant, suite: Suite, seeds: number): Promise<Catch | undefined> {
@@ -82,9 +84,17 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
           resolve(ROOT, "tests/mutants/first-failure-reporter.cjs"),
         ],
       ],
-      { cwd: ROOT, env: { ...environmentOf(mutant), QUORATE_MUTANT_REPORT: report }, stdio: "ignore" },
+      {
+        cwd: ROOT,
+        env: { ...environmentOf(mutant), QUORATE_MUTANT_REPORT: report },
+        stdio: "ignore",
+        timeout: SPECS_MS_MAX,
+        killSignal: "SIGKILL",
+      },
     );
     await new Promise((settle) => child.on("exit", settle));
+    if (child.killed)
+      throw new Error(`a spec of ${suite} does not end with ${mutant.name}; give its loop a bound`);
     const found = failureOf(await readFile(report, "utf8"));
     return found === undefined ? undefined : { suite, check: found, seed: undefined };
   } finally {

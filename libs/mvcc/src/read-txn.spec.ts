@@ -35,11 +35,12 @@ function begin(store: MvccFixture, txn: TxnRequest, answerBytesMax = Infinity): 
 }
 
 function finish(run: ReadTxn, rows: number, between: () => void): { result: ReadTxnResult; steps: number } {
-  for (let steps = 1; ; steps += 1) {
+  for (let steps = 1; steps <= 10_000; steps += 1) {
     const result = run.step({ bytes: 2e6, rows });
     if (result !== undefined) return { result, steps };
     between();
   }
+  throw new Error("The transaction does not end");
 }
 
 describe("ReadTxn", () => {
