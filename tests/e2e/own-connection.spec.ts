@@ -110,6 +110,7 @@ describe("a member with users", () => {
 
 describe("a broker that lets connections choose their inboxes", () => {
   it("carries the watches of a connection with a prefix of its own", async () => {
+    // An open broker puts no limits on the inboxes of applications.
     await using cluster = await QuorateCluster.start({ members: 1, flags: ["--open-broker"] });
     for (const connect of Object.values(PACKAGES)) {
       const connection = await connect({ servers: cluster.brokerUrl, inboxPrefix: "_INBOX_app" });

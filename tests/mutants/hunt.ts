@@ -19,7 +19,7 @@ export const ROOT = resolve(__dirname, "../../..");
 
 /** A mutant may cause an endless loop. A simulation without output for this time is ended. */
 const SEED_MS_MAX = 180_000;
-/** The same for the specs of a suite. Jest's own deadline can't end a loop that never waits. */
+/** The specs of a suite are ended after this time. Jest's own deadline can't end a loop that never waits. */
 const SPECS_MS_MAX = 600_000;
 
 /** Runs `mutant` in one suite. @returns `undefined`: it survived. */
