@@ -96,6 +96,7 @@ export class Applier {
     this.#applied = index;
     this.#handed = index;
     this.#outstanding.drain();
+    this.#isPaused = false;
     this.#isWhole = true;
   }
 

@@ -52,7 +52,7 @@ export type RaftInput =
   | { readonly kind: "apply-resumed" }
   /**
    * This member can't continue from its own state, but the leader can. The member asks for a snapshot, even if its log
-   * is complete.
+   * is complete. Only while it can't apply entries: `apply-resumed` withdraws the request.
    */
   | { readonly kind: "snapshot-wanted" }
   /** The state up to `index` survives a power loss, so a restart doesn't need the log before it. */

@@ -84,15 +84,31 @@ describe("a member that can't apply an entry", () => {
     expect(lone.status).toMatchObject({ role: "leader", leader: member(1) });
   });
 
+  it("drops the snapshot that it has asked for if it applies entries again", () => {
+    const lone = follower();
+    commit(lone, 3);
+    lone.step({ kind: "applied", index: at(1) }, paused(3), { kind: "snapshot-wanted" });
+    const { configuration } = lone.status;
+    const snapshot = { term: term(1), index: at(2), chain: log[1]!.chain, configuration };
+    lone.receive(2, { kind: "install-snapshot", term: term(1), round: 1, transfer: 1, snapshot });
+    expect(lone.did("fetch-snapshot")).toHaveLength(1);
+    lone.step({ kind: "apply-resumed" });
+    lone.step({ kind: "applied", index: at(3) }, { kind: "snapshot-staged", transfer: 1 });
+    expect(lone.did("discard-snapshot")).toHaveLength(1);
+    expect(lone.status).toMatchObject({ applied: 3, stateIsWhole: true });
+  });
+
   it.each([
-    [0, 3, true],
-    [1, 3, true],
-    [2, 3, false],
-    [0, 2, false],
-  ])(
-    "with %i unapplied changes of the voters, read up to entry %i of 3, may campaign: %s",
-    (changes, readUpTo, may) => {
-      const configured = log.map((entry) => ({ ...entry, type: "configuration" as const }));
+    [0, 3, "command", true],
+    [0, 3, "configuration", true],
+    [1, 3, "command", true],
+    [1, 3, "configuration", false],
+    [2, 3, "command", false],
+    [0, 2, "command", false],
+  ] as const)(
+    "with %i committed changes of the voters, read up to entry %i of 3, and an uncommitted %s, may campaign: %s",
+    (changes, readUpTo, last, may) => {
+      const configured = log.map((entry) => ({ ...entry, type: entry.index < 4 ? "configuration" : last }));
       const lone = new LoneMember({ log: configured, commit: 0, term: 1 });
       lone.holdsApplies = true;
       lone.receive(2, append(configured, 3, 3, { term: 1, commit: 3 }));

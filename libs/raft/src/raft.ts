@@ -102,6 +102,7 @@ export class Raft {
         break;
       case "apply-resumed":
         this.#applier.proceed();
+        this.#incoming.withdrawRequest();
         this.#member.readAhead = undefined;
         break;
       case "snapshot-wanted":

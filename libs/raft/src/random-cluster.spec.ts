@@ -43,6 +43,7 @@ describe("Raft under random faults", () => {
       "configurations overlap",
       "elects leaders only by majorities that overlap with those of the newest configuration",
     ],
+    ["candidates know the voters", "lets no member campaign or lead that is two changes behind its log"],
     ["committed stays", "takes nothing that is committed out of a log"],
     ["revealed is durable", "reveals only durable terms, votes and entries"],
     ["changes are settled", "goes by no change of the membership whose commit a crash could take back"],

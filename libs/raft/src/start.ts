@@ -10,7 +10,10 @@ export interface RaftStart {
   readonly compactedChain: number;
   /** For each run of entries with equal terms after `compacted`, its first entry. Ascending. */
   readonly termRuns: readonly EntryId[];
-  /** The newest entries, without a gap up to the last. Empty only if the log is. */
+  /**
+   * The newest entries, without a gap up to the last. Empty only if the log is. An uncommitted entry that is left out
+   * counts as a change of the voters, which may keep a held member from campaigning.
+   */
   readonly tail: readonly Entry[];
   /**
    * The applied index of the state machine; `apply` continues after it. If it is below `compacted`, the state is

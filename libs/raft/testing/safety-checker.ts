@@ -19,6 +19,7 @@ export type Rule =
   | "refused is in no log"
   | "one change at a time"
   | "configurations overlap"
+  | "candidates know the voters"
   | "committed stays"
   | "revealed is durable"
   | "changes are settled"
@@ -86,6 +87,11 @@ export class SafetyChecker {
     this.#leading.delete(member.id);
   }
 
+  /** A held member is about to get the entries after its applied index once more. */
+  resumes(member: SimulatedMember): void {
+    this.#applied.set(member.id, member.disk.applied);
+  }
+
   readAsked(id: number): void {
     this.#readFloors.set(id, this.committedIndex);
   }
@@ -124,6 +130,7 @@ export class SafetyChecker {
         effect.ids.forEach((id) => this.#readReady(id, effect.index));
       }
     }
+    if (status.role !== "follower") this.#countsVotes(member.id, status);
     if (status.role !== "leader") {
       this.#taken(member.id, status.commit);
       this.#leading.delete(member.id);
@@ -140,6 +147,21 @@ export class SafetyChecker {
         effect.entries.some(({ type, term }) => type === "configuration" && term === status.term),
     );
     if (changes) this.#changed(member.id, status);
+  }
+
+  /**
+   * Each configuration entry in a log may be in effect elsewhere. Voters that are two entries behind may elect a second
+   * leader, but only after a cut at the right moment, which few runs have.
+   */
+  #countsVotes(member: MemberId, { role, applied }: RaftStatus): void {
+    const ahead = this.logOf(member)
+      .slice(applied)
+      .filter(({ type }) => type === "configuration");
+    if (ahead.length > 1)
+      this.breach(
+        "candidates know the voters",
+        `${nameOf(member)} is ${role}, ${ahead.length} changes behind`,
+      );
   }
 
   #elected(member: MemberId, { term, configuration }: RaftStatus, members: readonly SimulatedMember[]): void {

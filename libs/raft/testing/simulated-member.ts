@@ -41,6 +41,10 @@ export class SimulatedMember {
   readonly #options: SimulatedMemberOptions;
   readonly #dependencies: SimulatedMemberDependencies;
   #raft: Raft | undefined;
+  /** The first entry that the state machine can't apply. A restart doesn't cure that, but a snapshot does. */
+  #failsFrom = Infinity;
+  /** While the member is held: the configuration entries that it has read beyond its applied index. */
+  #changesRead: number | undefined;
 
   constructor(options: SimulatedMemberOptions, dependencies: SimulatedMemberDependencies) {
     this.id = options.memberId;
@@ -58,6 +62,24 @@ export class SimulatedMember {
     return this.#raft;
   }
 
+  /** True if it waits at an entry that it can't apply. */
+  get isHeld(): boolean {
+    return this.#changesRead !== undefined;
+  }
+
+  /** The state machine applies nothing beyond what it has now, until `cure`. */
+  failNextEntry(): void {
+    this.#failsFrom = Math.min(this.#failsFrom, this.disk.applied + 1);
+  }
+
+  cure(): void {
+    this.#failsFrom = Infinity;
+    if (!this.isHeld) return;
+    this.#changesRead = undefined;
+    this.applies.drain();
+    this.step({ kind: "apply-resumed" });
+  }
+
   start(): void {
     this.disk.incarnation += 1;
     const dependencies = { prng: this.#dependencies.prng, chainHash: crcChainHash };
@@ -68,6 +90,7 @@ export class SimulatedMember {
   /** @param applied The applied index that the state machine has after the restart. */
   crash(applied: LogIndex = this.disk.applied): void {
     this.#raft = undefined;
+    this.#changesRead = undefined;
     this.writes.drain();
     this.applies.drain();
     this.fetches.drain();
@@ -85,7 +108,7 @@ export class SimulatedMember {
     const [writes, applies] = [this.writes.drain(), this.applies.drain()];
     for (const write of writes.slice(0, counts.writes)) this.disk.write(write);
     for (const entries of applies.slice(0, counts.applies))
-      if (entries[0]!.index > this.disk.applied) this.disk.apply(entries);
+      if (entries[0]!.index > this.disk.applied) this.disk.apply(this.#applicable(entries));
     const work = this.snapshotWork.peek();
     if (work?.kind === "compact" && counts.applies > 0) this.disk.compact(work.upTo, work.configuration);
     return writes.length + applies.length > 0;
@@ -135,11 +158,12 @@ export class SimulatedMember {
     const entries = this.applies.shift();
     if (entries === undefined) return false;
     if (entries[0]!.index <= this.disk.applied) return true; // a newer snapshot has already replaced it
-    this.disk.apply(entries);
-    const index = this.disk.applied;
-    if (entries.some(({ type }) => type === "configuration")) {
-      this.step({ kind: "applied", index, configuration: this.disk.configuration });
-    } else this.step({ kind: "applied", index });
+    const applicable = this.#applicable(entries);
+    const failing = entries.slice(applicable.length);
+    this.step(
+      ...(applicable.length > 0 ? [this.#apply(applicable)] : []),
+      ...(failing.length > 0 ? [this.#readAhead(failing)] : []),
+    );
     return true;
   }
 
@@ -190,6 +214,8 @@ export class SimulatedMember {
       case "install-snapshot":
         this.disk.install();
         this.applies.drain();
+        this.#failsFrom = Infinity;
+        this.#changesRead = undefined;
         this.step({ kind: "snapshot-installed", index: work.index });
         return true;
       default:
@@ -204,8 +230,27 @@ export class SimulatedMember {
     this.step(...views.map(([to, transfer]) => ({ kind: "snapshot-closed", to, transfer }) as const));
   }
 
+  #applicable(entries: readonly Entry[]): readonly Entry[] {
+    return entries.filter(({ index }) => index < this.#failsFrom);
+  }
+
+  #apply(entries: readonly Entry[]): RaftInput {
+    this.disk.apply(entries);
+    const { applied: index, configuration } = this.disk;
+    return { kind: "applied", index, ...(entries.some(isChange) && { configuration }) };
+  }
+
+  #readAhead(entries: readonly Entry[]): RaftInput {
+    this.#changesRead = (this.#changesRead ?? 0) + entries.filter(isChange).length;
+    return { kind: "apply-paused", readUpTo: entries.at(-1)!.index, changes: this.#changesRead };
+  }
+
   #termOfApplied(): Term {
     const { applied, compacted, entries } = this.disk;
     return applied === compacted.index ? compacted.term : entries[applied - compacted.index - 1]!.term;
   }
+}
+
+function isChange({ type }: Entry): boolean {
+  return type === "configuration";
 }

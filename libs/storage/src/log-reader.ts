@@ -23,7 +23,7 @@ const EMPTY_RANGE_START = new Uint8Array(0);
 export interface LogReaderOptions {
   /** Where the log is, for error texts: usually a directory. */
   readonly place: string;
-  /** Maximum bytes of entry data in `start.tail`. The last entry is always in it. */
+  /** Maximum bytes of entry data in `start.tail`. The last entry and all uncommitted ones are always in it. */
   readonly tailBytesMax: number;
   /** The newest format that can be read. */
   readonly formatMax: number;
@@ -68,15 +68,16 @@ export class LogReader {
     );
     const compacted = { term: term as Term, index: index as LogIndex };
     const termRuns = this.#termRuns(compacted);
+    const hardState = this.#meta("hardState", hardStateOf);
     return {
       identity,
       incarnation: incarnation + 1,
-      hardState: this.#meta("hardState", hardStateOf),
+      hardState,
       configuration: this.#meta("configuration", configurationOf),
       compacted,
       compactedChain,
       termRuns,
-      tail: this.#tail(compacted, termRuns),
+      tail: this.#tail(compacted, termRuns, hardState.commit),
       anchored: this.#store.get("meta", META_KEYS.anchored) !== undefined,
     };
   }
@@ -100,8 +101,11 @@ export class LogReader {
     return entries;
   }
 
-  /** Reads backwards from the last entry up to `tailBytesMax`, so that a long log doesn't slow down a start. */
-  #tail(compacted: EntryId, termRuns: readonly EntryId[]): readonly Entry[] {
+  /**
+   * Reads backwards from the last entry up to `tailBytesMax`, so that a long log doesn't slow down a start. Raft must
+   * see all uncommitted entries, to know whether one changes the voters. Leaders limit their size.
+   */
+  #tail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
     const newestFirst: Entry[] = [];
     let bytes = 0;
     let run = termRuns.length - 1;
@@ -117,7 +121,8 @@ export class LogReader {
         );
       }
       bytes += entry.data.length;
-      if (newestFirst.length > 0 && bytes > this.#options.tailBytesMax) return newestFirst.reverse();
+      const isNeeded = newestFirst.length === 0 || entry.index > commit;
+      if (!isNeeded && bytes > this.#options.tailBytesMax) return newestFirst.reverse();
       newestFirst.push(entry);
     }
     const missing = expectedIndex ?? termRuns.at(-1)?.index ?? compacted.index;

@@ -25,7 +25,7 @@ export interface LogStart {
   readonly compactedChain: number;
   /** The first entry of each term run, ascending. They give the term of every entry. */
   readonly termRuns: readonly EntryId[];
-  /** The newest entries up to `tailBytesMax`, without gaps. Their checksums were verified. */
+  /** The newest entries up to `tailBytesMax`, and all uncommitted ones, without gaps. Their checksums were verified. */
   readonly tail: readonly Entry[];
   /** True if this log has an anchor, so that a missing one means damage. The oldest logs have none. */
   readonly anchored: boolean;

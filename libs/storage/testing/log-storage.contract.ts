@@ -257,11 +257,18 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       ]);
     });
 
-    it("starts with the newest entries within the limit of the tail, and at least the last one", async () => {
+    it("starts with the newest entries within the limit of the tail, and at least the last and the uncommitted ones", async () => {
       log.append([writeOf([1, 2, 3, 4, 5].map((at) => entryOf(at, 1, "0123456789")))]);
       const tailAt = async (tailBytesMax: number): Promise<number[]> =>
         (await reopen({ tailBytesMax })).start.tail.map((entry) => entry.index);
+      const commitTo = (commit: number): void =>
+        log.append([
+          { ...writeOf([]), hardState: { term: 1 as Term, vote: undefined, commit: index(commit) } },
+        ]);
 
+      commitTo(2);
+      expect(await tailAt(0)).toEqual([3, 4, 5]);
+      commitTo(5);
       expect(await tailAt(100)).toEqual([1, 2, 3, 4, 5]);
       expect(await tailAt(30)).toEqual([3, 4, 5]);
       expect(await tailAt(29)).toEqual([4, 5]);
@@ -440,7 +447,8 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       const entries = format === "first" ? "log" : "default";
 
       beforeEach(async () => {
-        log.append([writeOf([1, 2, 3, 4].map((at) => entryOf(at, at < 3 ? 1 : 2, "0123456789")))]);
+        const write = writeOf([1, 2, 3, 4].map((at) => entryOf(at, at < 3 ? 1 : 2, "0123456789")));
+        log.append([{ ...write, hardState: { term: 2 as Term, vote: undefined, commit: index(4) } }]);
         await log[Symbol.asyncDispose]();
       });
 

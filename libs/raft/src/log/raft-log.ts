@@ -157,6 +157,11 @@ export class RaftLog {
     return this.#configurations.isUnappliedUpTo(index);
   }
 
+  /** True if a configuration entry follows the commit index. */
+  get hasUncommittedConfiguration(): boolean {
+    return this.#configurations.firstBetween(this.#commit, this.lastIndex) !== undefined;
+  }
+
   /** Everything up to `index` is applied. */
   applied(index: LogIndex): void {
     this.#configurations.applied(index);

@@ -88,16 +88,24 @@ export class RaftMember {
 
   /**
    * True if this member may ask for votes. It must be a voter. Its state must be undamaged, since a leader must apply
-   * what it commits. Its log must have lost nothing. It must also know the current voters. A committed but unapplied
-   * change may have other voters, and an election by the old ones could elect a second leader. A member that can't
-   * apply entries (see `readAhead`) may have one such change ahead, because majorities before and after a single
-   * change overlap.
+   * what it commits. Its log must have lost nothing. It must also know the voters.
    */
   get mayCampaign(): boolean {
-    const { commit } = this.log;
-    const { readUpTo, changes } = this.readAhead ?? { readUpTo: 0, changes: 0 };
-    const knowsVoters = !this.log.isConfigurationUnapplied(commit) || (commit <= readUpTo && changes <= 1);
-    return this.mayLead && knowsVoters;
+    return this.mayLead && this.#knowsVoters;
+  }
+
+  /**
+   * Every change in the log may be in effect elsewhere, whether or not this member knows that it is committed.
+   * Majorities before and after one change overlap, but voters that are two changes old could elect a second leader.
+   *
+   * A log has at most one uncommitted change, so a member normally applies the committed ones first. A member that
+   * can't apply entries (see `readAhead`) counts both kinds.
+   */
+  get #knowsVoters(): boolean {
+    const { log, readAhead } = this;
+    if (!log.isConfigurationUnapplied(log.commit)) return true;
+    if (readAhead === undefined || readAhead.readUpTo < log.commit) return false;
+    return readAhead.changes + Number(log.hasUncommittedConfiguration) <= 1;
   }
 
   /** True if this member could lead once it has applied all committed entries. */

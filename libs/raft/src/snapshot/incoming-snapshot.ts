@@ -64,6 +64,11 @@ export class IncomingSnapshot {
     this.#isRequested = true;
   }
 
+  /** The state machine applies entries again. It may pass the requested snapshot, which would then take it back. */
+  withdrawRequest(): void {
+    this.#isRequested = false;
+  }
+
   /** This member became leader, so it has all committed entries and needs no snapshot. */
   abandon(): void {
     const pending = this.#pending;

@@ -33,6 +33,12 @@ export interface FaultMix {
   readonly rot: number;
   /** Share of inputs that tell a member that its leader is gone. */
   readonly emit: number;
+  /** Share of inputs that make a member fail at its next entry, let it ask for a snapshot, or cure it. */
+  readonly hold: number;
+  /** Share of changes of the membership that come with a held or damaged voter, and with a cut. */
+  readonly upset: number;
+  /** True if disks are damaged even when the cluster needs them. It may then stand still, but must do nothing wrong. */
+  readonly isReckless: boolean;
 }
 
 export function drawFaultMix(prng: Prng): FaultMix {
@@ -56,6 +62,9 @@ export function drawFaultMix(prng: Prng): FaultMix {
     damage: sometimes(0.5, 0.5),
     rot: sometimes(0.5, 0.5),
     emit: sometimes(0.5, 0.02),
+    hold: sometimes(0.6, 0.02),
+    upset: randomPick(prng, [0, 0.5, 1, 1]),
+    isReckless: randomChance(prng, 0.25),
   };
 }
 

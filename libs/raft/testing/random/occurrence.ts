@@ -27,6 +27,13 @@ export const OCCURRENCES = [
   "decided without a minority",
   "leader given up",
   "campaign at once",
+  "held member leads",
+  "snapshot for a held member",
+  "decided while all are held",
+  "change and cut, while a member is held",
+  "change and cut, while a member is in repair",
+  "change and cut, while a member fetches a snapshot",
+  "change and cut, while a member is damaged",
 ] as const;
 
 export type Occurrence = (typeof OCCURRENCES)[number];

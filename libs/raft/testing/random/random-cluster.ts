@@ -23,10 +23,12 @@ import { settle } from "./settling";
 
 /** The maximum length of a pause or a stall, in steps. */
 const PAUSE_STEPS_MAX = 400;
+/** About the number of steps that a change of the membership takes. */
+const CHANGE_STEPS = 150;
 
 /**
- * A cluster driven by one seed. Messages are lost, repeated and reordered; members stall, pause, crash and lose
- * unwritten data; an operator changes the membership. A checker sees every effect.
+ * A cluster driven by one seed. Messages are lost, repeated and reordered; members stall, pause, crash, lose
+ * data and are held at entries; an operator changes the membership. A checker sees every effect.
  */
 export class RandomCluster {
   readonly prng: Prng;
@@ -37,12 +39,14 @@ export class RandomCluster {
   readonly occurrences = new OccurrenceCount();
   readonly crashes: RandomCrashes;
   readonly operator: RandomOperator;
+  readonly limits: ReturnType<typeof drawLimits>;
   /** The step until which a process is paused or a disk is stalled. */
   readonly #pausedUntil = new Map<MemberId, number>();
   readonly #stalledUntil = new Map<MemberId, number>();
   readonly #configurations = new Map<MemberId, Configuration>();
   readonly #wasLeader = new Set<MemberId>();
   #steps = 0;
+  #cutAt = 0;
   #effects: RaftEffect[] = [];
   #failed = false;
 
@@ -50,14 +54,14 @@ export class RandomCluster {
     this.prng = seededPrng(seed);
     this.mix = drawFaultMix(this.prng);
     const { ids, configuration } = drawMembers(this.prng, this.mix);
-    const limits = drawLimits(this.prng);
+    this.limits = drawLimits(this.prng);
     this.network = new RandomNetwork(this.mix, { prng: this.prng });
     this.checker = new SafetyChecker(configuration);
     this.crashes = new RandomCrashes(this);
     this.operator = new RandomOperator(this);
     const observe = (effect: RaftEffect): void => void this.#effects.push(effect);
     for (const memberId of ids) {
-      const options = { ...limits, configuration, memberId };
+      const options = { ...this.limits, configuration, memberId };
       this.members.push(new SimulatedMember(options, { prng: this.prng, observe }));
     }
     this.members.forEach((member) => this.start(member));
@@ -84,10 +88,16 @@ export class RandomCluster {
     this.guard(member, () => member.step(...inputs));
   }
 
+  cure(member: SimulatedMember): void {
+    if (!member.isHeld) return member.cure();
+    if (member.raft.status().stateIsWhole) this.checker.resumes(member);
+    this.guard(member, () => member.cure());
+  }
+
   arrive(message: InTransit): void {
     const receiver = this.members.find(({ id }) => id === message.to)!;
     if (!receiver.running) return;
-    if (this.#isHeld(this.#pausedUntil, receiver)) return this.network.delay(message);
+    if (this.#waits(this.#pausedUntil, receiver)) return this.network.delay(message);
     const { from, incarnation } = message;
     this.step(receiver, { kind: "receive", from, incarnation, message: message.message });
   }
@@ -110,6 +120,7 @@ export class RandomCluster {
     this.#effects = [];
     const status = member.raft.status();
     this.#noteChange(member.id, status);
+    if (member.isHeld && status.established) this.occurrences.note("held member leads");
     let room = messagesMax;
     for (const effect of effects) {
       this.#noteEffect(status.role, effect);
@@ -130,6 +141,7 @@ export class RandomCluster {
     const configuration = (): string => describeConfiguration(member.disk.configuration);
     const isInstall = member.snapshotWork.peek()?.kind === "install-snapshot";
     const before = isInstall ? configuration() : undefined;
+    if (isInstall && member.isHeld) this.occurrences.note("snapshot for a held member");
     const worked = member.completeSnapshotWork(succeeds);
     if (isInstall && configuration() !== before) this.occurrences.note("snapshot over a change");
     return worked;
@@ -138,20 +150,24 @@ export class RandomCluster {
   #randomStep(): void {
     this.#steps += 1;
     const { prng, mix } = this;
+    if (this.#steps === this.#cutAt) return this.#part();
     const member = randomPick(prng, this.members);
-    if (this.crashes.isRetired(member) || this.#isHeld(this.#pausedUntil, member)) return;
+    if (this.#steps % 10 === 0 && this.network.isCut && this.crashes.isChanging)
+      this.members.forEach((each) => this.#noteStateInCut(each));
+    if (this.crashes.isRetired(member) || this.#waits(this.#pausedUntil, member)) return;
     if (!member.running) {
       if (randomChance(prng, 0.05)) this.start(member);
       return;
     }
     if (randomChance(prng, mix.crash)) return this.crashes.crash(member);
     if (randomChance(prng, mix.partition)) return this.#part();
-    if (randomChance(prng, mix.pause)) return this.#hold(this.#pausedUntil, member);
-    if (randomChance(prng, mix.diskStall)) return this.#hold(this.#stalledUntil, member);
+    if (randomChance(prng, mix.pause)) return this.#wait(this.#pausedUntil, member);
+    if (randomChance(prng, mix.diskStall)) return this.#wait(this.#stalledUntil, member);
     if (randomInteger(prng, 0, 99) < mix.tick) return this.step(member, { kind: "tick" });
-    if (randomChance(prng, mix.change)) return this.operator.change(member);
+    if (randomChance(prng, mix.change)) return this.#change(member);
     if (randomChance(prng, mix.transfer)) return this.operator.transfer(member);
     if (randomChance(prng, mix.emit)) return this.#noticeLoss(member);
+    if (randomChance(prng, mix.hold)) return this.#holdOrCure(member);
     const choice = randomInteger(prng, 0, 99);
     if (choice < 6) this.operator.propose(member);
     else if (choice < 10) this.operator.read(member);
@@ -159,8 +175,35 @@ export class RandomCluster {
     else if (choice < 71)
       this.step(member, { kind: "unreachable", member: randomPick(prng, this.members).id });
     else if (choice < 72) this.crashes.retire(member);
-    else if (randomChance(prng, mix.diskSpeed) && !this.#isHeld(this.#stalledUntil, member))
+    else if (randomChance(prng, mix.diskSpeed) && !this.#waits(this.#stalledUntil, member))
       for (let left = randomInteger(prng, 1, 8); left > 0 && !this.#failed; left -= 1) this.#work(member);
+  }
+
+  /** By chance alone, a change, a member in a rare state and a cut would hardly ever meet. */
+  #change(member: SimulatedMember): void {
+    const { prng } = this;
+    const { established, configuration } = member.raft.status();
+    if (established && this.#cutAt < this.#steps && randomChance(prng, this.mix.upset)) {
+      const id = randomPick(prng, configuration.incoming);
+      this.#upset(this.members.find((each) => each.id === id)!);
+    }
+    if (!this.#failed) this.operator.change(member);
+  }
+
+  #upset(victim: SimulatedMember): void {
+    const isHeld = randomChance(this.prng, 0.5);
+    // A repair is over in a few steps.
+    this.#cutAt = this.#steps + randomInteger(this.prng, 1, isHeld ? CHANGE_STEPS : CHANGE_STEPS / 10);
+    if (isHeld) return victim.failNextEntry();
+    if (!victim.running) return;
+    this.crashes.crash(victim, 0.8);
+    if (!this.#failed) this.start(victim);
+  }
+
+  #holdOrCure(member: SimulatedMember): void {
+    if (!member.isHeld) member.failNextEntry();
+    else if (randomChance(this.prng, 0.5)) this.cure(member);
+    else this.step(member, { kind: "snapshot-wanted" });
   }
 
   #work(member: SimulatedMember): void {
@@ -204,11 +247,11 @@ export class RandomCluster {
     );
   }
 
-  #hold(until: Map<MemberId, number>, member: SimulatedMember): void {
+  #wait(until: Map<MemberId, number>, member: SimulatedMember): void {
     until.set(member.id, this.#steps + randomInteger(this.prng, 1, PAUSE_STEPS_MAX));
   }
 
-  #isHeld(until: ReadonlyMap<MemberId, number>, { id }: SimulatedMember): boolean {
+  #waits(until: ReadonlyMap<MemberId, number>, { id }: SimulatedMember): boolean {
     return (until.get(id) ?? 0) > this.#steps;
   }
 
@@ -230,6 +273,17 @@ export class RandomCluster {
     }
     if (role === "leader") this.#wasLeader.add(id);
     else this.#wasLeader.delete(id);
+  }
+
+  #noteStateInCut(member: SimulatedMember): void {
+    if (!member.running) return;
+    const { occurrences } = this;
+    const { repairUntil, stateIsWhole } = member.raft.status();
+    if (member.isHeld) occurrences.note("change and cut, while a member is held");
+    if (repairUntil !== undefined) occurrences.note("change and cut, while a member is in repair");
+    if (!stateIsWhole) occurrences.note("change and cut, while a member is damaged");
+    if ([...member.snapshotWork].some(({ kind }) => kind === "fetch-snapshot"))
+      occurrences.note("change and cut, while a member fetches a snapshot");
   }
 
   #noteEffect(role: Role, effect: RaftEffect): void {

@@ -27,9 +27,15 @@ export class RandomCrashes {
   /** The applied index that a crash can't undo. */
   readonly #durablyApplied = new Map<MemberId, LogIndex>();
   readonly #retired = new Set<MemberId>();
+  #mayBeStuck = false;
 
   constructor(cluster: CrashingCluster) {
     this.#cluster = cluster;
+  }
+
+  /** True if a disk was damaged that the cluster may have needed. */
+  get mayBeStuck(): boolean {
+    return this.#mayBeStuck;
   }
 
   observe(member: SimulatedMember, effect: RaftEffect): void {
@@ -42,8 +48,12 @@ export class RandomCrashes {
     member.syncState();
   }
 
-  /** Crashes a member at any point of a turn. A random part of its outstanding writes has reached the disk. */
-  crash(member: SimulatedMember): void {
+  /**
+   * Crashes a member at any point of a turn. A random part of its outstanding writes has reached the disk.
+   *
+   * @param harm The chance that it loses its state, and the chance that it loses entries. Default: those of the seed.
+   */
+  crash(member: SimulatedMember, harm?: number): void {
     const { prng, mix, occurrences } = this.#cluster;
     if (randomChance(prng, mix.midTurn)) this.#lastTurn(member);
     if (this.#cluster.failed) return;
@@ -56,13 +66,13 @@ export class RandomCrashes {
     member.reachDisk(counts);
     // The state machine's own writes are not synced either, so it restarts at any earlier applied index.
     const durable = Math.min(this.#durablyApplied.get(member.id) ?? 0, member.disk.applied);
-    const isLost = durable > 0 && this.#canSpare(member) && randomChance(prng, mix.damage);
+    const isLost = durable > 0 && this.#damages(member, harm ?? mix.damage);
     const applied = isLost ? 0 : randomInteger(prng, durable, member.disk.applied);
     member.crash(applied as LogIndex);
     this.#durablyApplied.set(member.id, member.disk.applied);
     if (this.#isStateDamaged(member)) occurrences.note("damaged state");
     const { entries } = member.disk;
-    if (entries.length === 0 || !this.#canSpare(member) || !randomChance(prng, mix.rot)) return;
+    if (entries.length === 0 || !this.#damages(member, harm ?? mix.rot)) return;
     occurrences.note("lost entries");
     member.disk.lose(randomInteger(prng, 1, Math.min(entries.length, 20)));
   }
@@ -129,6 +139,14 @@ export class RandomCrashes {
     const { from, incarnation } = message;
     const input = { kind: "receive", from, incarnation, message: message.message } as const;
     this.#cluster.guard(member, () => member.step(input), messagesMax);
+  }
+
+  #damages(member: SimulatedMember, chance: number): boolean {
+    const { prng, mix } = this.#cluster;
+    if (!randomChance(prng, chance)) return false;
+    if (this.#canSpare(member)) return true;
+    this.#mayBeStuck ||= mix.isReckless;
+    return mix.isReckless;
   }
 
   /**

@@ -61,6 +61,10 @@ export class RandomNetwork {
     return this.#passable(messages);
   }
 
+  get isCut(): boolean {
+    return this.#blocked.size > 0;
+  }
+
   heal(): void {
     this.#blocked.clear();
   }

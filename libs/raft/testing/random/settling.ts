@@ -10,7 +10,9 @@ import type { OperatedCluster, RandomOperator } from "./random-operator";
 /** The part of a random cluster that is needed to end its faults and to check it. */
 export interface SettlingCluster extends OperatedCluster {
   readonly operator: RandomOperator;
+  readonly limits: { readonly tailMax: number };
   start(member: SimulatedMember): void;
+  cure(member: SimulatedMember): void;
   release(): void;
   arrive(message: InTransit): void;
   snapshotWork(member: SimulatedMember, succeeds: boolean): boolean;
@@ -25,11 +27,13 @@ const ROUNDS_MAX = 2000;
 
 /**
  * Ends all faults and checks that the cluster works again. First only a majority is running, if possible, then all
- * members.
+ * members. At last all of them are held.
  */
 export function settle(cluster: SettlingCluster): void {
   cluster.network.heal();
   cluster.release();
+  for (const member of cluster.members) if (!cluster.failed) cluster.cure(member);
+  if (cluster.crashes.mayBeStuck) return void work(cluster, cluster.members);
   const frozen = drawMinority(cluster);
   if (frozen.length > 0) {
     const active = cluster.members.filter((member) => !frozen.includes(member));
@@ -46,6 +50,22 @@ export function settle(cluster: SettlingCluster): void {
   if (leader === undefined)
     return cluster.checker.breach("liveness", "no decision after all faults have ended");
   expectAgreement(cluster, leader);
+  // A real start loads all uncommitted entries.
+  if (cluster.limits.tailMax > 3) expectHeldClusterDecides(cluster, leader);
+}
+
+/** Members that are all held need a leader, to decide about the entry. A change may be committed meanwhile. */
+function expectHeldClusterDecides(cluster: SettlingCluster, leader: SimulatedMember): void {
+  const ids = membersOf(leader.raft.status().configuration);
+  const members = cluster.members.filter(({ id }) => ids.includes(id));
+  for (const member of cluster.members) if (member.running && !members.includes(member)) member.crash();
+  for (const member of members) member.failNextEntry();
+  cluster.operator.change(leader);
+  drain(cluster, members);
+  for (const member of members) member.crash();
+  if (cluster.failed) return;
+  if (work(cluster, members) !== undefined) cluster.occurrences.note("decided while all are held");
+  else if (!cluster.failed) cluster.checker.breach("liveness", "no decision while all members are held");
 }
 
 /**
