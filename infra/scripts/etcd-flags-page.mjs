@@ -33,7 +33,7 @@ versions. The meaning of those that work, and Quorate's own, are on the page [op
 | names with \`experimental-\` | Many flags had this prefix in some versions. Both spellings are taken everywhere. |
 | variables | \`ETCD_\` and the name of the flag: \`ETCD_DATA_DIR\`. An empty one counts as unset. Others that begin with \`ETCD_\` cause a warning: Kubernetes makes some for a Service with the name etcd. |
 | flag and variable | The flag wins, then \`QUORATE_*\`, then \`ETCD_*\`. etcd refuses a flag beside its variable. |
-| \`--config-file\` | etcd's YAML, in UTF-8 or UTF-16. Flags and variables don't count then, and a warning names those that were given. Only \`QUORATE_AUTO_HEAL\`, \`QUORATE_BROKER_WAIT_MS\`, \`QUORATE_MEMBER_FILES\`, \`QUORATE_KUBERNETES_ACCOUNT\` and \`QUORATE_DEFAULT_AUTO_COMPACTION_MODE\` count where the file is silent. Times may be text (\`5s\`) or nanoseconds, lists may have brackets or commas. Unknown settings cause a warning. |
+| \`--config-file\` | etcd's YAML, in UTF-8 or UTF-16. Flags and variables don't count then, and a warning names those that were given. Only \`QUORATE_AUTO_HEAL\`, \`QUORATE_BROKER_WAIT_MS\`, \`QUORATE_MEMBER_FILES\`, \`QUORATE_KUBERNETES_ACCOUNT\` and \`QUORATE_DEFAULT_AUTO_COMPACTION_MODE\` count where the file is silent. Times may be text (\`5s\`) or nanoseconds, lists may have brackets or commas. Anchors and merge keys work, and only the first document counts. Unknown settings cause a warning. In the two groups for transport security they stop the start, unless they are empty or false; so does \`allowed-cn\` for clients. |
 | a number beyond the limit here | The limit counts, with a warning. |
 | a member that has data | Flags for the first start don't count, as in etcd. |
 

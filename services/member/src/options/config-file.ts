@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { editedText, fileKindOf, pushAll, messageOf } from "@quorate/base";
 import { ConfigurationError } from "@quorate/service";
-import { parse } from "yaml";
 import { plainName, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
+import { isSettings, settingsIn, type Setting, type Settings, type SingleValue } from "./yaml-settings";
 
 /** The groups of etcd's configuration file, with the flag for each name in them. */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -35,79 +35,104 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "discovery-config": { endpoints: "discovery-endpoints", token: "discovery-token" },
 };
 
+/** These groups restrict who may connect. A member that ignored one of their settings would let in more than its operator expects. */
+const SECURITY_GROUPS = ["client-transport-security", "peer-transport-security"];
+/** A member may ignore this setting, because it only weakens a check. */
+const WEAKENS = "skip-client-san-verification";
+
 export interface ConfigurationFile {
   readonly given: readonly GivenFlag[];
-  /** Settings that no flag has. */
+  /** Settings that no flag has, or that stand in a later document of the file. */
   readonly unknown: readonly string[];
+}
+
+/** One setting of the file. */
+interface Line {
+  /** Its name, behind that of its group. */
+  readonly source: string;
+  /** `undefined`: it has no effect. */
+  readonly flag: string | undefined;
+  readonly setting: Setting;
 }
 
 /**
  * Reads a configuration file in etcd's format, which is YAML with the names of flags.
  *
  * @param isFlag Says whether a member has a flag of this name. etcd ignores unknown settings.
- * @throws {ConfigurationError} The file can't be read, or has another format.
+ * @throws {ConfigurationError} The file can't be read, has another format, or has a setting for security that would have no effect.
  */
 export function flagsOfFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
-  const content = yamlIn(path);
-  if (content === null || content === undefined) return { given: [], unknown: [] };
-  if (!isMapping(content)) throw unusable(path, "needs names of flags and their values");
   const given: GivenFlag[] = [];
   const unknown: string[] = [];
-  const take = (source: string, flag: string | undefined, value: unknown): void => {
-    if (value === null || value === undefined) return;
-    const name = flag === undefined ? undefined : plainName(flag);
-    if (name === undefined || !isFlag(name)) unknown.push(source);
-    else pushAll(given, flagOf(path, { source, name, value }));
-  };
-  for (const [name, value] of Object.entries(content)) {
-    const group = GROUPS[name];
-    if (group === undefined) take(name, name, value);
-    else if (isMapping(value))
-      for (const [inner, innerValue] of Object.entries(value))
-        take(`${name}.${inner}`, group[inner], innerValue);
-    else if (value !== null) throw unusable(path, `${name} needs names and their values`);
+  for (const [at, document] of documentsIn(path).entries()) {
+    for (const { source, flag, setting } of linesOf(path, document)) {
+      // etcd reads only the first document.
+      if (at === 0 && flag !== undefined && isFlag(flag)) pushAll(given, flagOf(path, source, flag, setting));
+      else if (!restricts(source, setting)) unknown.push(source);
+      else {
+        const why = at === 0 ? "a member has no such setting" : "it stands behind a line with ---";
+        throw unusable(path, `has ${source}, which would have no effect: ${why}`);
+      }
+    }
   }
   return { given, unknown };
 }
 
-function yamlIn(path: string): unknown {
+function documentsIn(path: string): Settings[] {
   let kind: string | undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const bytes = readFileSync(path);
     kind = fileKindOf(bytes);
-    if (kind === undefined) return parse(editedText(bytes), { uniqueKeys: false });
+    if (kind === undefined) return settingsIn(editedText(bytes));
   } catch (error) {
     throw unusable(path, `cannot be read: ${messageOf(error)}`);
   }
   throw unusable(path, `is ${kind}, not YAML`);
 }
 
-function flagOf(
-  path: string,
-  { source, name, value }: { readonly source: string; readonly name: string; readonly value: unknown },
-): GivenFlag[] {
-  if (isMapping(value)) throw unusable(path, `${source} needs a single value`);
-  const text = Array.isArray(value) ? value.map(String).join(",") : textOf(name, value);
+function linesOf(path: string, document: Settings): Line[] {
+  return [...document].flatMap(([name, setting]): Line[] => {
+    if (setting === undefined) return [];
+    if (!Object.hasOwn(GROUPS, name)) return [{ source: name, flag: plainName(name), setting }];
+    if (!isSettings(setting)) throw unusable(path, `${name} needs names and their values`);
+    const flags = new Map(Object.entries(GROUPS[name]!));
+    return [...setting].flatMap(([inner, each]) =>
+      each === undefined ? [] : [{ source: `${name}.${inner}`, flag: flags.get(inner), setting: each }],
+    );
+  });
+}
+
+/** True for a setting of a security group that asks for something. An empty or false one doesn't. */
+function restricts(source: string, setting: Setting): boolean {
+  if (!SECURITY_GROUPS.some((group) => source.startsWith(`${group}.`)) || source.endsWith(WEAKENS))
+    return false;
+  return isSettings(setting) || [setting].flat().some(({ value }) => value !== "" && value !== false);
+}
+
+function flagOf(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
+  if (isSettings(setting)) throw unusable(path, `${source} needs a single value`);
+  const text = [setting]
+    .flat()
+    .map((single) => textOf(name, single))
+    .join(",");
   // Only an empty token means something else than no token.
   return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
 }
 
 /** Returns the value as a flag has it. A file has durations in nanoseconds, and more words for true and false. */
-function textOf(name: string, value: unknown): string {
+function textOf(name: string, { value, text }: SingleValue): string {
   const kind = etcdFlag(name)?.value;
+  // The retention is a text only because it may also be a duration.
+  if (kind === "text" && name !== "auto-compaction-retention") return text;
   if (kind === "duration" && typeof value === "number") return `${BigInt(Math.round(value))}ns`;
   if (kind === "switch" && typeof value === "string") {
     if (/^(?:y|yes|on)$/i.test(value)) return "true";
     if (/^(?:n|no|off)$/i.test(value)) return "false";
   }
-  return String(value as string | number | boolean);
+  return String(value);
 }
 
 function unusable(path: string, allowed: string): ConfigurationError {
   return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed }]);
-}
-
-function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

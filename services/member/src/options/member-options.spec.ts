@@ -94,6 +94,47 @@ describe("parseMemberOptions", () => {
     },
   );
 
+  it.each([
+    ["an alias", "x: &three 3\nmax-learners: *three", 3],
+    ["a merge key", "x: &x { max-learners: 3 }\n<<: *x", 3],
+    ["a setting below a merge key", "<<: { max-learners: 3 }\nmax-learners: 4", 4],
+    ["a setting above a merge key", "max-learners: 4\n<<: { max-learners: 3 }", 3],
+    ["several merged groups", "<<: [{ max-learners: 3 }, { max-learners: 4 }]", 3],
+    ["a merge in a merge", "x: &x { max-learners: 3 }\ny: &y { <<: *x }\n<<: *y", 3],
+    ["a name in capitals", "Max-Learners: 3", 3],
+    ["a final ---", "---\nmax-learners: 3\n---\n", 3],
+    ["a second document", "max-learners: 3\n---\nmax-learners: 4", 3],
+  ])("reads %s as etcd does", (_, yaml, maxLearners) => {
+    expect(parsedFile(yaml).options).toMatchObject({ maxLearners });
+  });
+
+  it.each(["01", "1.10", "1e3", "0x1f", "True"])("keeps the name %s as it is written", (name) => {
+    expect(parsedFile(`name: ${name}`).options.name).toBe(name);
+  });
+
+  it("takes the settings for security from behind a merge key", () => {
+    const yaml =
+      "x: &tls { client-cert-allowed: 1, allowed-cn: app }\nclient-transport-security: { <<: *tls }";
+    expect(() => parsedFile(yaml)).toThrow("has client-transport-security.client-cert-allowed");
+  });
+
+  it.each([
+    ["client-transport-security: { allowed-cn: [app] }", "client-transport-security.allowed-cn"],
+    ["peer-transport-security: { client-cert-auht: true }", "peer-transport-security.client-cert-auht"],
+    ["name: a\n---\nclient-transport-security: { client-cert-auth: true }", "behind a line with ---"],
+    ["client-transport-security: { <<: *missing }", "&missing"],
+    ["client-transport-security: &self { <<: *self }", "nested"],
+  ])("doesn't start without a setting for security: %j", (yaml, text) => {
+    expect(() => parsedFile(yaml)).toThrow(text);
+  });
+
+  it("only warns of a setting for security that asks for nothing", () => {
+    const group = '{ allowed-cn: [], ca-file: "", other: false, skip-client-san-verification: true }';
+    expect(parsedFile(`client-transport-security: ${group}`).warnings).toEqual([
+      expect.stringMatching(/allowed-cn, .*ca-file, .*other, .*verification$/),
+    ]);
+  });
+
   it("reads every type of value in a configuration file", () => {
     const { options, warnings } = parsedFile(`
       name: 'a'

@@ -1,0 +1,80 @@
+import { isAlias, isMap, isScalar, isSeq, parseAllDocuments, type Document, type YAMLMap } from "yaml";
+
+/*
+ * etcd reads its configuration file with go-yaml 2, and then matches the names as Go's JSON decoder does. Both differ from the YAML
+ * standard in ways that can decide over a setting for security, so this file walks the parsed document itself.
+ */
+
+/** A single value. `text` is how it is written: the number 1 may stand as `01`. */
+export interface SingleValue {
+  readonly value: string | number | boolean;
+  readonly text: string;
+}
+
+export type Setting = SingleValue | readonly SingleValue[] | Settings;
+/** By their names in lower case. A setting without a value is `undefined`. */
+export type Settings = ReadonlyMap<string, Setting | undefined>;
+
+/** A group is one level. An anchor that contains itself would never end. */
+const DEPTH_MAX = 16;
+
+/**
+ * Returns the settings of each document that isn't empty.
+ *
+ * @throws {Error} The text is no YAML, or a document has no names with values.
+ */
+export function settingsIn(text: string): Settings[] {
+  return parseAllDocuments(text, { uniqueKeys: false }).flatMap((document) => {
+    const [error] = document.errors;
+    if (error !== undefined) throw error;
+    const content = settingOf(document.contents, document, 0);
+    if (content === undefined) return [];
+    if (isSettings(content)) return [content];
+    throw new TypeError("it needs names of flags and their values");
+  });
+}
+
+export function isSettings(setting: Setting | undefined): setting is Settings {
+  return setting instanceof Map;
+}
+
+function settingOf(given: unknown, document: Document, depth: number): Setting | undefined {
+  if (depth > DEPTH_MAX) throw new RangeError(`it is nested more than ${DEPTH_MAX} deep`);
+  const node = resolved(given, document);
+  if (isMap(node)) return settingsOf(node, document, depth);
+  if (isSeq(node)) return node.items.flatMap((item) => singleValueOf(resolved(item, document)) ?? []);
+  return singleValueOf(node);
+}
+
+function settingsOf(map: YAMLMap, document: Document, depth: number): Settings {
+  const settings = new Map<string, Setting | undefined>();
+  for (const { key, value } of map.items) {
+    const name = singleValueOf(resolved(key, document))?.text.toLowerCase() ?? "";
+    if (name !== "<<") settings.set(name, settingOf(value, document, depth + 1));
+    // Unlike in the standard, a merge replaces the settings above it.
+    else for (const [inner, setting] of merged(value, document, depth + 1)) settings.set(inner, setting);
+  }
+  return settings;
+}
+
+/** Returns the settings behind a merge key. Of several groups, the first one counts most. */
+function merged(given: unknown, document: Document, depth: number): Settings {
+  const node = resolved(given, document);
+  const groups = (isSeq(node) ? node.items : [node]).map((item) => settingOf(item, document, depth));
+  if (!groups.every(isSettings)) throw new TypeError("<< needs groups of settings");
+  return new Map(groups.toReversed().flatMap((group) => [...group]));
+}
+
+function singleValueOf(node: unknown): SingleValue | undefined {
+  if (!isScalar(node)) return node === null ? undefined : { value: String(node), text: String(node) };
+  const { value, source } = node as { value: SingleValue["value"] | null; source?: string };
+  if (value === null) return undefined;
+  return { value, text: typeof value === "string" ? value : (source ?? String(value)) };
+}
+
+function resolved(node: unknown, document: Document): unknown {
+  if (!isAlias(node)) return node;
+  const target = node.resolve(document);
+  if (target === undefined) throw new ReferenceError(`the anchor &${node.source} is missing`);
+  return target;
+}
