@@ -91,6 +91,8 @@ export type Outcome =
 /** One call. Each client has one call at a time. */
 export interface Operation {
   readonly client: number;
+  /** The name of the gateway that got the call, if it is known and has never restarted. */
+  readonly gateway?: string;
   readonly calledAt: number;
   /**
    * Infinity while there is no answer. For an unknown outcome, the time when the client gave up, which doesn't limit

@@ -15,7 +15,10 @@ export interface Placed {
  *
  * @throws {HistoryViolation}
  */
-export function checkRealTime(placed: readonly Placed[]): void {
+export function checkRealTime(
+  placed: readonly Placed[],
+  violation = "an operation comes before another one that had returned before its call",
+): void {
   const byCall = placed.toSorted((a, b) => a.operation.calledAt - b.operation.calledAt);
   const byReturn = placed.toSorted((a, b) => a.operation.returnedAt - b.operation.returnedAt);
   let newest: Placed | undefined;
@@ -27,7 +30,6 @@ export function checkRealTime(placed: readonly Placed[]): void {
     }
     if (newest === undefined) continue;
     const least = one.isChange ? newest.revision + 1 : newest.revision;
-    if (one.revision < least)
-      violated("an operation comes before another one that had returned before its call", { one, newest });
+    if (one.revision < least) violated(violation, { one, newest });
   }
 }

@@ -51,6 +51,14 @@ describe("checkRevisions", () => {
     );
   });
 
+  it("accepts a serializable read of an old state only at a gateway that has not answered with a newer one", () => {
+    const write = { ...put(1, [0, 1], "a", "1", 2), gateway: "g1" };
+    const request = { kind: "range", key: "a", serializable: true } as const;
+    const stale = (gateway: string) => ({ ...get(2, [2, 3], "a", undefined, 1), request, gateway });
+    checkRevisions([write, stale("g2")], log("a=1"));
+    expect(() => checkRevisions([write, stale("g1")], log("a=1"))).toThrow("revisions of gateway g1 fall");
+  });
+
   it.each([
     ["an acknowledged write that is gone", [put(1, [0, 1], "a", "1", 2)], log(), "never reached"],
     [

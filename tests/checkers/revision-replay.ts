@@ -37,7 +37,8 @@ export interface ReplayOptions {
  * - every revision was created by exactly one operation (acknowledged with this revision, or with an unknown outcome),
  *   or by the end of a lease. No refused operation took effect, and no acknowledged one is missing;
  * - every answer is exactly what the store contained at its revision;
- * - no operation comes before another one that had returned before its call, except serializable reads.
+ * - no operation comes before another one that had returned before its call, except serializable reads;
+ * - the same holds for serializable reads among the operations of one gateway.
  *
  * @param log All changes since the first one, from a member. It shows which writes with an unknown outcome took
  *   effect.
@@ -121,7 +122,9 @@ class RevisionReplay {
       if (revision > FIRST_REVISION) this.#make(revision);
       for (const seer of this.#seers.get(revision) ?? []) this.#see(seer);
     }
-    checkRealTime(this.#placed);
+    checkRealTime(this.#placed.filter(({ operation }) => !isSerializable(operation)));
+    for (const [gateway, placed] of Map.groupBy(this.#placed, ({ operation }) => operation.gateway))
+      if (gateway !== undefined) checkRealTime(placed, `the revisions of gateway ${gateway} fall`);
   }
 
   #make(revision: number): void {
@@ -185,7 +188,6 @@ class RevisionReplay {
       violated("the answer to a write says that it changed nothing, but it had to", { operation, effects });
     if (!sameResult(result, outcome.result, sameInAll))
       violated("a read does not show the state at its revision", { operation, expected: result });
-    if (isSerializable(operation)) return;
     this.#placed.push({ operation, revision: outcome.revision, isChange: false });
   }
 

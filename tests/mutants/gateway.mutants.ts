@@ -104,7 +104,14 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     file: "services/kv-gateway/src/routing/newest-revision.ts",
     find: "if (revision > this.#revision) this.#revision = revision as Revision;",
     replace: "",
-    suites: ["unit:kv-gateway"],
-    unsimulated: "separate gateways serve writes and watches there",
+    suites: ["simulation", "unit:kv-gateway"],
+  },
+  {
+    name: "serializable-read-ignores-the-gateway",
+    breaks: "the revisions that one gateway answers with never fall",
+    file: "services/raft-node/src/consensus/raft-actor.ts",
+    find: "serializable && minRevision <= this.#position.revision",
+    replace: "serializable",
+    suites: ["simulation"],
   },
 ];

@@ -33,7 +33,7 @@ type Draw<K extends FaultKind> = (
   prng: Prng,
   options: ScheduleOptions,
 ) => Omit<FaultOf<K>, "kind"> & { forMs?: number };
-type Drawn = Exclude<FaultKind, "join" | "order" | "roll" | "compact" | "returning-leader">;
+type Drawn = Exclude<FaultKind, "join" | "order" | "roll" | "compact" | "returning-leader" | "upset">;
 
 const pick = (prng: Prng): number => randomInteger(prng, 0, PICK_MAX);
 const victim = (prng: Prng): Victim => (randomChance(prng, 0.3) ? "leader" : pick(prng));
@@ -107,6 +107,7 @@ export function drawSchedule(seed: number, options: ScheduleOptions): Schedule {
     ...(drawScenario(seed, options) ?? drawFaults(streamOf(seed, "faults"), options)),
     ...drawOperations(streamOf(seed, "operations"), options),
   ];
+  items.push(...drawUpsets(streamOf(seed, "upsets"), items, options));
   return items.sort((left, right) => left.atMs - right.atMs);
 }
 
@@ -155,6 +156,21 @@ function drawOperations(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
   // Sometimes compacts at a revision close to the current one, so that slow watchers fall behind it.
   if (compacts) often(100, 2000, () => ({ kind: "compact", behind: randomInteger(prng, 0, 20) }));
   return items;
+}
+
+/** In most seeds with an operator, a member gets into a rare state shortly before some changes of the voters. */
+function drawUpsets(prng: Prng, items: Schedule, { endMs, losesLogs }: ScheduleOptions): ScheduleItem[] {
+  const chance = randomPick(prng, [0, 0.5, 1]);
+  return items.flatMap((item): ScheduleItem[] => {
+    if (item.kind !== "order" || item.action === "add" || item.action === "move-leader") return [];
+    if (!randomChance(prng, chance)) return [];
+    const state = randomPick(prng, ["held", "held", "state-lost", losesLogs ? "log-lost" : "held"] as const);
+    // A repair is over at once.
+    const atMs = Math.max(1, item.atMs - (state === "log-lost" ? 1 : randomInteger(prng, 10, 250)));
+    const skip = state === "held" && item.action === "replace" ? 1 : 0;
+    const forMs = Math.min(randomInteger(prng, 1000, 3500), endMs - atMs);
+    return [{ atMs, forMs, kind: "upset", victim: pick(prng), state, skip, pick: pick(prng) }];
+  });
 }
 
 function lastMs(prng: Prng): number {

@@ -1,7 +1,7 @@
 import type { ActorRef } from "@quorate/base";
 import type { Entry, EntryId, HardState, LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import type { MemoryLogDisk } from "../../libs/storage/testing/memory-log-storage";
-import { decodePeerEnvelope } from "@quorate/wire";
+import { decodeMembershipEntry, decodePeerEnvelope } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { StartDecision } from "../../services/raft-node/src/startup/start-up";
@@ -10,6 +10,8 @@ import type { Campaign, CheckedMember } from "./checked-member";
 import type { ApplierMessage } from "../../services/raft-node/src/messages/applier-messages";
 
 type TermAndVote = Pick<HardState, "term" | "vote">;
+
+const CHANGES_OF_ATTRIBUTES = ["publish", "raise-version", "update"];
 
 /** An outstanding write to the log. */
 interface Outstanding extends TermAndVote {
@@ -45,6 +47,10 @@ export class DurabilityChecker {
   #campaign: Campaign | undefined;
   /** The newest configuration entry that is committed but not applied. */
   #reconfiguresAt = Infinity;
+  /** The indexes of the entries in its log that change the voters. */
+  #changes: LogIndex[] = [];
+  /** The last entry that this process has reported as applied. */
+  #applied = 0;
   /** For a leader that has committed nothing yet: the first entry of its term, and the commit index before. */
   #termStart: { readonly at: LogIndex; readonly commit: LogIndex } | undefined;
 
@@ -58,6 +64,8 @@ export class DurabilityChecker {
       readonly voted: (candidate: MemberId, term: Term) => void;
       /** Called when the member commits everything up to `entry`. */
       readonly committed: (entry: EntryId) => void;
+      /** Called when the member writes a change of the voters to its log. */
+      readonly changeWritten: () => void;
     },
   ) {}
 
@@ -85,7 +93,7 @@ export class DurabilityChecker {
     this.#outstanding = [];
     this.#hasNewTerm = false;
     this.#last = undefined;
-    this.#beganAt = this.#configuredAt = 0;
+    this.#beganAt = this.#configuredAt = this.#applied = 0;
     this.#reconfiguresAt = Infinity;
     this.#termStart = undefined;
   }
@@ -115,6 +123,7 @@ export class DurabilityChecker {
 
   /** It has applied everything up to `index`. */
   applied(index: number): void {
+    this.#applied = index;
     if (index >= this.#reconfiguresAt) this.#reconfiguresAt = Infinity;
   }
 
@@ -144,8 +153,11 @@ export class DurabilityChecker {
   /** It publishes this message. @throws {HistoryViolation} */
   publishes(subject: string, payload: Uint8Array): void {
     const mayBreakWord = this.#outstanding.length > 0 || this.#hasNewTerm || this.#isRepairing;
-    if (!mayBreakWord || !subject.includes(".raft.")) return;
+    const mayBeBehind = (this.#changes.at(-2) ?? 0) > this.#applied;
+    if (!(mayBreakWord || mayBeBehind) || !subject.includes(".raft.")) return;
     for (const message of decodePeerEnvelope(payload).messages) {
+      if (message.kind === "pre-vote") this.#expectKnownVoters(message.last.index);
+      if (!mayBreakWord) continue;
       // Answers of an older term may be wrong by now. Its messages as a leader stay correct, and may be sent a little
       // later.
       if (message.kind !== "append" && message.term < this.#written.term)
@@ -167,9 +179,13 @@ export class DurabilityChecker {
     const { restart, truncateFrom, entries, hardState } = write;
     if (restart?.keepsEntries === false) this.#last = restart.snapshot;
     if (restart !== undefined || (truncateFrom ?? Infinity) <= this.#configuredAt) this.#configuredAt = 0;
+    const end = truncateFrom ?? entries[0]?.index ?? Infinity;
+    if ((this.#changes.at(-1) ?? 0) >= end) this.#changes = this.#changes.filter((index) => index < end);
+    if (restart?.keepsEntries === false) this.#changes = [];
     for (const entry of entries) {
       this.#expectBeginning(entry);
       if (entry.type === "configuration") this.#expectOneChange(entry);
+      if (changesVoters(entry)) this.#noteChange(entry.index);
     }
     const before = this.#written;
     const { term, vote } = hardState ?? before;
@@ -187,6 +203,18 @@ export class DurabilityChecker {
       from: (restart?.keepsEntries === false ? restart.snapshot.index : truncateFrom) ?? entries[0]?.index,
     });
     this.#written = { term, vote };
+  }
+
+  #noteChange(index: LogIndex): void {
+    this.#changes.push(index);
+    this.heard.changeWritten();
+  }
+
+  /** Voters that are two changes behind a candidate's log may elect a second leader. */
+  #expectKnownVoters(lastIndex: LogIndex): void {
+    const { appliedIndex } = this.member.node!.status();
+    const { length } = this.#changes.filter((index) => index > appliedIndex && index <= lastIndex);
+    if (length > 1) this.#violated(`asks for votes, but is ${length} changes of the voters behind its log`);
   }
 
   /** The first entry of a term is the leader's own. The leader needs it to learn what is committed (thesis §6.4). */
@@ -255,7 +283,7 @@ export class DurabilityChecker {
   #campaigns(term: Term): void {
     this.#campaign = { term, end: this.#last ?? this.log.end };
     if (this.#isRepairing) this.#violated(`campaigns although its log has lost entry ${this.#end.index}`);
-    if (this.#reconfiguresAt < Infinity)
+    if (this.#reconfiguresAt < Infinity && this.member.node!.status().heldIndex === 0)
       this.#violated("campaigns before it has applied a committed configuration");
   }
 
@@ -267,4 +295,8 @@ export class DurabilityChecker {
   #violated(what: string): never {
     throw new HistoryViolation(`${this.member.name} ${what}`);
   }
+}
+
+function changesVoters({ type, data }: Entry): boolean {
+  return type === "configuration" && !CHANGES_OF_ATTRIBUTES.includes(decodeMembershipEntry(data).change.kind);
 }

@@ -34,12 +34,18 @@ export class MemberObserver {
   #chunkAt: number | undefined;
   /** The number of lease expiries that are being applied and had no effect so far. */
   #expiring = 0;
+  #isFetching = false;
 
   constructor(private readonly dependencies: { readonly marks: Marks; readonly clock: Pick<Clock, "now"> }) {}
 
   /** True if NOSPACE was active for everything that was applied between the last two reports. */
   get isFull(): boolean {
     return this.#isFull;
+  }
+
+  /** True while it fetches a snapshot. */
+  get isFetching(): boolean {
+    return this.#isFetching;
   }
 
   /** Observes messages to the log thread. */
@@ -62,6 +68,9 @@ export class MemberObserver {
       tell: (message) => {
         if (message.kind === "apply") for (const entry of message.entries) this.#applying(entry);
         if (message.kind === "snapshot-stage") this.#chunkAt = this.dependencies.clock.now();
+        if (message.kind === "snapshot-stage") this.#isFetching = true;
+        if (message.kind === "snapshot-discard" || message.kind === "snapshot-install")
+          this.#isFetching = false;
         if (message.kind === "snapshot-write") this.#chunk();
         lane.tell(message);
       },

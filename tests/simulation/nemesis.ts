@@ -2,6 +2,7 @@ import { returningLeader } from "./faults/returning-leader";
 import * as hosts from "./faults/host-faults";
 import * as networks from "./faults/network-faults";
 import * as nodes from "./faults/node-faults";
+import { upset } from "./faults/upset";
 import { DONE, type Begin, type End, type World } from "./faults/world";
 import type { FaultKind, Schedule, ScheduleItem } from "./schedule";
 
@@ -13,6 +14,7 @@ const BEGIN: { readonly [K in FaultKind]: Begin<K> } = {
   pause: nodes.pause,
   "foreign-cluster": nodes.foreignCluster,
   "crash-watching": nodes.crashWatching,
+  upset,
   "sync-error": hosts.syncError,
   "disk-full": hosts.diskFull,
   "slow-sync": hosts.slowSync,

@@ -76,7 +76,7 @@ export class Participants {
     this.clients = options.mixes.map(
       (mix, number) =>
         new SimulatedClient(
-          { number, keys: KEYS, thinkMsMax: THINK_MS_MAX, mix },
+          { number, keys: KEYS, thinkMsMax: THINK_MS_MAX, mix, readsSerializably: options.readsSerializably },
           { time, prng: this.#stream(`client ${number}`), gateway: this.#gatewayOf(number) },
         ),
     );

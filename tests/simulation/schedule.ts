@@ -57,6 +57,16 @@ export type Fault =
   /** Members of a foreign cluster that use the same member ids. */
   | { readonly kind: "foreign-cluster"; readonly pick: number }
   | { readonly kind: "crash-watching"; readonly pick: number }
+  /** Brings a member into a rare state, and cuts the network in the middle of the next change of the voters. */
+  | {
+      readonly kind: "upset";
+      readonly victim: Victim;
+      readonly state: "held" | "log-lost" | "state-lost";
+      /** The entries of changes that are written before the one at which the cut comes. A replacement has two. */
+      readonly skip: number;
+      /** Chooses who is cut off together with the victim, and how many writes its log loses. */
+      readonly pick: number;
+    }
   // disks
   | {
       readonly kind: "sync-error";

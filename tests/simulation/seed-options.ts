@@ -33,6 +33,7 @@ export interface SeedOptions {
   readonly limits: SmallLimits;
   /** The mix of requests of each client. */
   readonly mixes: readonly SimulatedClientOptions["mix"][];
+  readonly readsSerializably: boolean;
   readonly hasListClients: boolean;
   /** True if these clients mark their transactions as the workers of a queue do, so that they go on during NOSPACE. */
   readonly listsUseMargin: boolean;
@@ -72,8 +73,8 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const mixesBuilds = randomChance(prng, 0.5);
   // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
   // strict anchor.
-  const losesLogs = !operated && randomChance(prng, 0.8);
-  const strictAnchor = losesLogs || randomChance(prng, 0.2);
+  const losesLogs = randomChance(operated ? streamOf(seed, "lost logs") : prng, operated ? 0.6 : 0.8);
+  const strictAnchor = (losesLogs && !operated) || randomChance(prng, 0.2) || losesLogs;
   const ofMembers: Omit<MemberOptions, "cacheBytesMax" | "state"> = {
     logSpeed: { turnMsMax: slow ? 60 : 4, stallChance: slow ? 0.01 : 0, stallMsMax: 3000 },
     applySpeed: { turnMsMax: slow ? 30 : 2, stallChance: 0, stallMsMax: 0 },
@@ -114,6 +115,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
     memberOptions: () => drawn.shift() ?? memberOptions(),
     limits,
     mixes: times(CLIENTS, () => randomPick(prng, ["register", "register", "txn"])),
+    readsSerializably: randomChance(streamOf(seed, "serializable reads"), 0.3),
     hasListClients: randomChance(prng, 0.4) || listsUseMargin,
     listsUseMargin,
     fanouts: times(2, () => ({

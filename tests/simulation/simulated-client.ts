@@ -1,4 +1,4 @@
-import { type Prng, randomInteger, type VirtualTime } from "@quorate/base";
+import { type Prng, randomChance, randomInteger, type VirtualTime } from "@quorate/base";
 import { withMarginMark } from "@quorate/wire";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import {
@@ -20,6 +20,8 @@ export interface SimulatedClientOptions {
   readonly mix: Mix;
   /** Its transactions may use the margin beyond the space quota. */
   readonly usesMargin?: boolean;
+  /** Half of its ranges are serializable. */
+  readonly readsSerializably?: boolean;
 }
 
 /** A client with one call at a time. All its written values are unique. */
@@ -58,15 +60,19 @@ export class SimulatedClient {
   }
 
   #draw(): StoreRequest {
-    const { keys, mix, number } = this.options;
+    const { keys, mix, number, readsSerializably = false } = this.options;
+    const { prng } = this.dependencies;
     const name = `${number}:${this.operations.length}`;
-    return drawRequest(this.dependencies.prng, mix, keys, { name, seen: this.#seen });
+    const request = drawRequest(prng, mix, keys, { name, seen: this.#seen });
+    const isSerializable = readsSerializably && request.kind === "range" && randomChance(prng, 0.5);
+    return isSerializable ? { ...request, serializable: true } : request;
   }
 
   #call(request: StoreRequest, done?: (operation: Operation) => void): void {
     const { time, gateway } = this.dependencies;
     const operation: Operation = {
       client: this.options.number,
+      gateway: gateway.name,
       calledAt: time.now(),
       returnedAt: Infinity,
       request,

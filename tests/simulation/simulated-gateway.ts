@@ -75,6 +75,10 @@ export class SimulatedGateway {
     );
   }
 
+  get name(): string {
+    return this.options.id.toString(16);
+  }
+
   write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {
     this.#call(this.#writing(kind), bytes, done);
   }

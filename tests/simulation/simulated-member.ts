@@ -23,6 +23,7 @@ import { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { anchorFindings } from "../../services/raft-node/src/log/log-end";
 import { decideStart } from "../../services/raft-node/src/startup/start-up";
 import { BuildChoice } from "./build-choice";
+import { FailingState } from "./failing-state";
 import { isAtLeast } from "./log-order";
 import { Marks } from "./marks";
 import { peersOnly } from "./peers-only";
@@ -88,6 +89,10 @@ export class SimulatedMember implements CheckedMember {
   readonly clock: ProcessClock;
   readonly disks: SimulatedDisks;
   readonly crashPoint = new CrashPoint();
+  /** Each is called when the member writes a change of the voters to its log. */
+  readonly changeListeners = new Set<() => void>();
+  /** While this is true, the member can't apply puts. */
+  failsEntries = false;
   readonly #build: BuildChoice;
   #durability: DurabilityChecker;
   readonly #hung = new Set<Disk>();
@@ -160,6 +165,16 @@ export class SimulatedMember implements CheckedMember {
   /** True if its log has lost entries that it once held. */
   get isRepairing(): boolean {
     return this.#isCut || this.node?.status().repairing === true;
+  }
+
+  /** True if it waits at an entry that it can't apply. */
+  get isHeld(): boolean {
+    return (this.node?.status().heldIndex ?? 0) > 0;
+  }
+
+  /** True while it fetches a snapshot. */
+  get isFetching(): boolean {
+    return this.#running?.isFetching === true;
   }
 
   /** True if its log holds `entry` durably, or has lost it and will repair that. */
@@ -306,6 +321,7 @@ export class SimulatedMember implements CheckedMember {
     return new DurabilityChecker(this, this.disks.log, anchored, {
       voted: (...vote) => voted?.(this, ...vote),
       committed: (entry) => committed?.(this, entry),
+      changeWritten: () => this.changeListeners.forEach((listener) => listener()),
     });
   }
 
@@ -375,7 +391,11 @@ export class SimulatedMember implements CheckedMember {
       const { clusterVersionMax } = this.#build;
       if (isUnfinished(storage.store))
         this.dependencies.marks?.sometimes("a member started with the steps of an unfinished entry");
-      return new AppliedState({ storage }, { ...this.options.state, clusterVersionMax });
+      return new FailingState(
+        { storage },
+        { ...this.options.state, clusterVersionMax },
+        () => this.failsEntries,
+      );
     } catch (error) {
       if (!(error instanceof UnsupportedVersionError)) throw error;
       this.#build.refused();

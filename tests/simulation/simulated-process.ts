@@ -141,6 +141,10 @@ export class SimulatedProcess {
     return this.#observer.isFull;
   }
 
+  get isFetching(): boolean {
+    return this.#observer.isFetching;
+  }
+
   get isPaused(): boolean {
     return this.#process.paused;
   }

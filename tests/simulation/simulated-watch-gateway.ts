@@ -1,9 +1,9 @@
-import type { Revision } from "@quorate/mvcc";
 import type { Prng, VirtualTime } from "@quorate/base";
 import { NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../services/kv-gateway/src/routing/leader-tracker";
+import { NewestRevision } from "../../services/kv-gateway/src/routing/newest-revision";
 import { NodeQueries } from "../../services/kv-gateway/src/routing/node-queries";
 import { WatchApi } from "../../services/kv-gateway/src/api/watch/watch-api";
 import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
@@ -63,7 +63,7 @@ export class SimulatedWatchGateway {
         clock: time,
         scheduler: time,
         answerAs: () => undefined,
-        newest: { revision: 0 as Revision, compactRevision: 0 as Revision },
+        newest: new NewestRevision(),
         prng,
         tracer: NO_TRACER,
         tracker,

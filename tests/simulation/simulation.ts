@@ -112,6 +112,7 @@ export class Simulation {
       network,
       brokers: new SimulatedBrokers(participants.names, { time, network, cuts }),
       cuts,
+      marks: this.#marks,
       members: participants.members,
       gateways: ["g1", "g2"],
       watching: participants.watching,

@@ -9,7 +9,7 @@ import { encodeCommandBatch, type RawCommand, type RawRead } from "./commands";
 import { DecodeError } from "./errors";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "./etcd-requests";
 import { failureFromWire, wireFailure, type Failure } from "./failures";
-import { counterOf, unsignedId, wireId, knownMember, termOf } from "./int64";
+import { counterOf, saturatingNumber, unsignedId, wireId, knownMember, termOf } from "./int64";
 import { decodeMessage, quorate } from "./protocol";
 import { commandTracesOf, type CommandTrace } from "./traces";
 
@@ -43,6 +43,8 @@ export interface ReadRequest {
   readonly reads: readonly RawRead[];
   /** True: answer from the current applied state, without asking a quorum. */
   readonly serializable: boolean;
+  /** A member whose state has a lower revision asks a quorum nevertheless. Default: 0. */
+  readonly minRevision?: number;
   readonly answerAs?: AnswerAs;
   /** True if a large answer is better than several slices. */
   readonly takesLarge?: boolean;
@@ -174,6 +176,7 @@ export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
 export function encodeReadRequest({
   reads,
   serializable,
+  minRevision = 0,
   answerAs,
   takesLarge = false,
   length,
@@ -183,6 +186,7 @@ export function encodeReadRequest({
   return wire.ReadRequest.encode({
     reads: reads.map(wireRead),
     serializable,
+    minRevision: minRevision > 0 ? minRevision : null,
     answerAs: wireId(answerAs ?? 0n),
     takesParts: TAKES_PARTS,
     takesLarge,
@@ -203,7 +207,14 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
   const { serializable, answerAs, takesLarge } = message;
   const reads = message.reads.map(rawRead);
-  const short = { reads, serializable, answerAs: knownMember(answerAs), takesLarge };
+  const minRevision = saturatingNumber(message.minRevision);
+  const short = {
+    reads,
+    serializable,
+    ...(minRevision > 0 && { minRevision }),
+    answerAs: knownMember(answerAs),
+    takesLarge,
+  };
   const length = message.needsSteps ? "steps" : message.isLong ? "long" : undefined;
   const request: ReadRequest = length === undefined ? short : { ...short, length };
   if (message.inParts) return { ...request, inParts: true };

@@ -151,6 +151,7 @@ export class Gateway {
     const calls = new ApiCalls(options, {
       clock,
       tracker,
+      newest: routing.newest,
       tracer,
       answers: new LargeAnswerDelivery(answers, options.wholeAnswerBytes),
       listener: listenerOf(this.activity, history, () => this.quotaGuard),
@@ -198,7 +199,14 @@ export class Gateway {
       limitReached,
     });
     this.cluster = new ClusterApi(options, queries, directory, tracker, clock);
-    const maintenance = (this.maintenance = new MaintenanceApi(options, queries, directory, tracker, clock));
+    const maintenance = (this.maintenance = new MaintenanceApi(
+      options,
+      queries,
+      directory,
+      tracker,
+      clock,
+      routing.newest,
+    ));
     const { login } = this;
     this.inspection = new InspectionApi({
       clusterName: options.cluster,
@@ -217,7 +225,7 @@ export class Gateway {
       { homeMember, directory: options.spoolDirectory },
       { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer },
     );
-    const readers = { linearizable, serializable, long, stepped: routing.stepped };
+    const readers = { linearizable, serializable, long, stepped: routing.stepped, lagging: users };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
       { calls, proposer, history, readers, answers, maintenance, clock, rates: guard.rates },

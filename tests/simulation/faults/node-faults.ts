@@ -5,10 +5,14 @@ const VOTERS_MIN = 3;
 
 /**
  * Allows data loss for only one member at a time, and only with at least three voters. A member without its state or
- * log votes but can't lead, and with two voters the other one may need its vote.
+ * log votes but can't lead, and with two voters the other one may need its vote. A held member counts like these: it
+ * needs the state of another one.
  */
-function mayLose({ members }: World): boolean {
-  return members.every(({ isWhole, isRepairing, voters }) => isWhole && !isRepairing && voters >= VOTERS_MIN);
+export function mayLose({ members }: World): boolean {
+  return members.every(
+    ({ isWhole, isRepairing, isHeld, failsEntries, voters }) =>
+      isWhole && !isRepairing && !isHeld && !failsEntries && voters >= VOTERS_MIN,
+  );
 }
 
 function startLater(members: readonly SimulatedMember[]): End {

@@ -1,5 +1,6 @@
 import type { VirtualTime } from "@quorate/base";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import type { Marks } from "../marks";
 import type { FaultKind, FaultOf, Victim } from "../schedule";
 import type { SimulatedMember } from "../simulated-member";
 import type { SimulatedOperator } from "../simulated-operator";
@@ -19,6 +20,7 @@ export interface World {
   readonly network: MemoryNetwork;
   readonly brokers: SimulatedBrokers;
   readonly cuts: Cuts;
+  readonly marks: Marks;
   readonly members: readonly SimulatedMember[];
   readonly gateways: readonly string[];
   /** Processes that lose no data in a crash: fan-outs and the gateways of watchers. */

@@ -23,6 +23,7 @@ export interface ApiCallsOptions {
 export interface ApiCallsDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
+  readonly newest: { readonly revision: number };
   readonly tracer: Tracer;
   readonly answers: LargeAnswerDelivery;
   readonly listener?: CallListener;
@@ -83,6 +84,7 @@ export class ApiCalls {
     const { listener, tracer } = this.dependencies;
     const fields = {
       kind,
+      minRevision: context.mayLag === true ? 0 : this.dependencies.newest.revision,
       bytes,
       startedAt,
       deadline,

@@ -25,7 +25,8 @@ describe("quotas while a member runs an earlier build", () => {
     const request = QuotaSetRequest.encode({ prefix: utf8("a"), limits: { keys: 1 } }).finish();
     expect(call(gateway.quotas.set, request)).toEqual({
       code: 9,
-      message: "quorate: some members run an earlier build, which has no quotas: upgrade them first",
+      message:
+        "quorate: some members are down or run an earlier build, which has no quotas: start or upgrade them first",
     });
     expect(call(gateway.quotas.list, new Uint8Array(0))).toEqual([]);
     expect(nodes.flatMap(({ proposals }) => proposals)).toEqual([]);

@@ -17,6 +17,8 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** The largest answer that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
   readonly answerBytesMax?: number | undefined;
+  /** True: a serializable read may be older than an answer that this gateway has given. No client may see its header. */
+  readonly mayLag?: true;
   /** True: a large answer may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
   readonly takesParts?: boolean;
   /** How a request in JSON is read, and its answer written. Default: as in etcd. */

@@ -90,7 +90,7 @@ const STATUS = {
   "too-many-quotas": [GrpcCode.FAILED_PRECONDITION, DETAIL],
   "members-without-quotas": [
     GrpcCode.FAILED_PRECONDITION,
-    "quorate: some members run an earlier build, which has no quotas: upgrade them first",
+    "quorate: some members are down or run an earlier build, which has no quotas: start or upgrade them first",
   ],
   "too-many-revisions": [GrpcCode.INVALID_ARGUMENT, DETAIL],
   "too-much-history": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
@@ -130,11 +130,11 @@ const STATUS = {
   "check-only-key": [GrpcCode.UNKNOWN, "auth: token signing attempted with verify-only key"],
   "members-without-users": [
     GrpcCode.FAILED_PRECONDITION,
-    "quorate: some members run an earlier build, which has no users: upgrade them first",
+    "quorate: some members are down or run an earlier build, which has no users: start or upgrade them first",
   ],
   "members-with-fixed-key": [
     GrpcCode.FAILED_PRECONDITION,
-    "quorate: some members run an earlier build, which can't replace the key of tokens: upgrade them first",
+    "quorate: some members are down or run an earlier build, which can't replace the key of tokens: start or upgrade them first",
   ],
   "auth-not-enabled": [GrpcCode.FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
   // etcd doesn't have the next two errors, because it doesn't limit the size of an answer.

@@ -73,6 +73,8 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly startedAt: Instant;
   /** The time at which the caller stops waiting. */
   readonly deadline: Instant;
+  /** A serializable read must show at least this revision. Default: 0. */
+  readonly minRevision?: number;
   /** Set if the call is traced. */
   readonly traceContext?: TraceContext;
   /** Set while authentication is on. */
@@ -97,6 +99,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly bytes: Uint8Array;
   readonly startedAt: Instant;
   readonly deadline: Instant;
+  readonly minRevision: number;
   readonly traceContext: TraceContext | undefined;
   readonly caller: Caller | undefined;
   readonly certifiedName: string | undefined;
@@ -139,6 +142,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.bytes = fields.bytes;
     this.startedAt = fields.startedAt;
     this.deadline = fields.deadline;
+    this.minRevision = fields.minRevision ?? 0;
     this.traceContext = fields.traceContext;
     this.caller = fields.caller;
     this.certifiedName = fields.certifiedName;

@@ -132,7 +132,8 @@ export class HealthChecks {
     // Fails at once. A request would wait for the broker, longer than health probes wait for an answer.
     if (this.dependencies.transport.status !== "connected") return verdict("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE, serializable }).finish();
-    const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM };
+    // Probes of liveness must pass without a majority, also at a member that lags.
+    const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
     this.dependencies.range(request, context, (outcome) => {
       verdict(outcome.kind === "ok" ? undefined : statusOf(outcome.failure).message);
     });

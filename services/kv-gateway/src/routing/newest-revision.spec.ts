@@ -12,11 +12,11 @@ describe("NewestRevision", () => {
   it("has the highest revision of all responses", () => {
     const newest = new NewestRevision();
     expect(newest.revision).toBe(0);
-    newest.note([answer(5), answer(6), { ok: false }]);
+    newest.noteAll([answer(5), answer(6), { ok: false }]);
     expect(newest.revision).toBe(6);
-    newest.note([answer(4)]);
-    newest.note([{ ok: false }]);
-    newest.note([{ ok: true, bytes: new Uint8Array(0) }]);
+    newest.noteAll([answer(4)]);
+    newest.noteAll([{ ok: false }]);
+    newest.noteAll([{ ok: true, bytes: new Uint8Array(0) }]);
     expect(newest.revision).toBe(6);
   });
 

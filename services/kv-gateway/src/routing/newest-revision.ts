@@ -3,8 +3,9 @@ import type { SeenRevision } from "@quorate/watch";
 import { decodeCompactRequest, headerRevisionOf } from "@quorate/wire";
 
 /**
- * The newest revision that a client of this gateway may have seen. A fan-out may lag behind it. So a new watch starts after it,
- * and doesn't show the client its own earlier writes or compacted history.
+ * The newest revision that a client of this gateway may have seen. A member of etcd answers only from its own state, so its revisions
+ * never fall. A gateway has answers from several members and from a fan-out, and any of them may lag behind another. So it asks
+ * each for at least this revision.
  */
 export class NewestRevision implements SeenRevision {
   #revision = 0 as Revision;
@@ -24,12 +25,20 @@ export class NewestRevision implements SeenRevision {
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
-  /** Records the revision of answers that clients are about to get. @param answers Encoded answers of one batch. */
-  note(answers: readonly { readonly ok: boolean; readonly bytes?: Uint8Array }[]): void {
-    // The last answer of a batch has the highest revision.
-    const bytes = answers.findLast(({ ok }) => ok)?.bytes;
-    if (bytes === undefined) return;
-    const revision = headerRevisionOf(bytes);
+  /** Records a revision that a client is about to get. */
+  note(revision: number): void {
     if (revision > this.#revision) this.#revision = revision as Revision;
+  }
+
+  /** The same for the answers to one batch. */
+  noteAll(
+    results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
+  ): void {
+    // The last answer that has a revision has the highest one.
+    for (let at = results.length - 1; at >= 0; at -= 1) {
+      const result = results[at]!;
+      const revision = result.ok ? headerRevisionOf(result.bytes) : 0;
+      if (revision > 0) return this.note(revision);
+    }
   }
 }

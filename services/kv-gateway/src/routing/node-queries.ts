@@ -12,6 +12,7 @@ import {
   type NodeStatusRequest,
   type Note,
   type RawMaintenanceQuery,
+  type ReadRequest,
   type Subjects,
   tryDecode,
 } from "@quorate/wire";
@@ -73,7 +74,21 @@ export class NodeQueries {
    * without keys.
    */
   confirm(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
-    const nothing = encodeReadRequest({ reads: [], serializable: false });
+    this.#readNothing(member, { serializable: false }, timeoutMs, done);
+  }
+
+  /** Waits until the node has applied `revision`, which another node has applied. It needs a majority only if it has not. */
+  reach(member: MemberId, revision: number, timeoutMs: number, done: (hasReached: boolean) => void): void {
+    this.#readNothing(member, { serializable: true, minRevision: revision }, timeoutMs, done);
+  }
+
+  #readNothing(
+    member: MemberId,
+    request: Omit<ReadRequest, "reads">,
+    timeoutMs: number,
+    done: (isAnswered: boolean) => void,
+  ): void {
+    const nothing = encodeReadRequest({ ...request, reads: [] });
     this.#ask(member, "read", nothing, timeoutMs, (payload) => {
       done(payload !== undefined && tryDecode(decodeNodeAnswer, payload)?.kind === "results");
     });

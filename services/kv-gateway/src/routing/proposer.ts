@@ -203,7 +203,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#backOff.reset();
     this.#overtake(batch);
     this.learn(batch, answer.results);
-    this.dependencies.newest.note(answer.results);
+    this.dependencies.newest.noteAll(answer.results);
     // If the rest of a large answer is lost, the write took effect, but the caller can't know that.
     const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
     answer.results.forEach((result, at) => {

@@ -32,7 +32,9 @@ function encodeRead(
 ): Uint8Array {
   const takesLarge = reads.length === 1 && reads[0]!.takesLarge;
   const inParts = reads.length === 1 && reads[0]!.inParts;
-  return encodeReadRequest({ reads, serializable, answerAs, takesLarge, length, inParts });
+  let minRevision = 0;
+  if (serializable) for (const read of reads) minRevision = Math.max(minRevision, read.minRevision);
+  return encodeReadRequest({ reads, serializable, minRevision, answerAs, takesLarge, length, inParts });
 }
 
 /** Reads the state after a ReadIndex round. */
@@ -174,7 +176,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       targets.answered(member);
       const isLasting = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
-      this.dependencies.newest.note(answer.results);
+      this.dependencies.newest.noteAll(answer.results);
       const source = { member, lost: definite("timeout-connection-lost") };
       answer.results.forEach((outcome, at) =>
         settleFromResult(batch.calls[at]!, outcome, source, this.dependencies, isLasting),

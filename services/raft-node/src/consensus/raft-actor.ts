@@ -278,8 +278,10 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   #read(message: Extract<RaftMessage, { kind: "read" }>): void {
-    const { serializable, request, requester } = message;
-    if (serializable) return this.#reads.serializable(request, requester, this.#leadership.term);
+    const { serializable, minRevision = 0, request, requester } = message;
+    // The gateway may have answered from a member that is ahead of this one. The read index includes all that it has seen.
+    if (serializable && minRevision <= this.#position.revision)
+      return this.#reads.serializable(request, requester, this.#leadership.term);
     const id = this.#reads.open(request, requester);
     if (this.#reads.size > this.options.readsMax)
       return this.#reads.failed([id], "overloaded", this.#leadership);

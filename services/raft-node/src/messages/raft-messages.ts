@@ -39,6 +39,8 @@ export type RaftMessage =
   | {
       readonly kind: "read";
       readonly serializable: boolean;
+      /** A serializable read needs a state with at least this revision. */
+      readonly minRevision?: number;
       readonly request: Uint8Array;
       readonly requester: Requester;
     }

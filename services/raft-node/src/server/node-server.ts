@@ -149,12 +149,13 @@ export class NodeServer {
     const requester = this.#requester(message, "read");
     const request = tryDecode(decodeReadRequest, message.payload);
     if (request === undefined) return requester.answer(malformed());
-    const { serializable, part } = request;
+    const { serializable, minRevision = 0, part } = request;
     if (part !== undefined) return this.#answerPart(part, message.reply);
     this.reads += request.reads.length;
     this.dependencies.raft.tell({
       kind: "read",
       serializable,
+      minRevision,
       request: lastingPayload(message),
       requester,
     });

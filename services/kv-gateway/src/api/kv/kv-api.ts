@@ -49,6 +49,8 @@ export interface KvReaders extends ReaderPair {
   readonly long: ReaderPair;
   /** Used for reads that a member has put off, because they take several steps. */
   readonly stepped: ReaderPair;
+  /** Used for reads that may lag, so that they share no batch with those that wait for a member to catch up. */
+  readonly lagging: ReaderPair;
 }
 
 export interface KvApiDependencies {
@@ -130,7 +132,8 @@ export class KvApi implements SliceReader {
     call.request = range;
     call.takesLarge = takesLarge;
     call.inParts = inParts;
-    readerOf(needsSteps ? readers.stepped : long ? readers.long : readers, serializable).tell(call);
+    const short = context.mayLag === true && serializable ? readers.lagging : readers;
+    readerOf(needsSteps ? readers.stepped : long ? readers.long : short, serializable).tell(call);
     return call;
   }
 

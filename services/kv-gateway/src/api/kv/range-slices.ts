@@ -97,7 +97,7 @@ export class RangeSlices implements Abandonable {
     this.#call = this.kv.slice(
       bytes,
       { range: this.#request, serializable, long: true, takesLarge: false },
-      this.context,
+      this.#header === undefined ? this.context : { ...this.context, mayLag: true },
       (outcome) => this.#answered(outcome, serializable),
     );
   }

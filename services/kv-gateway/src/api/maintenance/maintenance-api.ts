@@ -4,6 +4,7 @@ import type { Alarm } from "@quorate/state-machine";
 import {
   ALARM_NAMES,
   etcdserverpb,
+  headerRevisionOf,
   wireId,
   type NodeAnswer,
   type NodeStatus,
@@ -13,6 +14,7 @@ import { LeaderStatus } from "../../routing/leader-status";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
+import type { NewestRevision } from "../../routing/newest-revision";
 import type { NodeQueries } from "../../routing/node-queries";
 import { type AnswerCallback, type ApiMethod, type CallContext, fail } from "../../call/api-method";
 import { isReadable, lacksLeader } from "../api-calls";
@@ -33,6 +35,8 @@ const COMPACTION_ANSWER_MS = 2000;
 /** The longest wait of a defragmentation. */
 const DEFRAGMENT_MS = 30_000;
 const ASK_AGAIN_MS = 100;
+/** The longest wait of a status for a member that lags. */
+const CATCH_UP_MS = 500;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
 export class MaintenanceApi {
@@ -44,6 +48,7 @@ export class MaintenanceApi {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
+    private readonly newest: Pick<NewestRevision, "revision" | "note">,
   ) {
     this.#leaderStatus = new LeaderStatus(queries, clock);
   }
@@ -76,13 +81,13 @@ export class MaintenanceApi {
   /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
   readonly hashKv: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.HashKVRequest, request, done)) return undefined;
-    return this.ask({ kind: "hash-kv", bytes: request }, context, done);
+    return this.#hash({ kind: "hash-kv", bytes: request }, context, done);
   };
 
   /** Returns a hash of everything that a member stores, for tests. It may differ between members. */
   readonly hash: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.HashRequest, request, done)) return undefined;
-    return this.ask({ kind: "hash", bytes: request }, context, done);
+    return this.#hash({ kind: "hash", bytes: request }, context, done);
   };
 
   /**
@@ -133,37 +138,59 @@ export class MaintenanceApi {
 
   #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: AnswerCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
+    const { revision } = this.newest;
+    const tell = (status: NodeStatus): void => {
+      this.newest.note(status.revision);
+      // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
+      done({
+        kind: "ok",
+        bytes: encode({ ...status, revision: Math.max(status.revision, revision) as Revision }),
+      });
+    };
     this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
-      if (status === undefined) fail(done, "member-unreachable");
-      else done({ kind: "ok", bytes: encode(status) });
+      if (status === undefined) return fail(done, "member-unreachable");
+      const waitMs = Math.min(CATCH_UP_MS, (deadline - this.clock.now()) / 3);
+      if (status.revision >= revision || waitMs < 1) return tell(status);
+      this.queries.reach(status.memberId, revision, waitMs, (hasReached) => {
+        if (hasReached) this.queries.status(status.memberId, waitMs, (newer) => tell(newer ?? status));
+        else tell(status);
+      });
     });
     return undefined;
   }
 
-  /** Sends a query that may take long to the home member, or else to the leader. */
-  ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback): undefined {
+  #hash(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback): undefined {
+    const noted: AnswerCallback = (outcome) => {
+      if (outcome.kind === "ok") this.newest.note(headerRevisionOf(outcome.bytes));
+      done(outcome);
+    };
+    return this.ask(query, context, noted, this.newest.revision);
+  }
+
+  /** Sends a query that may take long to the home member, or else to the leader. @param minRevision Its state must have reached it. */
+  ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback, minRevision = 0): undefined {
     if (lacksLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONGEST_MS);
-    this.#askInTurn(this.#candidates(), query, deadline, done);
+    this.#askInTurn(this.#candidates(), { query, minRevision, deadline }, done);
     return undefined;
   }
 
-  /** Asks the next candidate only if a member isn't connected. A slow hash would not be faster at another member. */
-  #askInTurn(
-    candidates: readonly MemberId[],
-    query: RawMaintenanceQuery,
-    deadline: number,
-    done: AnswerCallback,
-  ): void {
+  /** Asks the next candidate only if a member isn't connected, or can't catch up. A slow hash would not be faster at another member. */
+  #askInTurn(candidates: readonly MemberId[], question: Question, done: AnswerCallback): void {
+    const { query, minRevision, deadline } = question;
     const [member, ...others] = candidates;
-    const leftMs = deadline - this.clock.now();
-    if (leftMs <= 0) return fail(done, "timeout");
+    const leftMs = (): number => deadline - this.clock.now();
+    if (leftMs() <= 0) return fail(done, "timeout");
     if (member === undefined) return fail(done, "member-unreachable");
-    this.queries.maintenance(member, query, leftMs, (answer) => {
-      if (answer === "absent") this.#askInTurn(others, query, deadline, done);
-      else if (answer === undefined) fail(done, "timeout");
-      else settle(answer, done);
-    });
+    const askNext = (): void => this.#askInTurn(others, question, done);
+    const ask = (): void =>
+      this.queries.maintenance(member, query, Math.max(1, leftMs()), (answer) => {
+        if (answer === "absent") askNext();
+        else if (answer === undefined) fail(done, "timeout");
+        else settle(answer, done);
+      });
+    if (minRevision === 0) ask();
+    else this.queries.reach(member, minRevision, leftMs(), (hasReached) => (hasReached ? ask() : askNext()));
   }
 
   /** Returns only the home member, or all members with the leader first. */
@@ -171,6 +198,12 @@ export class MaintenanceApi {
     const { homeMember } = this.options;
     return homeMember === undefined ? this.directory.leaderFirst : [homeMember];
   }
+}
+
+interface Question {
+  readonly query: RawMaintenanceQuery;
+  readonly minRevision: number;
+  readonly deadline: number;
 }
 
 type StatusEncoder = (status: NodeStatus) => Uint8Array;

@@ -18,6 +18,7 @@ describe("RecipeCalls", () => {
       {
         clock: time,
         tracker: gateway.tracker,
+        newest: { revision: 0 },
         tracer: NO_TRACER,
         answers: new LargeAnswerDelivery(new AnswerBudget({ bytesMax: 1e6 }), Infinity),
       },

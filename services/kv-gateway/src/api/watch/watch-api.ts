@@ -3,7 +3,7 @@ import type { Clock, Prng, Scheduler } from "@quorate/base";
 import { parseTraceContext, type ClientMemory, type Tracer } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Transport } from "@quorate/transport";
-import type { SeenRevision, StreamId } from "@quorate/watch";
+import type { StreamId } from "@quorate/watch";
 import { type AnswerAs, type Subjects, shareOfSender, type Share } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
@@ -11,7 +11,7 @@ import { AnswerBudget } from "../answer-budget";
 import type { WatchableRanges } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import { NO_FANOUT, UnservedStreams, WatchProbe } from "./watch-health";
-import { WatchStream, type WatchSink } from "./watch-stream";
+import { WatchStream, type WatchSink, type WatchStreamDependencies } from "./watch-stream";
 import { newWatchTurns, type WatchTurns } from "./watch-turns";
 import { LeaderProbe } from "./leader-probe";
 
@@ -48,7 +48,7 @@ export interface WatchApiDependencies {
   readonly queries: NodeQueries;
   /** Returns the member that answer headers name. */
   readonly answerAs: () => AnswerAs;
-  readonly newest: SeenRevision;
+  readonly newest: WatchStreamDependencies["newest"];
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
   readonly clientMemory?: ClientMemory | undefined;
 }

@@ -30,6 +30,7 @@ import {
 import type { WatchableRanges } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
+import { ProgressRequests } from "./progress-requests";
 import { fragmentsOf, RevisionAnswers, type AnswerForm, type AnswerPart } from "./revision-answers";
 import { RevisionRelay } from "./revision-relay";
 import { inSequence, noWait, WaitingLine, type Wait } from "./waiting-line";
@@ -68,7 +69,7 @@ export interface WatchStreamDependencies {
   readonly sink: WatchSink;
   /** Returns the member that answer headers name. */
   readonly answerAs: () => AnswerAs;
-  readonly newest: SeenRevision;
+  readonly newest: SeenRevision & { note(revision: number): void };
   /** Memory for revisions that come in parts. */
   readonly answers: AnswerBudget;
   readonly turns: WatchTurns;
@@ -168,6 +169,8 @@ export class WatchStream {
   readonly #creates = new Deque<PendingCreate>();
   readonly #requests = new WaitingLine();
   readonly #deliveries = new WaitingLine();
+  /** Made when the client first asks for progress. */
+  #progress: ProgressRequests | undefined;
   #lastDelivery = 0;
   #isBusy = false;
   /** The memory of the requests in `#requests`. */
@@ -219,8 +222,12 @@ export class WatchStream {
 
   /** Revisions by which the client is behind because it doesn't read; 0 if nothing waits. */
   get lagRevisions(): number {
-    const newest = Math.max(this.#connection.revision, this.dependencies.newest.revision);
+    const newest = this.#newestRevision;
     return Math.max(0, newest - (this.#unwritten.peek() ?? newest));
+  }
+
+  get #newestRevision(): Revision {
+    return Math.max(this.#connection.revision, this.dependencies.newest.revision) as Revision;
   }
 
   receive(request: WatchRequest): void {
@@ -287,8 +294,9 @@ export class WatchStream {
       case "cancel":
         return this.#cancel(request.watchId);
       case "progress":
-        if (this.#byNumber.size > 0) this.#connection.progress([]);
-        return;
+        if (this.#byNumber.size === 0) return;
+        this.#progress ??= new ProgressRequests(this.dependencies.clock, () => this.#connection.progress([]));
+        return this.#progress.request(this.dependencies.newest.revision);
       case "none":
         return;
       default:
@@ -309,6 +317,7 @@ export class WatchStream {
     this.#expect(-this.#expectedBytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
+    this.#progress?.close();
     this.#forgetPermissions?.();
     this.#requests.clear();
     this.#countWaiting(-this.#waitingBytes);
@@ -431,7 +440,7 @@ export class WatchStream {
     this.#forget(watcher);
     this.#answerWith({
       watchId: watcher.watchId,
-      revision: this.#connection.revision,
+      revision: this.#newestRevision,
       canceled: true,
       ...(cancelReason === undefined ? {} : { cancelReason }),
     });
@@ -463,6 +472,7 @@ export class WatchStream {
 
   #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
+    if (items.length > 0) this.dependencies.newest.note(this.#connection.revision);
     for (const item of items) this.#take(item);
     const next = items.findLast((item) => item.kind === "events")?.next;
     this.#unwritten.push(next === undefined ? this.#connection.revision : next - 1);
@@ -507,7 +517,7 @@ export class WatchStream {
         const { reason } = next;
         this.#answerWith({
           watchId: NO_WATCH_ID,
-          revision,
+          revision: this.#newestRevision,
           created: true,
           canceled: true,
           cancelReason: reason,
@@ -628,6 +638,7 @@ export class WatchStream {
   #takeProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
     const hasBegun = ({ request }: ClientWatcher): boolean => revision >= request.startRevision;
     if (numbers.length === 0) {
+      if (this.#progress?.answered(revision) === false) return;
       if (
         ![...this.#byNumber.values()].every((watcher) => watcher.createdAt !== undefined && hasBegun(watcher))
       )
@@ -656,6 +667,7 @@ export class WatchStream {
   }
 
   #answerWith(answer: Omit<Parameters<typeof encodeWatchResponse>[0], "origin">): void {
+    this.dependencies.newest.note(answer.revision);
     this.#outgoing.push({ answer: encodeWatchResponse({ origin: this.#origin, ...answer }) });
   }
 
